@@ -16,3 +16,26 @@ pub(crate) mod suspension;
 pub(crate) mod user;
 pub(crate) mod volume;
 pub(crate) mod worker;
+
+use super::ApplyContext;
+use crate::{
+    Fatal,
+    kv::{self, key::RecordKey},
+};
+
+/// Who creates, changes or deletes an access key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum KeyActor {
+    Operator,
+    /// The user to whom the key belongs.
+    User,
+}
+
+/// Whether the key of any record begins with `prefix`.
+fn has_records(cx: &ApplyContext, prefix: &RecordKey) -> Result<bool, Fatal> {
+    match kv::scan(&cx.txn, prefix).next() {
+        Some(Ok(_)) => Ok(true),
+        Some(Err(error)) => Err(error.into()),
+        None => Ok(false),
+    }
+}

@@ -1,6 +1,13 @@
 //! Access keys and the master key.
+//!
+//! A key is *restricted* if it is disabled, or has a policy, an expiry or limits. Users can lift the restrictions that
+//! they have set themselves, but not those of an operator.
 
-use super::{cluster, deleted_key, iam_usage, identity};
+use super::{
+    KeyActor, cluster, deleted_key,
+    iam_usage::{self, StorageLimit},
+    identity,
+};
 use crate::{
     AccessKeyRef, CommandResponse, Fatal, PutAccessKey, PutExpiringKey, PutMasterKey,
     error::ApplyError,
@@ -12,7 +19,7 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::{AccessKeyId, MAX_ACCESS_KEYS, UserName, level};
+use model::{AccessKeyId, MAX_ACCESS_KEYS, Sealed, UserName, level};
 
 /// The maximum size of a key's policy, the same as for a bucket policy on AWS.
 const MAX_POLICY_BYTES: usize = 20 * 1024;
@@ -20,15 +27,16 @@ const MAX_POLICY_BYTES: usize = 20 * 1024;
 /// The size of an encrypted copy of the master key: nonce, key and tag.
 const ENCRYPTED_KEY_BYTES: usize = 12 + 32 + 16;
 
+/// Replaces the encrypted copies of the master key, one for each valid cluster secret, by compare-and-set.
 pub(crate) fn put_master(
     cx: &mut ApplyContext,
     command: &PutMasterKey,
 ) -> Result<CommandResponse, ApplyError> {
     cluster::existing(cx)?;
     let PutMasterKey { expected, seals } = command;
-    if !(1..=2).contains(&seals.len())
-        || seals.iter().any(|seal| seal.0.len() != ENCRYPTED_KEY_BYTES)
-    {
+    let has_valid_count = (1..=2).contains(&seals.len());
+    let has_valid_lengths = seals.iter().all(|seal| seal.0.len() == ENCRYPTED_KEY_BYTES);
+    if !has_valid_count || !has_valid_lengths {
         return Err(Reason::InvalidMasterKey { length: ENCRYPTED_KEY_BYTES }.into());
     }
     if read::master_key(&cx.txn)? != *expected {
@@ -38,122 +46,205 @@ pub(crate) fn put_master(
     Ok(CommandResponse::Done)
 }
 
+/// Creates a key, or changes its secret or its restrictions.
 pub(crate) fn put(
     cx: &mut ApplyContext,
     command: &PutAccessKey,
 ) -> Result<CommandResponse, ApplyError> {
-    let (id, record) = match command.clone() {
-        PutAccessKey::New { id, user, secret, policy }
-        | PutAccessKey::Own { id, user, secret, policy } => {
-            check_new(cx, &id, &user)?;
-            kv::put(&mut cx.txn, access_key::index_key(&user, &id), &IndexEntry)?;
-            let is_own = matches!(command, PutAccessKey::Own { .. });
-            let by_user = UserRestrictions { disabled: false, policy: is_own && policy.is_some() };
-            deleted_key::reuse(cx, &id, is_own.then_some(&user))?;
-            let record = AccessKeyRecord {
-                user,
-                secret,
-                created: cx.now(),
-                enabled: true,
-                policy,
-                by_user,
-                expiry: None,
-                is_created_by_user: is_own && cx.partition.feature_level >= level::KEY_EXPIRY,
-            };
-            (id, record)
+    match command.clone() {
+        PutAccessKey::New { id, user, secret, policy } => {
+            create(cx, &id, user, secret, policy, KeyActor::Operator)
+        }
+        PutAccessKey::Own { id, user, secret, policy } => {
+            create(cx, &id, user, secret, policy, KeyActor::User)
         }
         PutAccessKey::Secret { id, user, secret } => {
             let key = AccessKeyRef { id, acting_user: Some(user) };
-            let record = existing(cx, &key)?;
-            (key.id, AccessKeyRecord { secret, ..record })
+            let mut record = existing(cx, &key)?;
+            record.secret = secret;
+            save(cx, &key.id, &record, StorageLimit::Enforced)
         }
         PutAccessKey::Existing { key, enabled, policy } => {
             let mut record = existing(cx, &key)?;
-            let is_user = key.acting_user.is_some() && cx.has_quotas();
             if let Some(enabled) = enabled {
-                if !(is_user && record.is_disabled_by_operator()) {
-                    (record.enabled, record.by_user.disabled) = (enabled, is_user && !enabled);
-                } else if enabled {
-                    return Err(Reason::KeyDisabledByOperator { key: key.id }.into());
-                }
+                set_enabled(cx, &key, &mut record, enabled)?;
             }
             if let Some(policy) = policy {
-                if !(is_user && record.has_policy_of_operator()) {
-                    record.by_user.policy = is_user && policy.is_some();
-                    record.policy = policy;
-                } else if policy != record.policy {
-                    return Err(Reason::KeyPolicySetByOperator { key: key.id }.into());
-                }
+                set_policy(cx, &key, &mut record, policy)?;
             }
-            (key.id, record)
+            let limit = match actor(&key) {
+                // An operator can restrict a key in a full account too.
+                KeyActor::Operator => StorageLimit::Waived,
+                KeyActor::User => StorageLimit::Enforced,
+            };
+            save(cx, &key.id, &record, limit)
         }
+    }
+}
+
+fn create(
+    cx: &mut ApplyContext,
+    id: &AccessKeyId,
+    user: UserName,
+    secret: Sealed,
+    policy: Option<String>,
+    actor: KeyActor,
+) -> Result<CommandResponse, ApplyError> {
+    check_new(cx, id, &user)?;
+    kv::put(&mut cx.txn, access_key::index_key(&user, id), &IndexEntry)?;
+    deleted_key::reuse(cx, id, &user, actor)?;
+    let is_by_user = actor == KeyActor::User;
+    let by_user = UserRestrictions { disabled: false, policy: is_by_user && policy.is_some() };
+    let record = AccessKeyRecord {
+        user,
+        secret,
+        created: cx.now(),
+        enabled: true,
+        policy,
+        by_user,
+        expiry: None,
+        is_created_by_user: is_by_user && cx.partition.feature_level >= level::KEY_EXPIRY,
     };
+    save(cx, id, &record, StorageLimit::Enforced)
+}
+
+fn set_enabled(
+    cx: &ApplyContext,
+    key: &AccessKeyRef,
+    record: &mut AccessKeyRecord,
+    enabled: bool,
+) -> Result<(), Reason> {
+    let is_by_user = counts_as_user(cx, key);
+    if is_by_user && record.is_disabled_by_operator() {
+        if enabled {
+            return Err(Reason::KeyDisabledByOperator { key: key.id.clone() });
+        }
+        // Disabling the key again must not make the restriction the user's.
+        return Ok(());
+    }
+    record.enabled = enabled;
+    record.by_user.disabled = is_by_user && !enabled;
+    Ok(())
+}
+
+fn set_policy(
+    cx: &ApplyContext,
+    key: &AccessKeyRef,
+    record: &mut AccessKeyRecord,
+    policy: Option<String>,
+) -> Result<(), Reason> {
+    let is_by_user = counts_as_user(cx, key);
+    if is_by_user && record.has_policy_of_operator() {
+        if policy != record.policy {
+            return Err(Reason::KeyPolicySetByOperator { key: key.id.clone() });
+        }
+        // Setting the same policy again must not make the restriction the user's.
+        return Ok(());
+    }
+    record.by_user.policy = is_by_user && policy.is_some();
+    record.policy = policy;
+    Ok(())
+}
+
+fn actor(key: &AccessKeyRef) -> KeyActor {
+    if key.acting_user.is_some() { KeyActor::User } else { KeyActor::Operator }
+}
+
+/// Whether a change of restrictions counts as the user's. Below feature level 12, keys do not record who restricted
+/// them, and every change counts as an operator's.
+fn counts_as_user(cx: &ApplyContext, key: &AccessKeyRef) -> bool {
+    actor(key) == KeyActor::User && cx.has_quotas()
+}
+
+/// Checks the size of a key, counts it for the account, and writes the key.
+fn save(
+    cx: &mut ApplyContext,
+    id: &AccessKeyId,
+    record: &AccessKeyRecord,
+    limit: StorageLimit,
+) -> Result<CommandResponse, ApplyError> {
     if record.policy.as_ref().is_some_and(|policy| policy.len() > MAX_POLICY_BYTES) {
         return Err(Reason::KeyPolicyTooLong { max: MAX_POLICY_BYTES }.into());
     }
-    let bytes_before = access_key::read(&cx.txn, &id)?.as_ref().map_or(0, iam_usage::of_key);
-    let bytes = iam_usage::of_key(&record);
-    // An operator can restrict a key in a full account too.
-    let is_operator_change =
-        matches!(command, PutAccessKey::Existing { key, .. } if key.acting_user.is_none());
-    iam_usage::resize(cx, record.user.account(), bytes_before, bytes, is_operator_change)?;
-    kv::put(&mut cx.txn, access_key::key(&id), &record)?;
+    let bytes_before = stored_bytes(cx, id)?;
+    let bytes = iam_usage::of_key(record);
+    iam_usage::resize(cx, record.user.account(), bytes_before, bytes, limit)?;
+    kv::put(&mut cx.txn, access_key::key(id), record)?;
     Ok(CommandResponse::AccessKey { created: record.created })
 }
 
+fn stored_bytes(cx: &ApplyContext, id: &AccessKeyId) -> Result<u64, Fatal> {
+    let Some(record) = access_key::read(&cx.txn, id)? else { return Ok(0) };
+    Ok(iam_usage::of_key(&record))
+}
+
+/// As [`put`], and then sets or removes the key's expiry.
 pub(crate) fn put_expiring(
     cx: &mut ApplyContext,
     command: &PutExpiringKey,
 ) -> Result<CommandResponse, ApplyError> {
     let response = put(cx, &command.put)?;
-    let (id, is_by_user) = match &command.put {
-        PutAccessKey::New { id, .. } | PutAccessKey::Secret { id, .. } => (id, false),
-        PutAccessKey::Own { id, .. } => (id, true),
-        PutAccessKey::Existing { key, .. } => (&key.id, key.acting_user.is_some()),
-    };
-    let mut record: AccessKeyRecord = kv::required(&cx.txn, &access_key::key(id))?;
-    record.expiry = match (record.expiry_of_operator(), command.expires) {
-        // An earlier expiry stays the operator's, or the user could then remove it.
-        (Some(latest), Some(at)) if at <= latest => Some(KeyExpiry { at, is_by_user: false }),
-        (Some(_), _) if is_by_user => {
-            return Err(Reason::KeyExpirySetByOperator { key: id.clone() }.into());
+    let expires = command.expires;
+    match &command.put {
+        PutAccessKey::New { id, .. } | PutAccessKey::Secret { id, .. } => {
+            set_expiry(cx, id, expires, KeyActor::Operator)?;
         }
-        (_, expires) => expires.map(|at| KeyExpiry { at, is_by_user }),
-    };
-    kv::put(&mut cx.txn, access_key::key(id), &record)?;
+        PutAccessKey::Own { id, .. } => set_expiry(cx, id, expires, KeyActor::User)?,
+        PutAccessKey::Existing { key, .. } => set_expiry(cx, &key.id, expires, actor(key))?,
+    }
     Ok(response)
 }
 
-fn check_new(cx: &ApplyContext, id: &AccessKeyId, user: &UserName) -> Result<(), ApplyError> {
-    let reason = if read::find_user(&cx.txn, user)?.is_none() {
-        Reason::NoSuchUser { user: user.clone() }
-    } else if cx.has(access_key::key(id).as_bytes())? {
-        Reason::AccessKeyExists { key: id.clone() }
-    } else if ids_of(cx, user)?.len() >= MAX_ACCESS_KEYS {
-        Reason::TooManyAccessKeys { user: user.clone() }
-    } else {
-        return Ok(());
-    };
-    Err(reason.into())
+/// A user can bring an operator's expiry forward, but cannot postpone or remove it.
+fn set_expiry(
+    cx: &mut ApplyContext,
+    id: &AccessKeyId,
+    expires: Option<u64>,
+    actor: KeyActor,
+) -> Result<(), ApplyError> {
+    let mut record: AccessKeyRecord = kv::required(&cx.txn, &access_key::key(id))?;
+    let mut is_by_user = actor == KeyActor::User;
+    if let Some(operator_expiry) = record.expiry_of_operator() {
+        let extends_lifetime = expires.is_none_or(|at| at > operator_expiry);
+        if is_by_user && extends_lifetime {
+            return Err(Reason::KeyExpirySetByOperator { key: id.clone() }.into());
+        }
+        // An earlier expiry stays the operator's, or the user could then remove it.
+        is_by_user = false;
+    }
+    record.expiry = expires.map(|at| KeyExpiry { at, is_by_user });
+    Ok(kv::put(&mut cx.txn, access_key::key(id), &record)?)
 }
 
+fn check_new(cx: &ApplyContext, id: &AccessKeyId, user: &UserName) -> Result<(), ApplyError> {
+    if read::find_user(&cx.txn, user)?.is_none() {
+        return Err(Reason::NoSuchUser { user: user.clone() }.into());
+    }
+    if cx.has(access_key::key(id).as_bytes())? {
+        return Err(Reason::AccessKeyExists { key: id.clone() }.into());
+    }
+    if ids_of(cx, user)?.len() >= MAX_ACCESS_KEYS {
+        return Err(Reason::TooManyAccessKeys { user: user.clone() }.into());
+    }
+    Ok(())
+}
+
+/// Users cannot delete a key that an operator has restricted: they could create it again without the restriction.
 pub(crate) fn delete(
     cx: &mut ApplyContext,
     key: &AccessKeyRef,
 ) -> Result<CommandResponse, ApplyError> {
     let record = existing(cx, key)?;
     let had_limits = identity::remove_key_limits(cx, &record.user, &key.id)?;
-    // Otherwise the user could delete the key and create the same one again, without the restriction.
     let is_restricted = had_limits
         || record.is_disabled_by_operator()
         || record.has_policy_of_operator()
         || record.expiry_of_operator().is_some();
-    if is_restricted && key.acting_user.is_some() && cx.has_quotas() {
+    if is_restricted && counts_as_user(cx, key) {
         return Err(Reason::KeyRestrictedByOperator { key: key.id.clone() }.into());
     }
     remove(cx, &record.user, &key.id)?;
-    let is_by_user = key.acting_user.is_some();
-    deleted_key::record(cx, &record.user, std::slice::from_ref(&key.id), is_by_user)?;
+    deleted_key::record(cx, &record.user, std::slice::from_ref(&key.id), actor(key))?;
     Ok(CommandResponse::Done)
 }
 
@@ -163,29 +254,33 @@ pub(crate) fn remove_all(cx: &mut ApplyContext, user: &UserName) -> Result<(), F
     for id in &ids {
         remove(cx, user, id)?;
     }
-    deleted_key::record(cx, user, &ids, false)
+    deleted_key::record(cx, user, &ids, KeyActor::Operator)
 }
 
 fn remove(cx: &mut ApplyContext, user: &UserName, id: &AccessKeyId) -> Result<(), Fatal> {
-    let bytes = access_key::read(&cx.txn, id)?.as_ref().map_or(0, iam_usage::of_key);
+    let bytes = stored_bytes(cx, id)?;
     cx.txn.delete(access_key::key(id).into_bytes());
     cx.txn.delete(access_key::index_key(user, id).into_bytes());
     iam_usage::release(cx, user.account(), bytes)
 }
 
 fn ids_of(cx: &ApplyContext, user: &UserName) -> Result<Vec<AccessKeyId>, Fatal> {
-    kv::scan(&cx.txn, &access_key::user_prefix(user))
-        .map(|pair| access_key::parse_index_key(&pair?.0))
-        .collect()
+    let mut ids = Vec::new();
+    for pair in kv::scan(&cx.txn, &access_key::user_prefix(user)) {
+        let (key, _) = pair?;
+        ids.push(access_key::parse_index_key(&key)?);
+    }
+    Ok(ids)
 }
 
-fn existing(
-    cx: &ApplyContext,
-    AccessKeyRef { id, acting_user }: &AccessKeyRef,
-) -> Result<AccessKeyRecord, ApplyError> {
-    let record = access_key::read(&cx.txn, id)?;
-    let missing = || Reason::NoSuchAccessKey { key: id.clone() };
-    Ok(record
-        .filter(|key| acting_user.as_ref().is_none_or(|user| *user == key.user))
-        .ok_or_else(missing)?)
+/// The record of a key. To a user, the keys of other users are missing.
+fn existing(cx: &ApplyContext, key: &AccessKeyRef) -> Result<AccessKeyRecord, ApplyError> {
+    let missing = || Reason::NoSuchAccessKey { key: key.id.clone() };
+    let record = access_key::read(&cx.txn, &key.id)?.ok_or_else(missing)?;
+    if let Some(user) = &key.acting_user
+        && *user != record.user
+    {
+        return Err(missing().into());
+    }
+    Ok(record)
 }

@@ -1,5 +1,7 @@
-//! Keeps the IDs of deleted access keys from users. Clients and declarations may still name such an ID.
+//! Reserves the IDs of deleted access keys, so that other users cannot take them. Clients and declarations may still
+//! name such an ID.
 
+use super::KeyActor;
 use crate::{
     Fatal,
     error::ApplyError,
@@ -20,20 +22,26 @@ pub(super) fn record(
     cx: &mut ApplyContext,
     user: &UserName,
     ids: &[AccessKeyId],
-    is_by_user: bool,
+    actor: KeyActor,
 ) -> Result<(), Fatal> {
     if cx.partition.feature_level < level::KEY_EXPIRY {
         return Ok(());
     }
+    let is_by_user = actor == KeyActor::User;
     let deleted = DeletedKey { user: user.clone(), is_by_user, index: cx.index, reserved: None };
     for id in ids {
         kv::put(&mut cx.txn, access_key::deleted_key(id), &deleted)?;
         kv::put(&mut cx.txn, access_key::deleted_order_key(id, &deleted), id)?;
     }
-    let kept: Vec<_> =
+    forget_oldest(cx, user)
+}
+
+/// Leaves at most [`MAX_DELETED_KEYS`] IDs in the user's account.
+fn forget_oldest(cx: &mut ApplyContext, user: &UserName) -> Result<(), Fatal> {
+    let oldest_first: Vec<_> =
         kv::scan(&cx.txn, &access_key::deleted_in_account(user)).collect::<Result<_, _>>()?;
-    let excess = kept.len().saturating_sub(MAX_DELETED_KEYS);
-    for (key, value) in kept.into_iter().take(excess) {
+    let excess = oldest_first.len().saturating_sub(MAX_DELETED_KEYS);
+    for (key, value) in oldest_first.into_iter().take(excess) {
         let id = kv::decode(&key, &value)?;
         cx.txn.delete(access_key::deleted_key(&id).into_bytes());
         cx.txn.delete(key);
@@ -41,15 +49,20 @@ pub(super) fn record(
     Ok(())
 }
 
-/// Frees an ID for a new key. An operator gets any ID, and a user only that of a key which the user deleted.
+/// Frees an ID for a new key of `user`. An operator gets any ID, and users only those of keys that they deleted
+/// themselves.
 pub(super) fn reuse(
     cx: &mut ApplyContext,
     id: &AccessKeyId,
-    acting_user: Option<&UserName>,
+    user: &UserName,
+    actor: KeyActor,
 ) -> Result<(), ApplyError> {
     let key = access_key::deleted_key(id);
     let Some(deleted) = kv::get::<DeletedKey>(&cx.txn, key.as_bytes())? else { return Ok(()) };
-    let may_reuse = acting_user.is_none_or(|user| deleted.is_by_user && deleted.user == *user);
+    let may_reuse = match actor {
+        KeyActor::Operator => true,
+        KeyActor::User => deleted.is_by_user && deleted.user == *user,
+    };
     if !may_reuse {
         return Err(Reason::AccessKeyIdReserved { key: id.clone() }.into());
     }

@@ -25,9 +25,17 @@ pub(super) const GUARANTEED_BYTES: u64 = 4096;
 /// What an access key counts without its policy.
 const KEY_BYTES: u64 = 256;
 
+/// Whether a change must stay within [`MAX_BYTES`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum StorageLimit {
+    Enforced,
+    Waived,
+}
+
 /// The bytes of an identity's texts. Names, links and settings are free, so a full account can still attach a policy.
 pub(super) fn of_identity(identity: &Identity) -> u64 {
-    let texts = (identity.versions.values().map(|version| &version.document))
+    let documents = identity.versions.values().map(|version| &version.document);
+    let texts = documents
         .chain(identity.inline_policies.values())
         .chain(&identity.trust_policy)
         .chain(identity.tags.iter().flat_map(|(key, value)| [key, value]))
@@ -47,11 +55,12 @@ pub(super) fn resize(
     account: Option<&AccountName>,
     before: u64,
     after: u64,
-    may_exceed_limit: bool,
+    limit: StorageLimit,
 ) -> Result<(), ApplyError> {
     let Some(account) = account else { return Ok(()) };
     let total = update(cx, account, before, after)?;
-    if after > before && total > MAX_BYTES && !may_exceed_limit {
+    let grows_beyond_limit = after > before && total > MAX_BYTES;
+    if grows_beyond_limit && limit == StorageLimit::Enforced {
         let account = account.clone();
         return Err(Reason::IamStorageFull { account, max_mib: MAX_BYTES >> 20 }.into());
     }
@@ -64,7 +73,10 @@ pub(super) fn release(
     account: Option<&AccountName>,
     bytes: u64,
 ) -> Result<(), Fatal> {
-    account.map_or(Ok(()), |account| update(cx, account, bytes, 0).map(drop))
+    if let Some(account) = account {
+        update(cx, account, bytes, 0)?;
+    }
+    Ok(())
 }
 
 /// Returns the account's new total, which is 0 below the feature level of the limit.
@@ -90,21 +102,24 @@ fn update(
 
 /// Counts the records that predate the upgrade.
 pub(crate) fn count_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
-    let mut totals = BTreeMap::<Option<AccountName>, u64>::new();
+    let mut totals = BTreeMap::<AccountName, u64>::new();
     for pair in kv::scan(&cx.txn, &iam::all()) {
         let (key, value) = pair?;
         let identity = kv::decode::<IdentityRecord>(&key, &value)?.0;
-        *totals.entry(identity.name.account.clone()).or_default() += of_identity(&identity);
+        if let Some(account) = &identity.name.account {
+            *totals.entry(account.clone()).or_default() += of_identity(&identity);
+        }
     }
     for pair in kv::scan(&cx.txn, &access_key::index()) {
-        if let Some(key) = access_key::read(&cx.txn, &access_key::parse_index_key(&pair?.0)?)? {
-            *totals.entry(key.user.account().cloned()).or_default() += of_key(&key);
+        let (index_key, _) = pair?;
+        let id = access_key::parse_index_key(&index_key)?;
+        let Some(key) = access_key::read(&cx.txn, &id)? else { continue };
+        if let Some(account) = key.user.account() {
+            *totals.entry(account.clone()).or_default() += of_key(&key);
         }
     }
     for (account, bytes) in totals {
-        if let Some(account) = account {
-            update(cx, &account, 0, bytes)?;
-        }
+        update(cx, &account, 0, bytes)?;
     }
     Ok(())
 }

@@ -1,7 +1,11 @@
 //! Identities, and the reach of bucket policies. Every group and policy that an identity names exists, and has a link
 //! to that identity.
 
-use super::{account_number, cluster, iam_usage, user};
+use super::{
+    account_number, cluster, has_records,
+    iam_usage::{self, StorageLimit},
+    user,
+};
 use crate::{
     CommandResponse, Fatal, PutIdentity, PutUser,
     error::ApplyError,
@@ -19,44 +23,98 @@ use model::{
     level,
 };
 
+/// Creates an identity, or replaces the revision that the caller has read.
 pub(crate) fn put(
     cx: &mut ApplyContext,
     command: &PutIdentity,
 ) -> Result<CommandResponse, ApplyError> {
     cluster::existing(cx)?;
-    let (mut identity, name) = (command.identity.clone(), &command.identity.name);
-    identity.check().map_err(|_| Reason::InvalidIdentity { name: name.clone() })?;
-    let mut bytes_before = 0;
+    let identity = command.identity.clone();
+    identity.check().map_err(|_| Reason::InvalidIdentity { name: identity.name.clone() })?;
     if command.creates() {
-        create(cx, name, command.new_user.clone())?;
-        identity.id = name.id_at(cx.now());
-        identity.created = cx.date();
+        create(cx, identity, command.new_user.clone())
     } else {
-        let before = existing(cx, name, Some(identity.revision))?;
-        // Every user begins with revision 0, so only the id shows that the user was created again.
-        if identity.id != before.id || identity.session_generation < before.session_generation {
-            return Err(Reason::IdentityChanged { name: name.clone() }.into());
-        }
-        (identity.id, identity.created) = (before.id, before.created);
-        bytes_before = unlink(cx, name)?;
+        replace(cx, identity)
     }
+}
+
+/// For a user's identity, also creates the user, as a member with `key`.
+fn create(
+    cx: &mut ApplyContext,
+    mut identity: Identity,
+    key: Option<KeyHash>,
+) -> Result<CommandResponse, ApplyError> {
+    let name = &identity.name;
+    if is_name_taken(cx, name)? {
+        return Err(Reason::IdentityExists { name: name.clone() }.into());
+    }
+    if let Some(user) = name.user_name() {
+        user::put(cx, &PutUser { name: user, role: Some(Role::Member), key, create: true })?;
+    }
+    identity.id = name.id_at(cx.now());
+    identity.created = cx.date();
+
     let bytes = iam_usage::of_identity(&identity);
-    let is_guaranteed = !command.creates() && bytes <= iam_usage::GUARANTEED_BYTES;
-    iam_usage::resize(cx, name.account.as_ref(), bytes_before, bytes, is_guaranteed)?;
+    iam_usage::resize(cx, name.account.as_ref(), 0, bytes, StorageLimit::Enforced)?;
     if let Some(account) = &name.account {
-        let count = account_number::reserve(cx, account, |record| record.identities += 1)?;
-        // An existing user can always be restricted, even if that takes a new record.
-        if command.creates() && count.identities > MAX_IDENTITIES {
+        let counts = account_number::update_counts(cx, account, |counts| counts.identities += 1)?;
+        if counts.identities > MAX_IDENTITIES {
             return Err(Reason::TooManyIdentities { account: account.clone() }.into());
         }
     }
-    for target in targets(&identity) {
-        if target.kind != IdentityKind::Policy || built_in_policy(&target.name).is_none() {
+    add_links(cx, &identity)?;
+    Ok(write(cx, identity)?)
+}
+
+/// Removes the old record and its links, and writes new ones. A user may have had no record so far.
+fn replace(cx: &mut ApplyContext, mut identity: Identity) -> Result<CommandResponse, ApplyError> {
+    let name = &identity.name;
+    let before = existing(cx, name, Some(identity.revision))?;
+    // Every user begins with revision 0, so only the id shows that the user was created again.
+    let is_recreated = identity.id != before.id;
+    let revives_sessions = identity.session_generation < before.session_generation;
+    if is_recreated || revives_sessions {
+        return Err(Reason::IdentityChanged { name: name.clone() }.into());
+    }
+    identity.created = before.created;
+
+    let bytes_before = remove_record(cx, name)?;
+    let bytes = iam_usage::of_identity(&identity);
+    let is_guaranteed = bytes <= iam_usage::GUARANTEED_BYTES;
+    let limit = if is_guaranteed { StorageLimit::Waived } else { StorageLimit::Enforced };
+    iam_usage::resize(cx, name.account.as_ref(), bytes_before, bytes, limit)?;
+    if let Some(account) = &name.account {
+        // The count is not limited here: an existing user can always be restricted, even if that takes a new record.
+        account_number::update_counts(cx, account, |counts| counts.identities += 1)?;
+    }
+    add_links(cx, &identity)?;
+    Ok(write(cx, identity)?)
+}
+
+/// Whether a built-in policy, an identity or a user has this name, regardless of case.
+fn is_name_taken(cx: &ApplyContext, name: &IdentityName) -> Result<bool, Fatal> {
+    let is_built_in = name.kind == IdentityKind::Policy
+        && BUILT_IN_POLICIES.iter().any(|(known, _)| known.eq_ignore_ascii_case(&name.name));
+    if is_built_in || has_records(cx, &iam::any_case(name))? {
+        return Ok(true);
+    }
+    match name.user_name() {
+        Some(user) => user::exists_in_any_case(cx, &user),
+        None => Ok(false),
+    }
+}
+
+/// Writes the links from an identity's groups and policies, which must exist.
+fn add_links(cx: &mut ApplyContext, identity: &Identity) -> Result<(), ApplyError> {
+    for target in targets(identity) {
+        let is_built_in =
+            target.kind == IdentityKind::Policy && built_in_policy(&target.name).is_some();
+        if !is_built_in {
             existing(cx, &target, None)?;
         }
-        kv::put(&mut cx.txn, iam::link_key(&target, name), name)?;
+        kv::put(&mut cx.txn, iam::link_key(&target, &identity.name), &identity.name)?;
     }
-    Ok(write(cx, identity)?)
+    Ok(())
 }
 
 fn write(cx: &mut ApplyContext, mut identity: Identity) -> Result<CommandResponse, Fatal> {
@@ -66,25 +124,7 @@ fn write(cx: &mut ApplyContext, mut identity: Identity) -> Result<CommandRespons
     Ok(CommandResponse::Written { id, revision, created })
 }
 
-/// Rejects a name that is taken, regardless of case. For a user's identity, creates the user.
-fn create(
-    cx: &mut ApplyContext,
-    name: &IdentityName,
-    key: Option<KeyHash>,
-) -> Result<(), ApplyError> {
-    let taken = || Err(Reason::IdentityExists { name: name.clone() }.into());
-    let is_built_in = name.kind == IdentityKind::Policy
-        && BUILT_IN_POLICIES.iter().any(|(known, _)| known.eq_ignore_ascii_case(&name.name));
-    if is_built_in || kv::scan(&cx.txn, &iam::any_case(name)).next().transpose()?.is_some() {
-        return taken();
-    }
-    let Some(name) = name.user_name() else { return Ok(()) };
-    if user::exists_in_any_case(cx, &name)? {
-        return taken();
-    }
-    user::put(cx, &PutUser { name, role: Some(Role::Member), key, create: true }).map(drop)
-}
-
+/// Deletes an identity that no other identity names. A user's identity is deleted together with the user.
 pub(crate) fn delete(
     cx: &mut ApplyContext,
     name: &IdentityName,
@@ -98,7 +138,8 @@ pub(crate) fn delete(
         }
         return user::delete(cx, &user);
     }
-    if let Some((key, value)) = kv::scan(&cx.txn, &iam::links(name)).next().transpose()? {
+    if let Some(link) = kv::scan(&cx.txn, &iam::links(name)).next() {
+        let (key, value) = link?;
         let holder = kv::decode(&key, &value)?;
         return Err(Reason::IdentityInUse { name: name.clone(), holder }.into());
     }
@@ -106,22 +147,23 @@ pub(crate) fn delete(
     Ok(CommandResponse::Done)
 }
 
-/// Removes the record of an identity, if there is one, and the links from its groups and policies.
+/// Removes the record of an identity, and subtracts its bytes from the account's usage.
 pub(super) fn remove(cx: &mut ApplyContext, name: &IdentityName) -> Result<(), ApplyError> {
-    let bytes = unlink(cx, name)?;
+    let bytes = remove_record(cx, name)?;
     Ok(iam_usage::release(cx, name.account.as_ref(), bytes)?)
 }
 
-/// Like [`remove`], but returns the record's bytes instead of releasing them.
-fn unlink(cx: &mut ApplyContext, name: &IdentityName) -> Result<u64, ApplyError> {
+/// Removes the record of an identity, if there is one, and the links from its groups and policies. Returns the record's
+/// bytes, which the caller subtracts from the account's usage.
+fn remove_record(cx: &mut ApplyContext, name: &IdentityName) -> Result<u64, ApplyError> {
     let Some(identity) = iam::read(&cx.txn, name)? else { return Ok(0) };
     cx.txn.delete(iam::key(name).into_bytes());
     for target in targets(&identity) {
         cx.txn.delete(iam::link_key(&target, name).into_bytes());
     }
     if let Some(account) = &name.account {
-        account_number::reserve(cx, account, |record| {
-            record.identities = record.identities.saturating_sub(1);
+        account_number::update_counts(cx, account, |counts| {
+            counts.identities = counts.identities.saturating_sub(1);
         })?;
     }
     Ok(iam_usage::of_identity(&identity))
@@ -149,6 +191,7 @@ fn targets(identity: &Identity) -> impl Iterator<Item = IdentityName> {
     groups.chain(policies.iter().map(|policy| name.sibling(IdentityKind::Policy, policy)))
 }
 
+/// The identity, which must have `revision` if one is given.
 fn existing(
     cx: &ApplyContext,
     name: &IdentityName,
@@ -162,22 +205,27 @@ fn existing(
     Ok(identity)
 }
 
+/// Sets the APIs to which bucket policies apply.
 pub(crate) fn set_policies_bind(
     cx: &mut ApplyContext,
     bind: PoliciesBind,
 ) -> Result<CommandResponse, ApplyError> {
     kv::put(&mut cx.txn, iam::policies_bind_key(), &bind)?;
     // The setting travels with the cluster map, and clients keep the map with the highest epoch.
-    let record = cluster::existing(cx)?;
-    cluster::save_changed(cx, record)?;
+    cluster::advance_epoch(cx)?;
     Ok(CommandResponse::Done)
 }
 
 /// Prepares the directory for identities, when it is upgraded from the feature level `from`.
 pub(crate) fn upgrade(cx: &mut ApplyContext, from: u32) -> Result<(), Fatal> {
-    // A new cluster takes this path. It has no bucket policy yet, so nobody relies on one that binds S3 alone.
-    if from < level::BUCKET_CONFIGS && cx.has(kv::admin::cluster::key().as_bytes())? {
+    // Without bucket policies, as in a new cluster, nobody relies on a policy that binds S3 alone.
+    let predates_bucket_policies = from < level::BUCKET_CONFIGS;
+    if predates_bucket_policies && is_directory(cx)? {
         kv::put(&mut cx.txn, iam::policies_bind_key(), &PoliciesBind::All)?;
     }
     account_number::reserve_all(cx)
+}
+
+fn is_directory(cx: &ApplyContext) -> Result<bool, Fatal> {
+    cx.has(kv::admin::cluster::key().as_bytes())
 }

@@ -12,37 +12,53 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::{AccountName, KmsKey, KmsKeyRef, Sealed};
+use model::{AccountName, KmsKey, KmsKeyRef};
 
+/// Creates a key, or replaces the revision that the caller has read.
 pub(crate) fn put(cx: &mut ApplyContext, key: &KmsKey) -> Result<CommandResponse, ApplyError> {
     cluster::existing(cx)?;
     key.check().map_err(|_| Reason::InvalidKmsKey)?;
-    let (account, name) = (&key.account, key.name.clone());
-    let before = read::find_kms_key(&cx.txn, account, &KmsKeyRef::Name(name.clone()))?;
-    let (number, created) = match (before, key.revision) {
-        (None, 0) => (assign_number(cx, key)?, cx.date()),
-        (Some(_), 0) => return Err(Reason::KmsKeyExists { name }.into()),
-        (Some(before), revision) if revision == before.revision => {
-            if !keeps_versions(&before, key) {
-                return Err(Reason::InvalidKmsKey.into());
-            }
-            (before.number, before.created)
-        }
-        _ => return Err(Reason::KmsKeyChanged { name }.into()),
+    let is_new = key.revision == 0;
+    if is_new { create(cx, key.clone()) } else { replace(cx, key.clone()) }
+}
+
+fn create(cx: &mut ApplyContext, mut key: KmsKey) -> Result<CommandResponse, ApplyError> {
+    if find(cx, &key.account, &key.name)?.is_some() {
+        return Err(Reason::KmsKeyExists { name: key.name }.into());
+    }
+    key.number = assign_number(cx, &key)?;
+    key.created = cx.date();
+    write(cx, key)
+}
+
+fn replace(cx: &mut ApplyContext, mut key: KmsKey) -> Result<CommandResponse, ApplyError> {
+    let before = match find(cx, &key.account, &key.name)? {
+        Some(before) if before.revision == key.revision => before,
+        _ => return Err(Reason::KmsKeyChanged { name: key.name }.into()),
     };
-    let (mut key, revision) = (key.clone(), cx.index);
-    (key.number, key.revision, key.created) = (number, revision, created);
-    kv::put(&mut cx.txn, iam::kms_key(account, number), &KmsKeyRecord(key, None))?;
+    if !keeps_versions(&before, &key) {
+        return Err(Reason::InvalidKmsKey.into());
+    }
+    key.number = before.number;
+    key.created = before.created;
+    write(cx, key)
+}
+
+fn write(cx: &mut ApplyContext, mut key: KmsKey) -> Result<CommandResponse, ApplyError> {
+    key.revision = cx.index;
+    let KmsKey { number, revision, created, .. } = key;
+    kv::put(&mut cx.txn, iam::kms_key(&key.account, number), &KmsKeyRecord(key, None))?;
     Ok(CommandResponse::Written { id: number.into(), revision, created })
 }
 
-/// The key's number is not used again. A gateway that fills the key at the same time fails on the revision.
+/// Deletes a key under which no data can exist. Its number is not used again. A gateway that generates the key's first
+/// version at the same time is rejected, because the revision that it read is gone.
 pub(crate) fn delete(
     cx: &mut ApplyContext,
     account: &AccountName,
     name: &str,
 ) -> Result<CommandResponse, ApplyError> {
-    let key = read::find_kms_key(&cx.txn, account, &KmsKeyRef::Name(name.to_owned()))?;
+    let key = find(cx, account, name)?;
     let key = key.ok_or_else(|| Reason::NoSuchKmsKey { name: name.to_owned() })?;
     if !key.is_unused() {
         return Err(Reason::KmsKeyInUse { name: key.name }.into());
@@ -53,7 +69,8 @@ pub(crate) fn delete(
 }
 
 fn assign_number(cx: &mut ApplyContext, key: &KmsKey) -> Result<u32, ApplyError> {
-    let number = account_number::reserve(cx, &key.account, |record| record.kms_keys += 1)?.kms_keys;
+    let counts = account_number::update_counts(cx, &key.account, |counts| counts.kms_keys += 1)?;
+    let number = counts.kms_keys;
     if number > KmsKey::MAX_KEYS {
         return Err(Reason::TooManyKmsKeys { account: key.account.clone() }.into());
     }
@@ -61,11 +78,21 @@ fn assign_number(cx: &mut ApplyContext, key: &KmsKey) -> Result<u32, ApplyError>
     Ok(number)
 }
 
-/// Whether the objects under `before` stay readable. Only Vault rewraps a version.
+/// Whether the objects under `before` stay readable: every version must stay as it is, unless Vault has rewrapped it.
 fn keeps_versions(before: &KmsKey, after: &KmsKey) -> bool {
-    let is_kept =
-        |(old, new): (&Sealed, &Sealed)| old == new || (after.vault.is_some() && !new.0.is_empty());
-    before.vault == after.vault
-        && before.versions.len() <= after.versions.len()
-        && before.versions.iter().zip(&after.versions).all(is_kept)
+    if before.vault != after.vault || after.versions.len() < before.versions.len() {
+        return false;
+    }
+    before.versions.iter().zip(&after.versions).all(|(old, new)| {
+        let is_wrapped_by_vault = after.vault.is_some() && !new.0.is_empty();
+        old == new || is_wrapped_by_vault
+    })
+}
+
+fn find(
+    cx: &ApplyContext,
+    account: &AccountName,
+    name: &str,
+) -> Result<Option<KmsKey>, ApplyError> {
+    Ok(read::find_kms_key(&cx.txn, account, &KmsKeyRef::Name(name.to_owned()))?)
 }

@@ -1,6 +1,6 @@
-//! Suspends users and accounts.
+//! Suspends users, accounts, and the grants that policies give to an account.
 
-use super::{cluster, user};
+use super::{cluster, has_records, user};
 use crate::{
     CommandResponse, Fatal, SetSuspended, SuspensionTarget,
     error::ApplyError,
@@ -15,6 +15,7 @@ use crate::{
 };
 use model::{AccountName, IdentityKind, IdentityName};
 
+/// Begins or lifts a suspension. The record outlasts the suspension, and counts how often the target was suspended.
 pub(crate) fn set(
     cx: &mut ApplyContext,
     command: &SetSuspended,
@@ -44,8 +45,9 @@ pub(crate) fn set(
     Ok(CommandResponse::Done)
 }
 
-/// Earlier releases kept no record of an account's deletion, but its number stayed. So an account that has a number, and
-/// has no users and IAM roles left, counts as deleted.
+/// Suspends the grants to the accounts that were deleted before the upgrade. Earlier releases kept no record of a
+/// deletion, but the account's number stayed. So an account with a number, but without users or IAM roles, counts as
+/// deleted.
 pub(crate) fn suspend_grants_of_former_accounts(cx: &mut ApplyContext) -> Result<(), Fatal> {
     let mut accounts = Vec::new();
     for pair in kv::scan(&cx.txn, &iam::numbers()) {
@@ -55,20 +57,23 @@ pub(crate) fn suspend_grants_of_former_accounts(cx: &mut ApplyContext) -> Result
     suspend_unused_grants(cx, &accounts)
 }
 
-/// Suspends the grants to those of the accounts that have no users and IAM roles.
+/// Suspends the grants to each of the accounts that has neither users nor IAM roles.
 pub(crate) fn suspend_unused_grants(
     cx: &mut ApplyContext,
     accounts: &[AccountName],
 ) -> Result<(), Fatal> {
     let record = SuspensionRecord { is_suspended: true, count: 1, index: cx.index, reserved: None };
     for account in accounts {
-        let users = kv::admin::user::account_prefix(Some(account));
-        let roles =
-            iam::same_kind(&IdentityName::new(Some(account.clone()), IdentityKind::Role, ""));
-        let holder = kv::scan(&cx.txn, &users).chain(kv::scan(&cx.txn, &roles)).next();
-        if holder.transpose()?.is_none() {
+        if !has_users_or_roles(cx, account)? {
             kv::put(&mut cx.txn, suspension::grants_key(account), &record)?;
         }
     }
     Ok(())
+}
+
+fn has_users_or_roles(cx: &ApplyContext, account: &AccountName) -> Result<bool, Fatal> {
+    let users = kv::admin::user::account_prefix(Some(account));
+    let any_role = IdentityName::new(Some(account.clone()), IdentityKind::Role, "");
+    let roles = iam::same_kind(&any_role);
+    Ok(has_records(cx, &users)? || has_records(cx, &roles)?)
 }

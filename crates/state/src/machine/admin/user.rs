@@ -1,6 +1,6 @@
 //! Users.
 
-use super::{access_key, account_number, cluster, identity};
+use super::{access_key, account_number, cluster, has_records, identity};
 use crate::{
     CommandResponse, Fatal, PutUser,
     error::ApplyError,
@@ -20,41 +20,53 @@ use model::{IdentityName, Role, UserName, level};
 pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandResponse, ApplyError> {
     // Users are stored only in the directory, which holds the cluster's record.
     cluster::existing(cx)?;
-    let name = &command.name;
-    let record = match (find(cx, name)?, command.create) {
-        (Some(_), true) => {
-            return Err(Reason::UserExists { user: name.clone() }.into());
-        }
-        (None, false) => return Err(missing(name).into()),
-        (Some(before), false) => {
-            let role = command.role.unwrap_or(before.role);
-            if role != Role::Operator {
-                check_not_last_operator(cx, name, &before)?;
-            }
-            let key = command.key.clone().unwrap_or_else(|| before.key_hash.clone());
-            if (role, &key) == (before.role, &before.key_hash) {
-                return Ok(CommandResponse::Done);
-            }
-            UserRecord { role, key_hash: key, revision: cx.index, changed: cx.date(), ..before }
-        }
-        (None, true) => {
-            let (Some(role), Some(key)) = (command.role, command.key.clone()) else {
-                return Err(Reason::IncompleteUser.into());
-            };
-            if let Some(account) = name.account()
-                && cx.partition.feature_level >= level::IAM
-            {
-                account_number::reserve(cx, account, |_| ())?;
-            }
-            add_to_index(cx, name)?;
-            let now = cx.date();
-            UserRecord { role, key_hash: key, revision: cx.index, created: now, changed: now }
-        }
-    };
-    name.check_role(record.role)
-        .map_err(|_| Reason::WrongRole { user: name.clone(), role: record.role })?;
-    kv::put(&mut cx.txn, user::key(name), &record)?;
+    if command.create {
+        create(cx, command)?;
+    } else {
+        update(cx, command)?;
+    }
     Ok(CommandResponse::Done)
+}
+
+fn create(cx: &mut ApplyContext, command: &PutUser) -> Result<(), ApplyError> {
+    let name = &command.name;
+    if find(cx, name)?.is_some() {
+        return Err(Reason::UserExists { user: name.clone() }.into());
+    }
+    let role = command.role.ok_or(Reason::IncompleteUser)?;
+    let key_hash = command.key.clone().ok_or(Reason::IncompleteUser)?;
+    if let Some(account) = name.account()
+        && cx.partition.feature_level >= level::IAM
+    {
+        account_number::reserve(cx, account)?;
+    }
+    add_to_index(cx, name)?;
+    let now = cx.date();
+    let record = UserRecord { role, key_hash, revision: cx.index, created: now, changed: now };
+    save(cx, name, &record)
+}
+
+fn update(cx: &mut ApplyContext, command: &PutUser) -> Result<(), ApplyError> {
+    let name = &command.name;
+    let before = existing(cx, name)?;
+    let role = command.role.unwrap_or(before.role);
+    if role != Role::Operator {
+        check_not_last_operator(cx, name, &before)?;
+    }
+    let key_hash = command.key.clone().unwrap_or_else(|| before.key_hash.clone());
+    if role == before.role && key_hash == before.key_hash {
+        return Ok(());
+    }
+    let record = UserRecord { role, key_hash, revision: cx.index, changed: cx.date(), ..before };
+    save(cx, name, &record)
+}
+
+/// Writes a user's record, if the role is possible for a user of this name.
+fn save(cx: &mut ApplyContext, name: &UserName, record: &UserRecord) -> Result<(), ApplyError> {
+    if name.check_role(record.role).is_err() {
+        return Err(Reason::WrongRole { user: name.clone(), role: record.role }.into());
+    }
+    Ok(kv::put(&mut cx.txn, user::key(name), record)?)
 }
 
 /// Removes a user with its access keys, its identity and its suspension.
@@ -88,19 +100,26 @@ fn add_to_index(cx: &mut ApplyContext, name: &UserName) -> Result<(), Fatal> {
 
 /// Indexes the users that predate the upgrade.
 pub(crate) fn index_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
-    let names = kv::scan(&cx.txn, &user::all()).map(|pair| user::name(&pair?.0));
-    let names: Vec<_> = names.collect::<Result<_, Fatal>>()?;
-    names.iter().try_for_each(|name| add_to_index(cx, name))
+    let mut names = Vec::new();
+    for pair in kv::scan(&cx.txn, &user::all()) {
+        let (key, _) = pair?;
+        names.push(user::name(&key)?);
+    }
+    for name in &names {
+        add_to_index(cx, name)?;
+    }
+    Ok(())
 }
 
 /// Whether a user exists whose name differs from `name` at most in case.
 pub(super) fn exists_in_any_case(cx: &ApplyContext, name: &UserName) -> Result<bool, Fatal> {
     if has_index(cx) {
         let same_name = user::any_case(name.account(), name.user());
-        return Ok(kv::scan(&cx.txn, &same_name).next().transpose()?.is_some());
+        return has_records(cx, &same_name);
     }
     for pair in kv::scan(&cx.txn, &user::account_prefix(name.account())) {
-        if user::name(&pair?.0)?.user().eq_ignore_ascii_case(name.user()) {
+        let (key, _) = pair?;
+        if user::name(&key)?.user().eq_ignore_ascii_case(name.user()) {
             return Ok(true);
         }
     }
@@ -114,19 +133,24 @@ pub(super) fn check_not_last_operator(
     name: &UserName,
     record: &UserRecord,
 ) -> Result<(), ApplyError> {
-    if record.role != Role::Operator {
-        return Ok(());
+    if record.role == Role::Operator && !has_other_active_operator(cx, name)? {
+        return Err(Reason::LastOperator { user: name.clone() }.into());
     }
-    let key = user::key(name).into_bytes();
+    Ok(())
+}
+
+fn has_other_active_operator(cx: &ApplyContext, name: &UserName) -> Result<bool, ApplyError> {
+    let own_key = user::key(name).into_bytes();
+    // Operators belong to no account.
     for pair in kv::scan(&cx.txn, &user::account_prefix(None)) {
-        let (other, value) = pair.map_err(crate::Fatal::from)?;
-        let record: UserRecord = kv::decode(&other, &value)?;
-        if other != key && record.role == Role::Operator && !is_suspended(cx, &user::name(&other)?)?
-        {
-            return Ok(());
+        let (key, value) = pair?;
+        let record: UserRecord = kv::decode(&key, &value)?;
+        let is_other_operator = key != own_key && record.role == Role::Operator;
+        if is_other_operator && !is_suspended(cx, &user::name(&key)?)? {
+            return Ok(true);
         }
     }
-    Err(Reason::LastOperator { user: name.clone() }.into())
+    Ok(false)
 }
 
 /// Whether the user itself is suspended, whatever its account is.
@@ -135,13 +159,9 @@ pub(super) fn is_suspended(cx: &ApplyContext, name: &UserName) -> Result<bool, A
 }
 
 pub(super) fn existing(cx: &ApplyContext, name: &UserName) -> Result<UserRecord, ApplyError> {
-    Ok(find(cx, name)?.ok_or_else(|| missing(name))?)
+    Ok(find(cx, name)?.ok_or_else(|| Reason::NoSuchUser { user: name.clone() })?)
 }
 
 fn find(cx: &ApplyContext, name: &UserName) -> Result<Option<UserRecord>, ApplyError> {
     Ok(kv::get(&cx.txn, user::key(name).as_bytes())?)
-}
-
-fn missing(name: &UserName) -> Reason {
-    Reason::NoSuchUser { user: name.clone() }
 }
