@@ -15,7 +15,7 @@ use crate::{
     machine::{
         ApplyContext,
         chunks::{
-            extents::{self, VersionRef},
+            extents::{self, CheckedExtents, VersionRef},
             remove, transitions,
         },
         containers::container,
@@ -30,6 +30,7 @@ use crate::{
 use model::{Hash, Method, Rules};
 use std::slice;
 
+/// Replaces the data of a version without parts, or of one part of a version.
 pub(crate) fn heal(
     cx: &mut ApplyContext,
     command: &HealData,
@@ -49,37 +50,59 @@ pub(crate) fn heal(
     Ok(CommandResponse::Done)
 }
 
+/// Gives a version without a hash the one that its mirror has computed, so that healing can recognize the data later.
+/// Does nothing if the data has changed since the time `modified`.
 pub(crate) fn record_mirror_hash(
     cx: &mut ApplyContext,
     at: &VersionKey,
     hash: Hash,
     modified: u64,
 ) -> Result<CommandResponse, ApplyError> {
-    let found = version::exact(&cx.txn, &at.container, &at.object, at.version)?;
-    let needs_hash = |record: &VersionRecord| {
-        matches!(record.body, VersionBody::Extents(_))
-            && record.hash.or(record.mirror_hash).is_none()
-            && had_present_data_at(record, modified)
+    let Some(mut record) = version::exact(&cx.txn, &at.container, &at.object, at.version)? else {
+        return Ok(CommandResponse::Done);
     };
-    let Some(mut record) = found.filter(needs_hash) else { return Ok(CommandResponse::Done) };
-    if record.links.is_some() {
+    let needs_hash =
+        matches!(record.body, VersionBody::Extents(_)) && known_hash(&record).is_none();
+    if !needs_hash || !is_data_unchanged_since(&record, modified) {
+        return Ok(CommandResponse::Done);
+    }
+    let is_format1 = record.links.is_none();
+    if is_format1 {
+        upgrade_with_mirror_hash(cx, at, hash)?;
+    } else {
         record.mirror_hash = Some(hash);
         extents::write_version(cx, VersionRef::from(at), &record)?;
-    } else if container::writable(cx, &at.container).is_ok() {
-        // Format 1 has no place for the hash, and only a change of the object converts it.
-        let object = ObjectAddress { container: &at.container, name: &at.object };
-        revisions::edit(cx, object, Rules::S3, |cx, revisions| {
-            if let Some((version, mut record)) = revisions.find(cx, at.version)? {
-                record.mirror_hash = Some(hash);
-                revisions.change(cx, (version, record), None)?;
-            }
-            Ok(())
-        })?;
     }
     Ok(CommandResponse::Done)
 }
 
-fn had_present_data_at(record: &VersionRecord, modified: u64) -> bool {
+/// A record of format 1 has no place for the hash, and only a change of the object upgrades it. So the hash is dropped
+/// if the container is not writable.
+fn upgrade_with_mirror_hash(
+    cx: &mut ApplyContext,
+    at: &VersionKey,
+    hash: Hash,
+) -> Result<(), ApplyError> {
+    if container::writable(cx, &at.container).is_err() {
+        return Ok(());
+    }
+    let object = ObjectAddress { container: &at.container, name: &at.object };
+    revisions::edit(cx, object, Rules::S3, |cx, revisions| {
+        if let Some((version, mut record)) = revisions.find(cx, at.version)? {
+            record.mirror_hash = Some(hash);
+            revisions.change(cx, (version, record), None)?;
+        }
+        Ok(())
+    })?;
+    Ok(())
+}
+
+fn known_hash(record: &VersionRecord) -> Option<Hash> {
+    record.hash.or(record.mirror_hash)
+}
+
+/// Whether `modified` is the time of the version's last change, or of the last change of its data.
+fn is_data_unchanged_since(record: &VersionRecord, modified: u64) -> bool {
     record.modified == modified || record.data_modified == Some(modified)
 }
 
@@ -88,23 +111,12 @@ fn heal_whole(
     command: &HealData,
     mut record: VersionRecord,
 ) -> Result<(), ApplyError> {
-    let recorded = record.hash.or(record.mirror_hash);
-    let is_same = match recorded {
-        Some(hash) => hash == command.hash,
-        None => had_present_data_at(&record, command.modified),
-    };
-    if !is_same || record.is_drained() || record.is_marker() {
-        return Err(other_data(command).into());
-    }
-    if recorded.is_none() {
-        lock::permit(cx, (&command.at.object, command.at.version), &record, false)?;
-    }
-    let weakens = pack::weakens(cx, &record, command.extent.method, lock::Rating::ByParity)?;
-    permit(cx, command, &record, weakens || has_less_parity(command, record.method()))?;
-    let target = VersionRef::from(&command.at);
-    let blob = command.extent.blob;
-    let extent = slice::from_ref(&command.extent);
-    let added = extents::check_data(cx, target.container, &blob, extent, record.size)?;
+    check_same_data(cx, command, &record)?;
+    let weakens = pack::weakens(cx, &record, command.extent.method, lock::Rating::ByParity)?
+        || has_less_parity(command, record.method());
+    permit_new_code(cx, command, &record, weakens)?;
+    let added = check_new_extent(cx, command, record.size)?;
+
     inline::release(cx, &record, command.delete_grace)?;
     for old in record.extents() {
         remove::extent(cx, old, command.delete_grace)?;
@@ -112,9 +124,30 @@ fn heal_whole(
     for old in record.blobs() {
         remove::disown(cx, &old)?;
     }
-    record.blob = blob;
+
+    let target = VersionRef::from(&command.at);
+    record.blob = command.extent.blob;
     record.body = VersionBody::Extents(extents::write(cx, target, &[], &added)?);
     Ok(extents::write_version(cx, target, &record)?)
+}
+
+/// Checks that the new bytes are those of the version: by their hash, or else by the time of modification.
+fn check_same_data(
+    cx: &ApplyContext,
+    command: &HealData,
+    record: &VersionRecord,
+) -> Result<(), Reason> {
+    if record.is_drained() || record.is_marker() {
+        return Err(other_data(command));
+    }
+    match known_hash(record) {
+        Some(hash) if hash == command.hash => Ok(()),
+        // A time does not prove that the bytes stay the same, so the version must not be locked.
+        None if is_data_unchanged_since(record, command.modified) => {
+            lock::permit(cx, (&command.at.object, command.at.version), record, false)
+        }
+        _ => Err(other_data(command)),
+    }
 }
 
 fn heal_part(
@@ -123,35 +156,55 @@ fn heal_part(
     mut record: VersionRecord,
     id: PartId,
 ) -> Result<(), ApplyError> {
-    let sizes = Vec::from_iter(layout::referenced(&cx.txn, &id.upload)?.sizes());
-    if !sizes.iter().any(|(number, _)| *number == id.number) {
+    let layout = layout::referenced(&cx.txn, &id.upload)?;
+    let has_part = layout.sizes().any(|(number, _)| number == id.number);
+    if !has_part {
         return Err(other_data(command).into());
     }
+    replace_part_data(cx, command, &record, id)?;
+
+    // The version record shows the code of its first part with data.
+    let first_with_data = layout.sizes().find(|(_, size)| *size > 0);
+    let is_first = first_with_data.is_some_and(|(number, _)| number == id.number);
+    if is_first && let VersionBody::Parts { method, .. } = &mut record.body {
+        *method = Some(command.extent.method);
+        extents::write_version(cx, VersionRef::from(&command.at), &record)?;
+    }
+    Ok(())
+}
+
+fn replace_part_data(
+    cx: &mut ApplyContext,
+    command: &HealData,
+    record: &VersionRecord,
+    id: PartId,
+) -> Result<(), ApplyError> {
     let mut part: PartRecord = kv::required(&cx.txn, &part::key(id))?;
-    let old = match part.extent.take() {
-        Some(old) if part.hash == command.hash => old,
-        _ => return Err(other_data(command).into()),
-    };
-    permit(cx, command, &record, has_less_parity(command, Some(old.method)))?;
-    let target = VersionRef::from(&command.at);
-    let blob = command.extent.blob;
-    let extent = slice::from_ref(&command.extent);
-    let added = extents::check_data(cx, target.container, &blob, extent, old.bytes)?;
+    if part.hash != command.hash {
+        return Err(other_data(command).into());
+    }
+    let old = part.extent.take().ok_or_else(|| other_data(command))?;
+    let weakens = has_less_parity(command, Some(old.method));
+    permit_new_code(cx, command, record, weakens)?;
+    let added = check_new_extent(cx, command, old.bytes)?;
+
     let owner: BlobOwner = kv::required(&cx.txn, &owner::key(&old.blob))?;
     remove::extent(cx, &old, command.delete_grace)?;
     remove::disown(cx, &old.blob)?;
-    part.extent = extents::write(cx, target, &[], &added)?.pop();
-    kv::put(&mut cx.txn, owner::key(&blob), &owner)?;
-    kv::put(&mut cx.txn, part::key(id), &part)?;
 
-    let first = sizes.iter().find(|(_, size)| *size > 0);
-    if let VersionBody::Parts { method, .. } = &mut record.body
-        && first.is_some_and(|(number, _)| *number == id.number)
-    {
-        *method = Some(command.extent.method);
-        extents::write_version(cx, target, &record)?;
-    }
-    Ok(())
+    part.extent = extents::write(cx, VersionRef::from(&command.at), &[], &added)?.pop();
+    // `extents::write` has made the version the owner of the new blob, but the owner must be the part.
+    kv::put(&mut cx.txn, owner::key(&command.extent.blob), &owner)?;
+    Ok(kv::put(&mut cx.txn, part::key(id), &part)?)
+}
+
+fn check_new_extent<'a>(
+    cx: &ApplyContext,
+    command: &'a HealData,
+    size: u64,
+) -> Result<CheckedExtents<'a>, ApplyError> {
+    let extent = &command.extent;
+    extents::check_data(cx, &command.at.container, &extent.blob, slice::from_ref(extent), size)
 }
 
 fn has_less_parity(command: &HealData, old: Option<Method>) -> bool {
@@ -159,7 +212,7 @@ fn has_less_parity(command: &HealData, old: Option<Method>) -> bool {
 }
 
 /// The state machine cannot know that the old data is lost, so healing must not weaken a locked version either.
-fn permit(
+fn permit_new_code(
     cx: &ApplyContext,
     command: &HealData,
     record: &VersionRecord,

@@ -24,8 +24,11 @@ use model::{
     CurrentVersion, Description, Foreign, PolicyName, Protection, Version, VersionAttributes,
 };
 
+/// The longest version id or ETag that an imported version keeps from its former store.
 const MAX_FOREIGN_BYTES: usize = 1024;
 
+/// Changes one object of a replica: removes revisions, writes one, and sets the current version. If the removals are
+/// too much work, the command does only some of them, and must be repeated.
 pub(crate) fn sync(
     cx: &mut ApplyContext,
     command: &SyncObject,
@@ -35,64 +38,89 @@ pub(crate) fn sync(
     if command.remove.len() > MAX_REMOVED as usize {
         return Err(Reason::TooManySyncedRemovals.into());
     }
-    let used = commit::quota_bytes(&container);
+    let used_before = commit::quota_bytes(&container);
     let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
+    // Governance retentions yield to the source.
     revisions.bypass = true;
     let complete = remove_listed(cx, &mut revisions, command)?;
     if complete {
-        if let Some(SyncedVersion { attributes, body }) = &command.write {
-            check(cx, &revisions, attributes)?;
-            match body {
-                Some(body) => {
-                    let current = revisions.keeping_current(attributes.version);
-                    // The version returns at once, so no history is lost.
-                    let lost_history = revisions.container.lost_history.clone();
-                    remove(cx, &mut revisions, attributes.version, command.delete_grace)?;
-                    revisions.container.lost_history = lost_history;
-                    insert(cx, &mut revisions, attributes, body, used)?;
-                    revisions.set_current(cx, current)?;
-                }
-                None => update(cx, &mut revisions, attributes)?,
-            }
+        if let Some(synced) = &command.write {
+            write(cx, &mut revisions, synced, used_before, command.delete_grace)?;
         }
         revisions.set_current(cx, command.current)?;
     }
+    // The source's clock may be ahead, and a rewind skips what is later than the container's last change.
     container.modified = last_change(cx, &container).max(latest_time(cx.date(), command));
     container::save(cx, object.container, &container)?;
     Ok(CommandResponse::Progress { complete })
 }
 
-/// The date of a replica's last change, which is now or, by the source's clock, up to a day later.
-pub(super) fn last_change(cx: &ApplyContext, container: &ContainerRecord) -> u64 {
-    let now = cx.latest_date(container);
-    let is_wrong = container.modified > now.saturating_add(snapshot::MAX_VERSION_LEAD);
-    if is_wrong && cx.has_dates() { now } else { container.modified.max(now) }
+/// Writes a revision in place of any with its number. Without a body, only updates the attributes of the existing one.
+fn write(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    synced: &SyncedVersion,
+    used_before: u64,
+    grace: u64,
+) -> Result<(), ApplyError> {
+    let attributes = &synced.attributes;
+    check(cx, revisions, attributes)?;
+    let Some((policy, body)) = &synced.body else {
+        return update(cx, revisions, attributes);
+    };
+    // The version returns at once, so its removal must neither change the current version nor count as lost history.
+    let current = revisions.keeping_current(attributes.version);
+    let lost_history = revisions.container.lost_history.clone();
+    remove(cx, revisions, attributes.version, grace)?;
+    revisions.container.lost_history = lost_history;
+    insert(cx, revisions, attributes, policy, body, used_before)?;
+    revisions.set_current(cx, current)?;
+    Ok(())
 }
 
-/// The source's clock may be ahead, and a rewind skips what is later than the container's last change.
+/// The new `modified` of a replica that changes now. A later date stays, because the source's clock may be ahead. A
+/// date that is more than a day ahead comes from a wrong clock, and is replaced.
+pub(super) fn last_change(cx: &ApplyContext, container: &ContainerRecord) -> u64 {
+    let now = cx.latest_date(container);
+    let is_too_far_ahead = container.modified > now.saturating_add(snapshot::MAX_VERSION_LEAD);
+    if is_too_far_ahead && cx.has_dates() { now } else { container.modified.max(now) }
+}
+
+/// The latest time that the command carries, but at least `now` and at most a day later.
 fn latest_time(now: u64, command: &SyncObject) -> u64 {
-    let attributes = command.write.as_ref().map(|write| &write.attributes);
-    let mut time = attributes.map_or(0, |new| new.created.max(new.modified));
+    let mut time = now;
+    if let Some(SyncedVersion { attributes, .. }) = &command.write {
+        time = time.max(attributes.created).max(attributes.modified);
+    }
     if let CurrentVersion::Version { since: Some(since), .. } = command.current {
         time = time.max(since);
     }
-    time.clamp(now, now.saturating_add(snapshot::MAX_VERSION_LEAD))
+    time.min(now.saturating_add(snapshot::MAX_VERSION_LEAD))
 }
 
-/// Returns whether all were removed. The current version goes last, in the same command that writes its successor.
+/// Removes the revisions that the command lists, the oldest first. Returns false if that is too much work for one
+/// command.
 fn remove_listed(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
     command: &SyncObject,
 ) -> Result<bool, ApplyError> {
     let current = revisions.marked_current(cx)?.map(|(version, _)| version);
-    let (mut versions, mut cost) = (command.remove.clone(), 0);
-    versions.sort_by_key(|version| (Some(*version) == current, *version));
-    for version in versions {
-        if cost > MAX_REMOVED_METACHUNKS && Some(version) != current {
+    let mut noncurrent = command.remove.clone();
+    noncurrent.retain(|version| Some(*version) != current);
+    noncurrent.sort_unstable();
+    let mut cost = 0;
+    for version in noncurrent {
+        if cost > MAX_REMOVED_METACHUNKS {
             return Ok(false);
         }
         cost += remove(cx, revisions, version, command.delete_grace)?;
+    }
+    // The current version goes last, whatever it costs, in the same command that writes its successor.
+    if let Some(current) = current
+        && command.remove.contains(&current)
+    {
+        remove(cx, revisions, current, command.delete_grace)?;
     }
     Ok(true)
 }
@@ -104,12 +132,13 @@ fn remove(
     version: Version,
     grace: u64,
 ) -> Result<u64, ApplyError> {
-    let Some(mut revision) = revisions.find(cx, version)? else { return Ok(0) };
-    if std::mem::take(&mut revision.1.lock.hold) {
-        revisions.change(cx, revision.clone(), None)?;
+    let Some((version, mut record)) = revisions.find(cx, version)? else { return Ok(0) };
+    if record.lock.hold {
+        record.lock.hold = false;
+        revisions.change(cx, (version, record.clone()), None)?;
     }
-    let cost = removal_cost(&revision.1);
-    revisions.remove(cx, revision, NextCurrent::None, grace)?;
+    let cost = removal_cost(&record);
+    revisions.remove(cx, (version, record), NextCurrent::None, grace)?;
     Ok(cost)
 }
 
@@ -118,49 +147,70 @@ fn check(
     revisions: &ObjectRevisions,
     attributes: &VersionAttributes,
 ) -> Result<(), ApplyError> {
-    let VersionAttributes { version, created, modified, .. } = *attributes;
-    if version == Version(0) {
+    if attributes.version == Version(0) {
         return Err(Reason::VersionZero.into());
     }
-    // The limit does not move with the highest number, or each write could add another day.
-    let latest =
-        if cx.has_dates() { created.max(modified) } else { version.0.max(created).max(modified) };
-    if latest > cx.now().saturating_add(snapshot::MAX_VERSION_LEAD) {
-        return Err(Reason::VersionInFuture { version }.into());
-    }
+    check_not_in_future(cx, attributes)?;
     validate::description(&attributes.description)?;
     lock::check_copied(revisions.container, attributes.lock)?;
+    check_foreign(cx, revisions.object, attributes)
+}
+
+fn check_not_in_future(cx: &ApplyContext, attributes: &VersionAttributes) -> Result<(), Reason> {
+    let VersionAttributes { version, created, modified, .. } = *attributes;
+    let mut latest = created.max(modified);
+    // A version's number is a log time of the source, which counts as a date only below feature level 13.
+    if !cx.has_dates() {
+        latest = latest.max(version.0);
+    }
+    // The limit follows log time. If it followed the highest version number, each write could add another day.
+    if latest > cx.now().saturating_add(snapshot::MAX_VERSION_LEAD) {
+        return Err(Reason::VersionInFuture { version });
+    }
+    Ok(())
+}
+
+/// Checks the id and the ETag that a version had in another store. The id must name no other version of the object.
+fn check_foreign(
+    cx: &ApplyContext,
+    object: ObjectAddress,
+    attributes: &VersionAttributes,
+) -> Result<(), ApplyError> {
     let Foreign { id, etag } = &attributes.foreign;
-    let fits = |text: &String| (1..=MAX_FOREIGN_BYTES).contains(&text.len());
-    if !id.iter().chain(etag).all(fits) || id.as_deref() == Some("null") {
+    let fits = |text: &str| (1..=MAX_FOREIGN_BYTES).contains(&text.len());
+    let is_id_valid = id.as_deref().is_none_or(|id| fits(id) && id != "null");
+    let is_etag_valid = etag.as_deref().is_none_or(fits);
+    if !is_id_valid || !is_etag_valid {
         return Err(Reason::InvalidForeignId { max: MAX_FOREIGN_BYTES }.into());
     }
-    let ObjectAddress { container, name } = revisions.object;
     if let Some(id) = id
-        && let Some(other) = alias::read(&cx.txn, container, name, id)?
-        && other != version
+        && let Some(other) = alias::read(&cx.txn, object.container, object.name, id)?
+        && other != attributes.version
     {
-        return Err(Reason::DuplicateAlias { object: name.clone(), version: other }.into());
+        return Err(Reason::DuplicateAlias { object: object.name.clone(), version: other }.into());
     }
     Ok(())
 }
 
 fn with_attributes(record: VersionRecord, attributes: &VersionAttributes) -> StoredRevision {
     let VersionAttributes { version, created, modified, delete_at, .. } = *attributes;
+    // A delete marker takes no lock.
     let lock = if record.is_marker() { record.lock } else { attributes.lock };
     let foreign = attributes.foreign.clone();
     (version, VersionRecord { created, modified, delete_at, lock, foreign, ..record })
 }
 
-/// Writes a new revision. `used` is the container's usage before the command.
+/// Writes a new revision. `used_before` is the container's usage before the command.
 fn insert(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
     attributes: &VersionAttributes,
-    (policy, body): &(PolicyName, ImportBody),
-    used: u64,
+    policy: &PolicyName,
+    body: &ImportBody,
+    used_before: u64,
 ) -> Result<(), ApplyError> {
     let VersionAttributes { version, null, description, protection, .. } = attributes.clone();
+    // The record begins as a delete marker without dates, and then gets its body and its attributes.
     let empty = (version, VersionRecord::marker(policy.clone(), 0, 0));
     let authenticated = cx.is_authenticated(&protection);
     let record = snapshot::with_body(
@@ -170,7 +220,7 @@ fn insert(
         body,
         authenticated,
     )?;
-    commit::check_quota(revisions.container, record.clear_size(), used)?;
+    commit::check_quota(revisions.container, record.clear_size(), used_before)?;
     revisions.import(cx, with_attributes(record, attributes), description, (null, None))?;
     if !protection.is_empty() {
         revisions.protect(cx, version, protection)?;
@@ -188,18 +238,28 @@ fn update(
     let name = revisions.object.name;
     let missing = || Reason::NoSuchVersion { object: name.clone(), version };
     let revision = revisions.find(cx, version)?.ok_or_else(missing)?;
-    let tags = description.tags.clone();
-    let retagged = Description { tags, ..revisions.description(cx, &revision)? };
+    let old_description = revisions.description(cx, &revision)?;
     let encryption = revisions.protection(cx, &revision)?.encryption;
     let (_, record) = revision;
-    if description != retagged
-        || (attributes.created, &attributes.foreign.id) != (record.created, &record.foreign.id)
-        || !lock::extends(record.lock.retention, attributes.lock.retention)
-    {
+    if !is_allowed_under_retention(&record, old_description, attributes) {
         lock::permit_retention(cx, (name, version), &record, true)?;
     }
-    let description = (!record.is_marker()).then_some(description);
+    let description = if record.is_marker() { None } else { Some(description) };
     revisions.change(cx, with_attributes(record, attributes), description)?;
+    // The data stays, so its encryption must stay too.
     revisions.protect(cx, version, Protection { encryption, ..protection })?;
     Ok(revisions.set_null(cx, version, null)?)
+}
+
+/// Whether a client could make this change to a version under a retention: other tags, or a longer retention.
+fn is_allowed_under_retention(
+    old: &VersionRecord,
+    old_description: Description,
+    new: &VersionAttributes,
+) -> bool {
+    let with_new_tags = Description { tags: new.description.tags.clone(), ..old_description };
+    new.description == with_new_tags
+        && new.created == old.created
+        && new.foreign.id == old.foreign.id
+        && lock::extends(old.lock.retention, new.lock.retention)
 }
