@@ -1,5 +1,6 @@
-//! Commands of replication: `rule` and `job` at a source, `replica` and `sync` at a replica.
+//! Commands of replication: `rule`, `job` and `comparison` at a source, `replica` and `sync` at a replica.
 
+mod comparison;
 pub(super) mod data_check;
 pub(super) mod heal;
 pub(crate) mod job;
@@ -15,7 +16,8 @@ use crate::{
 };
 use model::ContainerId;
 
-/// The container, even if it is frozen, in the format that can store its role.
+/// The container that a command addresses, even if it is frozen. A record of format 1 is upgraded, because that format
+/// cannot store the container's role in replication.
 pub(super) fn addressed(
     cx: &ApplyContext,
     id: &ContainerId,

@@ -19,6 +19,7 @@ pub(crate) fn request(
     let response = rule::set(cx, &verify)?;
     let mut record: source::SourceRecord = kv::required(&cx.txn, &source::key(id))?;
     let mut check = DataCheck::default();
+    // A comparison's number is the log index of its start.
     check.number = cx.index;
     check.reads_data = true;
     record.data_check = Some((check, None));
@@ -34,9 +35,12 @@ pub(crate) fn record(
     added: &DataCheck,
 ) -> Result<CommandResponse, ApplyError> {
     let mut record = source::running(&cx.txn, id, Some(holder))?;
-    if record.comparison.as_ref().is_none_or(|running| running.number != added.number) {
+    let is_running =
+        record.comparison.as_ref().is_some_and(|comparison| comparison.number == added.number);
+    if !is_running {
         return Ok(CommandResponse::Done);
     }
+    // The stored totals may still be those of an earlier comparison.
     let mut check = match record.data_check {
         Some((check, _)) if check.number == added.number => check,
         _ => DataCheck::default(),

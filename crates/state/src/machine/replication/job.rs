@@ -1,5 +1,11 @@
-//! The steps of a replication job.
+//! The steps of a replication job. In each *turn*, a gateway takes the job's lease, connects to the target, sends or
+//! compares objects, and releases the lease.
+//!
+//! A *checkpoint* is a log time that the source records and then sends to its replica. If the two disagree about their
+//! checkpoints, one of them was rolled back. `discard` is an operator's permission to remove data that only the target
+//! has.
 
+use super::comparison;
 use crate::{
     CommandResponse, Fatal, RecordReplication,
     error::ApplyError,
@@ -7,7 +13,7 @@ use crate::{
         self,
         replication::{
             peers,
-            queue::{self, Queue},
+            queue::Queue,
             source::{self, SourceRecord},
         },
     },
@@ -15,93 +21,159 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    ChangeOutcome, ComparedRange, Comparison, ContainerId, MAX_STEP_NAMES, PauseReason, Peer,
-    ReplicationFailure, ReplicationMode, ReplicationStep,
+    ChangeOutcome, Checkpoints, ContainerId, MAX_STEP_NAMES, PauseReason, Peer, ReplicationFailure,
+    ReplicationMode, ReplicationStep,
 };
-
-/// Maximum number of differing names that a comparison keeps.
-const MAX_LISTED_NAMES: usize = 20;
 
 pub(crate) fn record(
     cx: &mut ApplyContext,
-    RecordReplication { container: id, holder, step }: &RecordReplication,
+    command: &RecordReplication,
 ) -> Result<CommandResponse, ApplyError> {
-    let (now, takes) = (cx.now(), matches!(step, ReplicationStep::Take { .. }));
-    let mut record = source::running(&cx.txn, id, (!takes).then_some(*holder))?;
-    if takes && record.due(&Queue::read(&cx.txn, id)?) > now {
-        return Err(Reason::JobNotAvailable.into());
+    let id = &command.container;
+    let mut record = available_job(cx, command)?;
+    if !is_valid(&command.step, &record) {
+        return Err(Reason::InvalidReplicationStep.into());
     }
-    match step {
+    match &command.step {
         ReplicationStep::Take { lease } | ReplicationStep::Renew { lease } => {
-            check(*lease <= MAX_JOB_LEASE)?;
-            record.lease(Some(*holder), now.saturating_add(*lease));
+            record.lease(Some(command.holder), cx.now().saturating_add(*lease));
         }
         ReplicationStep::Opened { peer, checkpoints } => {
-            let history = peers::read(&cx.txn, id, *peer)?;
-            // `discard` gives up the checkpoints from before the next connection. A disk image may keep the flag.
-            let is_outdated = checkpoints.received > history.issued
-                && (!record.discard || record.target.is_some());
-            if is_outdated || (checkpoints.required > history.received && !record.discard) {
-                record.set_paused(PauseReason::Diverged);
-            } else if checkpoints.received < history.settled {
-                compare(cx, &mut record, true);
-            }
+            detect_rollback(cx, id, &mut record, *peer, *checkpoints)?;
         }
-        ReplicationStep::Connected { mode, peer } => connect(cx, id, &mut record, (*mode, *peer))?,
+        ReplicationStep::Connected { mode, peer } => connect(cx, id, &mut record, *mode, *peer)?,
         ReplicationStep::Settle(outcomes) => {
-            check(outcomes.len() <= MAX_STEP_NAMES && record.target.is_some())?;
             settle(cx, id, &record, outcomes)?;
-            if outcomes.iter().any(|outcome| outcome.failure.is_none()) {
+            let is_any_sent = outcomes.iter().any(|outcome| outcome.failure.is_none());
+            if is_any_sent {
                 record.failed_turns = 0;
                 require_checkpoint(cx, id, &record)?;
             }
-            record.confirmed = now;
+            record.confirmed = cx.now();
         }
         ReplicationStep::Compare if record.comparison.is_some() => {}
-        ReplicationStep::Compare => compare(cx, &mut record, false),
+        ReplicationStep::Compare => comparison::start(cx, &mut record),
         ReplicationStep::Compared(range) => {
-            check(range.differing.len() <= MAX_STEP_NAMES && record.target.is_some())?;
             if record.initial().is_some() {
                 require_checkpoint(cx, id, &record)?;
             }
-            compared(cx, id, &mut record, range)?;
-            record.confirmed = now;
+            comparison::record_range(cx, id, &mut record, range)?;
+            record.confirmed = cx.now();
         }
-        ReplicationStep::Pause(reason) => {
-            check(*reason != PauseReason::Stopping)?;
-            record.set_paused(*reason);
-        }
+        ReplicationStep::Pause(reason) => record.set_paused(*reason),
         ReplicationStep::Release { pause, idle, error } => {
             record.lease(None, cx.after_pause(*pause));
             record.idle_due = cx.after_pause(*idle);
-            record.error = error.as_ref().map(|error| counted(cx, error, record.failed_turns));
-            record.failed_turns = record.error.as_ref().map_or(0, |error| error.attempts);
+            record_turn_result(cx, &mut record, error.as_ref());
         }
     }
     kv::put(&mut cx.txn, source::key(id), &record)?;
     Ok(CommandResponse::Done)
 }
 
+/// The record of the job. Any gateway can take a job that is due, and only the holder can record the other steps.
+fn available_job(
+    cx: &ApplyContext,
+    command: &RecordReplication,
+) -> Result<SourceRecord, ApplyError> {
+    let id = &command.container;
+    if !matches!(command.step, ReplicationStep::Take { .. }) {
+        return source::running(&cx.txn, id, Some(command.holder));
+    }
+    let record = source::running(&cx.txn, id, None)?;
+    let queue = Queue::read(&cx.txn, id)?;
+    if record.due(&queue) > cx.now() {
+        return Err(Reason::JobNotAvailable.into());
+    }
+    Ok(record)
+}
+
+fn is_valid(step: &ReplicationStep, record: &SourceRecord) -> bool {
+    let has_target = record.target.is_some();
+    match step {
+        ReplicationStep::Take { lease } | ReplicationStep::Renew { lease } => {
+            *lease <= MAX_JOB_LEASE
+        }
+        ReplicationStep::Settle(outcomes) => has_target && outcomes.len() <= MAX_STEP_NAMES,
+        ReplicationStep::Compared(range) => has_target && range.differing.len() <= MAX_STEP_NAMES,
+        // Only the removal of the rule pauses a job for this reason.
+        ReplicationStep::Pause(reason) => *reason != PauseReason::Stopping,
+        ReplicationStep::Opened { .. }
+        | ReplicationStep::Connected { .. }
+        | ReplicationStep::Compare
+        | ReplicationStep::Release { .. } => true,
+    }
+}
+
+/// Pauses the job if the source lacks data that the replica has. Starts an initial comparison if the replica has lost
+/// data.
+fn detect_rollback(
+    cx: &ApplyContext,
+    id: &ContainerId,
+    record: &mut SourceRecord,
+    peer: Peer,
+    at_replica: Checkpoints,
+) -> Result<(), Fatal> {
+    let at_source = peers::read(&cx.txn, id, peer)?;
+
+    // `discard` excuses a rollback only until the next connection records a target, because an old disk image of the
+    // source may still have the flag.
+    let is_source_rolled_back = at_replica.received > at_source.issued;
+    let is_rollback_excused = record.discard && record.target.is_none();
+    if is_source_rolled_back && !is_rollback_excused {
+        record.set_paused(PauseReason::Diverged);
+        return Ok(());
+    }
+
+    // If the two have swapped roles, this source must have received all that the former source had sent.
+    let lacks_data_of_former_source = at_replica.required > at_source.received;
+    if lacks_data_of_former_source && !record.discard {
+        record.set_paused(PauseReason::Diverged);
+        return Ok(());
+    }
+
+    let is_replica_rolled_back = at_replica.received < at_source.settled;
+    if is_replica_rolled_back {
+        comparison::start_initial(cx, record);
+    }
+    Ok(())
+}
+
+/// Records that the target has accepted the gateway, and issues a checkpoint.
 fn connect(
     cx: &mut ApplyContext,
     id: &ContainerId,
     record: &mut SourceRecord,
-    (mode, peer): (ReplicationMode, Peer),
+    mode: ReplicationMode,
+    peer: Peer,
 ) -> Result<(), Fatal> {
-    if let Some(reason) = peers::read(&cx.txn, id, peer)?.paused.filter(|_| !record.discard) {
+    // A pause that needs `discard` outlasts its rule, or setting the rule again would bypass the pause.
+    let earlier_pause = peers::read(&cx.txn, id, peer)?.paused;
+    if let Some(reason) = earlier_pause
+        && !record.discard
+    {
         record.set_paused(reason);
         return Ok(());
     }
     // Without a recorded target, an initial comparison is about to begin in any case.
-    if record.target.replace((mode, peer)).is_some_and(|before| before != (mode, peer)) {
-        compare(cx, record, true);
+    let target = (mode, peer);
+    let is_other_target = record.target.is_some_and(|before| before != target);
+    if is_other_target {
+        comparison::start_initial(cx, record);
     }
     let now = cx.now();
-    (record.connected, record.confirmed, record.error) = (Some(now), now, None);
-    peers::update(&mut cx.txn, id, peer, |history| (history.issued, history.paused) = (now, None))
+    record.target = Some(target);
+    record.connected = Some(now);
+    record.confirmed = now;
+    record.error = None;
+    peers::update(&mut cx.txn, id, peer, |history| {
+        history.issued = now;
+        history.paused = None;
+    })
 }
 
-/// Records that a replica without the last checkpoint lacks data. A job that cannot deliver a checkpoint ends its turn.
+/// Records that the replica has got data, and the last checkpoint after it. If the replica ever lacks that checkpoint,
+/// it was rolled back. The checkpoint has arrived, because a job that cannot deliver one ends its turn.
 fn require_checkpoint(
     cx: &mut ApplyContext,
     id: &ContainerId,
@@ -111,29 +183,35 @@ fn require_checkpoint(
     peers::update(&mut cx.txn, id, peer, |history| history.settled = history.issued)
 }
 
-fn check(is_valid: bool) -> Result<(), Reason> {
-    is_valid.then_some(()).ok_or(Reason::InvalidReplicationStep)
+/// Counts a failed turn, or clears the job's error.
+fn record_turn_result(
+    cx: &ApplyContext,
+    record: &mut SourceRecord,
+    error: Option<&ReplicationFailure>,
+) {
+    if let Some(error) = error {
+        let failure = count_failure(cx, error, record.failed_turns);
+        record.failed_turns = failure.attempts;
+        record.error = Some(failure);
+    } else {
+        record.failed_turns = 0;
+        record.error = None;
+    }
 }
 
-/// A failure with its time and its number of attempts.
-fn counted(cx: &ApplyContext, failure: &ReplicationFailure, earlier: u32) -> ReplicationFailure {
-    let mut failure = ReplicationFailure::new(failure.reason, &failure.message);
+/// The reported failure, with the present time and one more attempt.
+fn count_failure(
+    cx: &ApplyContext,
+    reported: &ReplicationFailure,
+    earlier_attempts: u32,
+) -> ReplicationFailure {
+    let mut failure = ReplicationFailure::new(reported.reason, &reported.message);
     failure.time = cx.now();
-    failure.attempts = earlier.saturating_add(1);
+    failure.attempts = earlier_attempts.saturating_add(1);
     failure
 }
 
-/// Starts a comparison. With `reset`, nothing is known about the target's contents until it ends.
-pub(super) fn compare(cx: &ApplyContext, record: &mut SourceRecord, reset: bool) {
-    if reset {
-        (record.reset, record.compared) = (cx.now(), None);
-    }
-    let mut comparison = Comparison::default();
-    (comparison.number, comparison.started) = (cx.index, cx.now());
-    comparison.initial = reset || record.initial().is_some();
-    record.comparison = Some(comparison);
-}
-
+/// Takes the sent names from the queue. Names that have failed, or have changed again, are put back.
 fn settle(
     cx: &mut ApplyContext,
     id: &ContainerId,
@@ -141,53 +219,30 @@ fn settle(
     outcomes: &[ChangeOutcome],
 ) -> Result<(), Fatal> {
     let mut queue = Queue::read(&cx.txn, id)?;
-    for outcome in outcomes.iter().filter(|outcome| outcome.read >= record.reset) {
-        let Some(mut pointer) = queue.take(&mut cx.txn, (id, &outcome.name))? else { continue };
-        match (&outcome.failure, pointer.stamp == outcome.stamp) {
-            (None, true) => continue,
-            // Otherwise a name that changes faster than it is sent would keep its first time for ever.
-            (None, false) => pointer.since = pointer.since.max(outcome.read.min(cx.now())),
-            (Some(failure), true) => {
-                let earlier = pointer.failure.as_ref().map_or(0, |failure| failure.attempts);
-                pointer.failure = Some(counted(cx, failure, earlier));
-            }
-            (Some(_), false) => {}
+    for outcome in outcomes {
+        // A transfer proves nothing if the target's contents have become unknown since.
+        if outcome.read < record.reset {
+            continue;
         }
-        pointer.sent = outcome.sent;
-        queue.insert(&mut cx.txn, (id, &outcome.name), &pointer)?;
+        let Some(mut change) = queue.take(&mut cx.txn, (id, &outcome.name))? else { continue };
+        let has_changed_again = change.stamp != outcome.stamp;
+        match &outcome.failure {
+            None if has_changed_again => {
+                // Otherwise a name that changes faster than it is sent would keep its first time for ever.
+                let sent_up_to = outcome.read.min(cx.now());
+                change.since = change.since.max(sent_up_to);
+            }
+            // The target is up to date, so the name stays out of the queue.
+            None => continue,
+            // The failure does not count against the newer change.
+            Some(_) if has_changed_again => {}
+            Some(failure) => {
+                let attempts = change.failure.as_ref().map_or(0, |earlier| earlier.attempts);
+                change.failure = Some(count_failure(cx, failure, attempts));
+            }
+        }
+        change.sent = outcome.sent;
+        queue.insert(&mut cx.txn, (id, &outcome.name), &change)?;
     }
     queue.save(&mut cx.txn, id)
-}
-
-fn compared(
-    cx: &mut ApplyContext,
-    id: &ContainerId,
-    record: &mut SourceRecord,
-    range: &ComparedRange,
-) -> Result<(), Fatal> {
-    let now = cx.now();
-    for name in &range.differing {
-        queue::push(&mut cx.txn, (id, name), now, cx.index, cx.partition.feature_level)?;
-        record.unproven = now;
-    }
-    let Some(comparison) = &mut record.comparison else { return Ok(()) };
-    comparison.differing += range.differing.len() as u64;
-    comparison.names.extend_from_slice(&range.differing);
-    comparison.names.truncate(MAX_LISTED_NAMES);
-    if comparison.number != range.number {
-        return Ok(());
-    }
-    comparison.versions = comparison.versions.saturating_add(range.versions);
-    comparison.skipped = comparison.skipped.saturating_add(range.skipped);
-    comparison.extra = comparison.extra.saturating_add(range.extra);
-    comparison.cursor = range.cursor.clone().or(comparison.cursor.take());
-    if range.ended {
-        if comparison.initial {
-            // The target may lack older versions of the queued names, which the comparison left out.
-            record.unproven = now;
-        }
-        (comparison.ended, comparison.cursor) = (Some(now), None);
-        (record.compared, record.discard) = (record.comparison.take(), false);
-    }
-    Ok(())
 }

@@ -1,0 +1,81 @@
+//! Comparisons of a whole source with its target, which queue the names that differ.
+
+use crate::{
+    Fatal,
+    kv::replication::{queue, source::SourceRecord},
+    machine::ApplyContext,
+};
+use model::{ComparedRange, Comparison, ContainerId};
+
+/// Maximum number of differing names that a comparison keeps.
+const MAX_LISTED_NAMES: usize = 20;
+
+/// Starts an *initial* comparison: nothing is known about the target's contents until it ends.
+pub(super) fn start_initial(cx: &ApplyContext, record: &mut SourceRecord) {
+    record.reset = cx.now();
+    record.compared = None;
+    let mut comparison = new_comparison(cx);
+    comparison.initial = true;
+    record.comparison = Some(comparison);
+}
+
+/// Starts a comparison, in place of a running one. If that one is initial, so is the new one.
+pub(super) fn start(cx: &ApplyContext, record: &mut SourceRecord) {
+    let mut comparison = new_comparison(cx);
+    comparison.initial = record.initial().is_some();
+    record.comparison = Some(comparison);
+}
+
+fn new_comparison(cx: &ApplyContext) -> Comparison {
+    let mut comparison = Comparison::default();
+    comparison.number = cx.index;
+    comparison.started = cx.now();
+    comparison
+}
+
+/// Queues the differing names of a range, and adds the range to the running comparison.
+pub(super) fn record_range(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    record: &mut SourceRecord,
+    range: &ComparedRange,
+) -> Result<(), Fatal> {
+    let now = cx.now();
+    for name in &range.differing {
+        queue::push(&mut cx.txn, (id, name), now, cx.index, cx.partition.feature_level)?;
+        // The name is queued only now, but the target may lack much older changes.
+        record.unproven = now;
+    }
+    let Some(comparison) = &mut record.comparison else { return Ok(()) };
+    comparison.differing += range.differing.len() as u64;
+    comparison.names.extend_from_slice(&range.differing);
+    comparison.names.truncate(MAX_LISTED_NAMES);
+
+    // Of a comparison that has been replaced, only the differing names count.
+    if comparison.number != range.number {
+        return Ok(());
+    }
+    comparison.versions = comparison.versions.saturating_add(range.versions);
+    comparison.skipped = comparison.skipped.saturating_add(range.skipped);
+    comparison.extra = comparison.extra.saturating_add(range.extra);
+    if range.cursor.is_some() {
+        comparison.cursor.clone_from(&range.cursor);
+    }
+    if range.ended {
+        finish(record, now);
+    }
+    Ok(())
+}
+
+/// Ends the running comparison, and with it an operator's permission to discard the target's data.
+fn finish(record: &mut SourceRecord, now: u64) {
+    let Some(mut comparison) = record.comparison.take() else { return };
+    if comparison.initial {
+        // The target may lack older versions of the queued names, which the comparison left out.
+        record.unproven = now;
+    }
+    comparison.ended = Some(now);
+    comparison.cursor = None;
+    record.compared = Some(comparison);
+    record.discard = false;
+}
