@@ -1,10 +1,14 @@
 //! Remotes, account mirrors and their shared items. `bucket` has the commands for containers.
+//!
+//! A *shared item* is an identity or an access key that a mirror copies to the other site, and its *mark* records what
+//! the source had. An *order* gives a mirror its role; later orders have higher numbers. In a *switch*, the sites swap
+//! roles.
 
 pub(crate) mod bucket;
 
 use super::{ApplyContext, admin::cluster};
 use crate::{
-    Command, CommandResponse, PutAccessKey, SetSite, Share, SuspensionTarget,
+    AccessKeyRef, Command, CommandResponse, PutAccessKey, SetSite, Share, SuspensionTarget,
     error::ApplyError,
     kv::{
         self,
@@ -16,11 +20,11 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    AccountNumber, level,
-    sites::{AccountMirror, MirrorRole, SharedMark},
+    AccountName, AccountNumber, Hash, level,
+    sites::{AccountMirror, MirrorRole, SharedMark, SharedName},
 };
 
-/// Gateways list all of them every second.
+/// Gateways list all remotes and mirrors every second.
 const MAX_REMOTES: usize = 100;
 const MAX_MIRRORS: usize = 500;
 
@@ -50,34 +54,44 @@ pub(crate) fn set(cx: &mut ApplyContext, command: &SetSite) -> Result<CommandRes
     Ok(CommandResponse::Done)
 }
 
+/// Rejects a new `key` if `max` keys with the prefix `all` exist.
 fn check_room(
     cx: &ApplyContext,
     key: &RecordKey,
     all: &RecordKey,
     max: usize,
 ) -> Result<(), ApplyError> {
-    if !cx.has(key.as_bytes())? && kv::scan(&cx.txn, all).count() >= max {
+    let is_new = !cx.has(key.as_bytes())?;
+    if is_new && kv::scan(&cx.txn, all).count() >= max {
         return Err(Reason::TooManySites { max }.into());
     }
     Ok(())
 }
 
+/// Creates an account mirror, or replaces the revision that the caller has read.
 fn put_mirror(
     cx: &mut ApplyContext,
     mut mirror: AccountMirror,
 ) -> Result<CommandResponse, ApplyError> {
     let key = sites::mirror_key(AccountNumber::of(&mirror.account));
-    let before = kv::get::<MirrorRecord>(&cx.txn, key.as_bytes())?.map(|record| record.0);
-    if before.as_ref().is_some_and(|before| before.account != mirror.account) {
-        return Err(Reason::AccountNumberTaken { account: mirror.account }.into());
+    let mut last_revision = 0;
+    let mut last_order: u64 = 0;
+    if let Some(MirrorRecord(stored, _)) = kv::get::<MirrorRecord>(&cx.txn, key.as_bytes())? {
+        if stored.account != mirror.account {
+            return Err(Reason::AccountNumberTaken { account: mirror.account }.into());
+        }
+        last_revision = stored.revision;
+        last_order = stored.order;
     }
-    if mirror.revision != before.as_ref().map_or(0, |before| before.revision) {
+    if mirror.revision != last_revision {
         return Err(Reason::MirrorChanged.into());
     }
     check_room(cx, &key, &sites::mirrors(), MAX_MIRRORS)?;
-    if mirror.order == 0 {
+
+    let is_new_order = mirror.order == 0;
+    if is_new_order {
         // Unlike a log index, log time also rises across a restore.
-        mirror.order = cx.now().max(before.map_or(0, |before| before.order).saturating_add(1));
+        mirror.order = cx.now().max(last_order.saturating_add(1));
     }
     mirror.revision = cx.index;
     let response = CommandResponse::Written { id: mirror.order, revision: cx.index, created: 0 };
@@ -85,48 +99,55 @@ fn put_mirror(
     Ok(response)
 }
 
+/// Runs the commands that change a shared item, and updates its mark. Rejected if the mirror's order or the item has
+/// changed since the caller read them.
 fn share(cx: &mut ApplyContext, command: &Share) -> Result<(), ApplyError> {
     let Share { account, order, name, expected, commands, source } = command;
-    let digest = |cx: &ApplyContext| {
-        read::shared_item(&cx.txn, account, name).map(|found| found.map(|found| found.digest))
-    };
-    let is_ordered = sites::mirror(&cx.txn, account)?.is_some_and(|mirror| mirror.order == *order);
-    if !is_ordered || digest(cx)? != *expected {
+    let mirror = sites::mirror(&cx.txn, account)?;
+    let is_current_order = mirror.is_some_and(|mirror| mirror.order == *order);
+    if !is_current_order || item_digest(cx, account, name)? != *expected {
         return Err(Reason::MirrorChanged.into());
     }
     for command in commands {
         super::execute(cx, command)?;
     }
+
+    // Only an item that both sites have keeps a mark.
     let key = sites::mark_key(account, name);
-    match (source.clone(), digest(cx)?) {
-        (Some((item, source)), Some(local)) => {
-            let mark = SharedMark { source, local };
-            let record = MarkRecord { name: name.clone(), mark, source: item, reserved: None };
-            kv::put(&mut cx.txn, key, &record)?;
-        }
-        _ => cx.txn.delete(key.into_bytes()),
+    if let Some(local_digest) = item_digest(cx, account, name)?
+        && let Some((source_item, source_digest)) = source.clone()
+    {
+        let mark = SharedMark { source: source_digest, local: local_digest };
+        let record = MarkRecord { name: name.clone(), mark, source: source_item, reserved: None };
+        kv::put(&mut cx.txn, key, &record)?;
+    } else {
+        cx.txn.delete(key.into_bytes());
     }
     Ok(())
 }
 
-/// Rejects a grant that the last pass of a switch could miss. Revocations go on until the handover.
+fn item_digest(
+    cx: &ApplyContext,
+    account: &AccountName,
+    name: &SharedName,
+) -> Result<Option<Hash>, ApplyError> {
+    let item = read::shared_item(&cx.txn, account, name)?;
+    Ok(item.map(|item| item.digest))
+}
+
+/// Rejects a change of rights that the last pass of a switch could miss. Grants stop together with the writes of
+/// objects, and revocations go on until the handover.
 pub(crate) fn check_not_switching(cx: &ApplyContext, command: &Command) -> Result<(), ApplyError> {
-    let account = match command {
-        Command::PutUser(put) => put.name.account(),
-        Command::PutIdentity(put) => put.identity.name.account.as_ref(),
-        Command::PutAccessKey(put) => account_of_new_secret(put),
-        Command::PutExpiringKey(expiring) => account_of_new_secret(&expiring.put),
-        _ => None,
-    };
-    if let Some(account) = account
-        && cx.partition.feature_level >= level::SITES
+    if cx.partition.feature_level < level::SITES {
+        return Ok(());
+    }
+    if let Some(account) = account_of_grant(command)
         && let Some(mirror) = sites::mirror(&cx.txn, account)?
         && matches!(mirror.role, MirrorRole::Draining | MirrorRole::HandingOver)
     {
         return Err(Reason::AccountSwitching { account: mirror.account }.into());
     }
-    if cx.partition.feature_level >= level::SITES
-        && let Some(account) = account_of_revocation(cx, command)?
+    if let Some(account) = account_of_revocation(cx, command)?
         && let Some(mirror) = sites::mirror(&cx.txn, &account)?
         && mirror.role == MirrorRole::HandingOver
     {
@@ -135,29 +156,49 @@ pub(crate) fn check_not_switching(cx: &ApplyContext, command: &Command) -> Resul
     Ok(())
 }
 
+/// The account in which a command may grant access.
+fn account_of_grant(command: &Command) -> Option<&AccountName> {
+    match command {
+        Command::PutUser(put) => put.name.account(),
+        Command::PutIdentity(put) => put.identity.name.account.as_ref(),
+        Command::PutAccessKey(put) => account_of_new_secret(put),
+        Command::PutExpiringKey(expiring) => account_of_new_secret(&expiring.put),
+        _ => None,
+    }
+}
+
+/// The account in which a command may revoke access.
 fn account_of_revocation(
     cx: &ApplyContext,
     command: &Command,
-) -> Result<Option<model::AccountName>, ApplyError> {
-    let key = match command {
-        Command::DeleteUser { name } => return Ok(name.account().cloned()),
-        Command::DeleteIdentity { name, .. } => return Ok(name.account.clone()),
+) -> Result<Option<AccountName>, ApplyError> {
+    let account = match command {
+        Command::DeleteUser { name } => name.account().cloned(),
+        Command::DeleteIdentity { name, .. } => name.account.clone(),
         Command::SetSuspended(set) => match &set.target {
-            SuspensionTarget::User(user) => return Ok(user.account().cloned()),
-            SuspensionTarget::Account(_) | SuspensionTarget::Grants(_) => return Ok(None),
+            SuspensionTarget::User(user) => user.account().cloned(),
+            SuspensionTarget::Account(_) | SuspensionTarget::Grants(_) => None,
         },
-        Command::DeleteAccessKey(key)
-        | Command::PutAccessKey(PutAccessKey::Existing { key, .. }) => key,
+        Command::DeleteAccessKey(key) => account_of_key(cx, key)?,
+        Command::PutAccessKey(PutAccessKey::Existing { key, .. }) => account_of_key(cx, key)?,
         Command::PutExpiringKey(expiring) => match &expiring.put {
-            PutAccessKey::Existing { key, .. } => key,
-            _ => return Ok(None),
+            PutAccessKey::Existing { key, .. } => account_of_key(cx, key)?,
+            _ => None,
         },
-        _ => return Ok(None),
+        _ => None,
     };
-    Ok(access_key::read(&cx.txn, &key.id)?.and_then(|record| record.user.account().cloned()))
+    Ok(account)
 }
 
-fn account_of_new_secret(put: &PutAccessKey) -> Option<&model::AccountName> {
+fn account_of_key(
+    cx: &ApplyContext,
+    key: &AccessKeyRef,
+) -> Result<Option<AccountName>, ApplyError> {
+    let Some(record) = access_key::read(&cx.txn, &key.id)? else { return Ok(None) };
+    Ok(record.user.account().cloned())
+}
+
+fn account_of_new_secret(put: &PutAccessKey) -> Option<&AccountName> {
     match put {
         PutAccessKey::New { user, .. }
         | PutAccessKey::Own { user, .. }

@@ -1,4 +1,7 @@
 //! Accepting and promoting a replica, and its sessions.
+//!
+//! A *replica* is a container that clients only read, and that one *session* of its source writes. A cluster's
+//! *generation* rises with each restore. `job` explains checkpoints.
 
 use crate::{
     CommandResponse, SetReplica,
@@ -24,8 +27,8 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    Checkpoints, ContainerId, Frozen, JobId, PauseReason, Peer, ReplicaAction, ReplicationMode,
-    UserName, level,
+    Checkpoints, ContainerId, ContainerLock, Frozen, JobId, PauseReason, Peer, ReplicaAction,
+    ReplicationMode, UserName, Versioning, level,
     sites::{Contents, Promotion},
 };
 
@@ -35,72 +38,159 @@ pub(crate) fn set(
 ) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = super::addressed(cx, id, command.incarnation)?;
-    let progress = |complete| CommandResponse::Progress { complete };
     let response = match command.action {
         ReplicaAction::Accept { ref user, discard } => {
             let contents = if discard { Contents::Discarded } else { Contents::Sent };
-            progress(accept(cx, (id, &mut container), user, contents)?)
+            let complete = accept(cx, id, &mut container, user, contents)?;
+            CommandResponse::Progress { complete }
         }
         ReplicaAction::Open { source, discard, versioning, lock } => {
-            let session = open(cx, (id, &container), source, discard)?;
-            container::check_versioning(versioning)?;
-            lock.map_or(Ok(()), lock::check_default)?;
-            (container.versioning, container.lock) = (versioning, lock.or(container.lock));
-            lock::check_versioning(&container)?;
+            let session = open_session(cx, id, &container, source, discard)?;
+            set_versioning_and_lock(&mut container, versioning, lock)?;
             session
         }
         ReplicaAction::Progress { session, complete_up_to, checkpoint } => {
             let mut record = replica::existing(&cx.txn, (id, &container), Some(session))?;
-            (record.contact, record.complete_up_to) = (Some(cx.date()), complete_up_to);
+            record.contact = Some(cx.date());
+            record.complete_up_to = complete_up_to;
             record.checkpoints = Checkpoints { received: checkpoint, required: 0 };
             kv::put(&mut cx.txn, replica::key(id), &record)?;
-            progress(true)
+            CommandResponse::Progress { complete: true }
         }
         ReplicaAction::AbortUpload { session, ref object, upload } => {
+            // Both the session and the upload must still be open.
             replica::existing(&cx.txn, (id, &container), Some(session))?;
             assembly::open(cx, ObjectAddress { container: id, name: object }, &upload)?;
             orphan_parts::abort(cx, &mut container, &upload)?;
-            progress(true)
+            CommandResponse::Progress { complete: true }
         }
-        ReplicaAction::Promote => progress(promote(cx, (id, &mut container), false)?),
+        ReplicaAction::Promote => {
+            let is_drill = false;
+            let complete = promote(cx, id, &mut container, is_drill)?;
+            CommandResponse::Progress { complete }
+        }
     };
     kv::put(&mut cx.txn, containers::key(id), &container)?;
     Ok(response)
 }
 
-/// Returns false if the container's queue is not removed yet.
+/// Gives a replica the versioning and the object lock of its source. Once object lock is on, it stays on.
+fn set_versioning_and_lock(
+    container: &mut ContainerRecord,
+    versioning: Versioning,
+    lock: Option<ContainerLock>,
+) -> Result<(), Reason> {
+    container::check_versioning(versioning)?;
+    container.versioning = versioning;
+    if let Some(lock) = lock {
+        lock::check_default(lock)?;
+        container.lock = Some(lock);
+    }
+    lock::check_versioning(container)
+}
+
+/// Makes a container a replica in which `user` can open sessions, and removes the container's own rule and queue.
+/// Returns false if the queue is not removed yet, so that the command must be repeated.
 pub(crate) fn accept(
     cx: &mut ApplyContext,
-    (id, container): (&ContainerId, &mut ContainerRecord),
+    id: &ContainerId,
+    container: &mut ContainerRecord,
     user: &UserName,
     contents: Contents,
 ) -> Result<bool, ApplyError> {
-    let discard = contents == Contents::Discarded;
-    let record = match replica::read(&cx.txn, id)?.filter(|_| !discard) {
-        Some(before) if before.user == *user => before,
-        Some(before) => ReplicaRecord { user: user.clone(), session: None, ..before },
-        None => {
-            let source = if discard { None } else { safe_source(cx, id, container, contents)? };
-            let history = source.map(|peer| peers::read(&cx.txn, id, peer)).transpose()?;
-            let required = history.map_or(0, |history| history.settled);
-            ReplicaRecord {
-                user: user.clone(),
-                accepted: cx.index,
-                source,
-                session: None,
-                contact: None,
-                complete_up_to: None,
-                checkpoints: Checkpoints { received: 0, required },
-                reserved: None,
-            }
-        }
-    };
-    let is_removed = source::remove(&mut cx.txn, (id, container))?;
-    // A saved queue that is half removed no longer shows a safe source, so the first step makes the replica.
-    if !is_removed && contents != Contents::Saved {
-        return Ok(false);
+    let record = accepted_record(cx, id, container, user, contents)?;
+    let is_queue_removed = source::remove(&mut cx.txn, (id, &mut *container))?;
+    // If the unsent changes were saved, the first command already makes the replica. A repeated one would find the rule
+    // half removed, and `safe_source` would reject the container.
+    if is_queue_removed || contents == Contents::Saved {
+        become_replica(cx, id, container)?;
+        kv::put(&mut cx.txn, replica::key(id), &record)?;
     }
-    // An operator may have frozen a replica to protect it from its source.
+    Ok(is_queue_removed)
+}
+
+/// The record that a container gets when it is accepted. A replica keeps its record, unless its contents are discarded.
+fn accepted_record(
+    cx: &ApplyContext,
+    id: &ContainerId,
+    container: &ContainerRecord,
+    user: &UserName,
+    contents: Contents,
+) -> Result<ReplicaRecord, ApplyError> {
+    let stored = replica::read(&cx.txn, id)?;
+    if contents == Contents::Discarded {
+        return Ok(new_record(cx, user));
+    }
+    if let Some(mut record) = stored {
+        if record.user != *user {
+            record.user = user.clone();
+            record.session = None;
+        }
+        return Ok(record);
+    }
+    let mut record = new_record(cx, user);
+    if has_revisions(cx, id)? {
+        let source = safe_source(cx, id, container, contents)?;
+        record.source = Some(source);
+        // The new source must prove that it still has all that this container sent to it.
+        record.checkpoints.required = peers::read(&cx.txn, id, source)?.settled;
+    }
+    Ok(record)
+}
+
+/// The record of a replica that accepts any source.
+fn new_record(cx: &ApplyContext, user: &UserName) -> ReplicaRecord {
+    ReplicaRecord {
+        user: user.clone(),
+        accepted: cx.index,
+        source: None,
+        session: None,
+        contact: None,
+        complete_up_to: None,
+        checkpoints: Checkpoints::default(),
+        reserved: None,
+    }
+}
+
+fn has_revisions(cx: &ApplyContext, id: &ContainerId) -> Result<bool, ApplyError> {
+    let first = kv::scan(&cx.txn, &version::all(id)).next().transpose()?;
+    Ok(first.is_some())
+}
+
+/// The only source that can overwrite a container's objects without a loss: the container's own complete mirror.
+/// Rejected if there is none.
+fn safe_source(
+    cx: &ApplyContext,
+    id: &ContainerId,
+    container: &ContainerRecord,
+    contents: Contents,
+) -> Result<Peer, ApplyError> {
+    let name = container.name.clone();
+    let queue = Queue::read(&cx.txn, id)?;
+    let unsent = queue.pending.length + queue.failed.length;
+    if unsent > 0 && contents != Contents::Saved {
+        return Err(Reason::UnsentChanges { container: name, names: unsent }.into());
+    }
+    if let Some(record) = source::read(&cx.txn, id)?
+        && let Some((ReplicationMode::Mirror, peer)) = record.target
+    {
+        let pause = record.pause(generation(&cx.txn)?);
+        let is_running_or_promoted = matches!(pause, None | Some(PauseReason::Promoted));
+        let has_ended_initial_comparison = record.initial().is_none();
+        if is_running_or_promoted && has_ended_initial_comparison {
+            return Ok(peer);
+        }
+    }
+    Err(Reason::ReplicaNotEmpty { container: name }.into())
+}
+
+/// Gives a container the role of a replica. The caller writes the container's record.
+fn become_replica(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    container: &mut ContainerRecord,
+) -> Result<(), ApplyError> {
+    // Only a new replica is thawed: an operator may have frozen an existing one to protect it from its source.
     if !container.role.replica && container.frozen == Frozen::Forever {
         container.frozen = Frozen::No;
     }
@@ -110,75 +200,67 @@ pub(crate) fn accept(
         site.promotion = None;
         site.warnings.clear();
     })?;
-    job::reschedule_lifecycle(cx, id, container)?;
-    kv::put(&mut cx.txn, replica::key(id), &record)?;
-    Ok(is_removed)
+    Ok(job::reschedule_lifecycle(cx, id, container)?)
 }
 
-/// The only source that can mirror into a container without a loss: its own complete mirror. `None` if the container is
-/// empty, so that any source can.
-fn safe_source(
-    cx: &ApplyContext,
+/// Opens a session, which ends the previous one. A replica stays with its first source. If that source has been
+/// restored, it may lack data that the replica has, and needs `may_discard`.
+fn open_session(
+    cx: &mut ApplyContext,
     id: &ContainerId,
     container: &ContainerRecord,
-    contents: Contents,
-) -> Result<Option<Peer>, ApplyError> {
-    if kv::scan(&cx.txn, &version::all(id)).next().transpose()?.is_none() {
-        return Ok(None);
-    }
-    let Queue { pending, failed } = Queue::read(&cx.txn, id)?;
-    let (name, names) = (container.name.clone(), pending.length + failed.length);
-    if names > 0 && contents != Contents::Saved {
-        return Err(Reason::UnsentChanges { container: name, names }.into());
-    }
-    if let Some(record) = source::read(&cx.txn, id)?
-        && let Some((ReplicationMode::Mirror, peer)) = record.target
-        && matches!(record.pause(generation(&cx.txn)?), None | Some(PauseReason::Promoted))
-        && record.initial().is_none()
-    {
-        return Ok(Some(peer));
-    }
-    Err(Reason::ReplicaNotEmpty { container: name }.into())
-}
-
-fn open(
-    cx: &mut ApplyContext,
-    (id, container): (&ContainerId, &ContainerRecord),
     source: Peer,
-    discard: bool,
+    may_discard: bool,
 ) -> Result<CommandResponse, ApplyError> {
     let mut record = replica::existing(&cx.txn, (id, container), None)?;
-    let known = record.source.replace(source).unwrap_or(source);
-    // A lower generation is a cluster that still runs although a restored one has replaced it.
-    if source.container != known.container || source.generation < known.generation {
-        return Err(Reason::OtherSource { container: container.name.clone() }.into());
-    }
-    if source.generation > known.generation && !discard {
-        return Err(Reason::SourceRestored { container: container.name.clone() }.into());
+    if let Some(known) = record.source {
+        // A lower generation is a cluster that still runs although a restored one has replaced it.
+        if source.container != known.container || source.generation < known.generation {
+            return Err(Reason::OtherSource { container: container.name.clone() }.into());
+        }
+        if source.generation > known.generation && !may_discard {
+            return Err(Reason::SourceRestored { container: container.name.clone() }.into());
+        }
     }
     let identity = identity(&cx.txn, (id, container), record.accepted)?;
-    // A disk image that is rolled back repeats log indexes, but not their times.
-    let session = JobId(((u128::from(cx.now()) << 64) | u128::from(cx.index)).to_be_bytes());
-    (record.session, record.contact) = (Some((session, identity.generation)), Some(cx.date()));
-    record.complete_up_to.take_if(|_| discard);
+    let session = new_session_id(cx);
+    record.source = Some(source);
+    record.session = Some((session, identity.generation));
+    record.contact = Some(cx.date());
+    if may_discard {
+        record.complete_up_to = None;
+    }
     kv::put(&mut cx.txn, replica::key(id), &record)?;
     Ok(CommandResponse::Session { session, identity })
 }
 
-/// Returns false if open uploads remain.
+/// The log time, followed by the log index. A disk image that is rolled back repeats log indexes, but not their times.
+fn new_session_id(cx: &ApplyContext) -> JobId {
+    let id = (u128::from(cx.now()) << 64) | u128::from(cx.index);
+    JobId(id.to_be_bytes())
+}
+
+/// Ends a replica's session, aborts its open uploads, and makes it writable. Returns false if open uploads remain, so
+/// that the command must be repeated.
 pub(crate) fn promote(
     cx: &mut ApplyContext,
-    (id, container): (&ContainerId, &mut ContainerRecord),
+    id: &ContainerId,
+    container: &mut ContainerRecord,
     is_drill: bool,
 ) -> Result<bool, ApplyError> {
     let record = replica::existing(&cx.txn, (id, container), None)?;
-    if orphan_parts::abort_some(cx, (id, container))?.1.is_some() {
+    let (_, next_upload) = orphan_parts::abort_some(cx, (id, container))?;
+    if next_upload.is_some() {
         kv::put(&mut cx.txn, replica::key(id), &ReplicaRecord { session: None, ..record })?;
         return Ok(false);
     }
-    if let (Some(peer), received @ 1..) = (record.source, record.checkpoints.received) {
+    // The last checkpoint outlasts the promotion, because the former source asks for it when it becomes the replica.
+    if let Some(peer) = record.source
+        && record.checkpoints.received > 0
+    {
         peers::update(&mut cx.txn, id, peer, |history| {
-            (history.received, history.paused) = (received, None);
+            history.received = record.checkpoints.received;
+            history.paused = None;
         })?;
     }
     cx.txn.delete(replica::key(id).into_bytes());

@@ -1,4 +1,6 @@
 //! Fences, drills, and the settings that a replica gets from its source.
+//!
+//! A *fence* stops the writes and lifecycle rules of a container. A *drill* makes a replica writable for a test.
 
 use crate::{
     CommandResponse, Fatal, PropertyChanges, PutDocument, SetBucketSite, UpdateContainer,
@@ -20,6 +22,8 @@ use model::{
     sites::{BucketChange, Configuration},
 };
 
+/// Changes a container's part in a mirror. The container remembers the last order of its account's mirror, and rejects
+/// the earlier orders that a stalled gateway may still follow.
 pub(crate) fn set(
     cx: &mut ApplyContext,
     command: &SetBucketSite,
@@ -33,30 +37,27 @@ pub(crate) fn set(
     let mut complete = true;
     match &command.change {
         BucketChange::Fence { rule } => {
-            if rule.is_none() || *rule == container.role.rule {
+            let has_expected_rule = rule.is_none() || *rule == container.role.rule;
+            if has_expected_rule {
                 set_fenced(cx, id, &mut container, true)?;
             }
         }
-        BucketChange::Unfence if command.order.is_some() && last_order == 0 => {
-            return Ok(CommandResponse::Progress { complete });
+        BucketChange::Unfence => {
+            // An order lifts only the fence of an earlier order.
+            let is_first_order = command.order.is_some() && last_order == 0;
+            if is_first_order {
+                return Ok(CommandResponse::Progress { complete: true });
+            }
+            set_fenced(cx, id, &mut container, false)?;
         }
-        BucketChange::Unfence => set_fenced(cx, id, &mut container, false)?,
         BucketChange::Promote { is_drill } => {
-            complete = replica::promote(cx, (id, &mut container), *is_drill)?;
+            complete = replica::promote(cx, id, &mut container, *is_drill)?;
         }
         BucketChange::Accept { user, contents } => {
-            complete = replica::accept(cx, (id, &mut container), user, *contents)?;
+            complete = replica::accept(cx, id, &mut container, user, *contents)?;
         }
-        // Only the change with the restrictions expects certain documents.
-        BucketChange::Configure(change)
-            if container.frozen == Frozen::Forever && change.expected.is_some() =>
-        {
-            set_frozen(cx, command, Frozen::No)?;
-            let response = configure(cx, command, change)?;
-            set_frozen(cx, command, Frozen::Forever)?;
-            return Ok(response);
-        }
-        BucketChange::Configure(change) => return configure(cx, command, change),
+        // This change writes the container's record itself, and records no order.
+        BucketChange::Configure(change) => return configure(cx, command, &container, change),
         BucketChange::Report { warnings, shared_denies } => {
             sites::update_bucket(&mut cx.txn, id, |site| {
                 site.warnings.clone_from(warnings);
@@ -96,32 +97,49 @@ fn set_frozen(
     Ok(kv::put(&mut cx.txn, containers::key(&command.container), &container)?)
 }
 
+/// Gives a replica the settings of its source. Even a frozen replica takes the source's restrictions, or it would stay
+/// public after the source was closed.
 fn configure(
+    cx: &mut ApplyContext,
+    command: &SetBucketSite,
+    container: &ContainerRecord,
+    change: &Configuration,
+) -> Result<CommandResponse, ApplyError> {
+    // Of the changes that a gateway sends, only the one with the restrictions sets `expected`.
+    let has_restrictions = change.expected.is_some();
+    let bypasses_freeze = has_restrictions && container.frozen == Frozen::Forever;
+    if bypasses_freeze {
+        set_frozen(cx, command, Frozen::No)?;
+    }
+    let response = write_settings(cx, command, change)?;
+    if bypasses_freeze {
+        set_frozen(cx, command, Frozen::Forever)?;
+    }
+    Ok(response)
+}
+
+fn write_settings(
     cx: &mut ApplyContext,
     command: &SetBucketSite,
     change: &Configuration,
 ) -> Result<CommandResponse, ApplyError> {
     let SetBucketSite { container: id, incarnation, .. } = *command;
     let before = container::in_session(cx, &id, change.session)?;
-    if change.expected.as_ref().is_some_and(|expected| *expected != before.configurations) {
+    if let Some(expected) = &change.expected
+        && *expected != before.configurations
+    {
         return Err(Reason::MirrorChanged.into());
     }
     let mut complete = true;
     for (kind, bytes) in change.documents.clone() {
         let put = PutDocument { container: id, incarnation, kind, bytes };
-        complete &=
-            configuration::put(cx, &put)? == CommandResponse::DocumentPut { complete: true };
+        let response = configuration::put(cx, &put)?;
+        if !matches!(response, CommandResponse::DocumentPut { complete: true }) {
+            complete = false;
+        }
     }
     if change.properties.is_some() || change.policy.is_some() || change.removes_quota {
-        let replace = |set| PropertyChanges { clear: true, remove: Vec::new(), set };
-        let update = UpdateContainer {
-            container: id,
-            properties: change.properties.clone().map(replace).unwrap_or_default(),
-            policy: change.policy.clone(),
-            versioning: None,
-            quota: change.removes_quota.then_some(None),
-        };
-        container::update(cx, &update)?;
+        container::update(cx, &container_update(id, change))?;
     }
     if let Some((settings, shared_denies)) = change.source.clone() {
         sites::update_bucket(&mut cx.txn, &id, |site| {
@@ -130,4 +148,21 @@ fn configure(
         })?;
     }
     Ok(CommandResponse::Progress { complete })
+}
+
+/// The command that applies the properties, the storage policy and the quota of `change`.
+fn container_update(container: ContainerId, change: &Configuration) -> UpdateContainer {
+    let properties = match change.properties.clone() {
+        Some(all) => PropertyChanges { clear: true, remove: Vec::new(), set: all },
+        None => PropertyChanges::default(),
+    };
+    // `Some(None)` removes the quota, and `None` keeps it.
+    let quota = if change.removes_quota { Some(None) } else { None };
+    UpdateContainer {
+        container,
+        properties,
+        policy: change.policy.clone(),
+        versioning: None,
+        quota,
+    }
 }
