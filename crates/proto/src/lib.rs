@@ -1,8 +1,8 @@
 //! Cairn's gRPC services and their messages, compiled from the files in `proto/`.
 //!
-//! - [`v1`] is generated: its messages by prost, and its clients and servers by `codegen.rs`. They are used like
+//! - [`v1`] is generated: its messages by prost, and its clients and servers by `generator/`. They are used like
 //!   tonic's, and run on the code in `rpc`.
-//! - [`convert`] converts messages to the types of [`model`] and back. It validates all input, so converted values need
+//! - [`convert`] converts messages to the types of [`model`] and back. Converted values are valid, and need
 //!   no further checks.
 //! - `status` maps [`model::ErrorKind`] to gRPC status codes and back.
 //! - `rights` has the right, action and effect of each RPC.
@@ -56,5 +56,5 @@ pub const COPY_OF_HEADER: &str = "x-cairn-copy-of-bin";
 /// Messages, clients and servers of protocol version 1.
 pub mod v1 {
     #![allow(missing_docs, clippy::all)]
-    tonic::include_proto!("cairn.v1");
+    include!("../generated/cairn.v1.rs");
 }

@@ -1,6 +1,6 @@
 //! The right, action and effect of each RPC, and the resource that its request refers to.
 //!
-//! All are options of the RPC in `proto/`, from which `authorization.rs` generates the code included here. A call
+//! All are options of the RPC in `proto/`, from which `generator/` generates the code included here. A call
 //! to a path that is not in the table is denied to every caller.
 
 use crate::rpc::Payload;
@@ -79,7 +79,7 @@ fn decode<M: Payload + ResourceNames>(bytes: Bytes) -> Result<Box<dyn ResourceNa
     Ok(Box::new(M::decode_from(bytes)?))
 }
 
-include!(concat!(env!("OUT_DIR"), "/rights.rs"));
+include!("../generated/rights.rs");
 
 /// The right that a call requires, by its path; `None` for an unknown path.
 pub fn right_of(path: &str) -> Option<Right> {

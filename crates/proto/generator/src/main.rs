@@ -1,12 +1,18 @@
-//! Compiles the protocol files without a system `protoc`.
+//! Compiles the protocol files into `crates/proto/generated`, without a system `protoc`.
 
 mod authorization;
 mod codegen;
 
-use std::{env, fs, path::Path};
+use std::{error::Error, fs, path::Path};
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let root = "../../proto";
+const GENERATED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../generated");
+
+fn main() -> Result<(), Box<dyn Error>> {
+    generate(Path::new(GENERATED))
+}
+
+fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../proto");
     let files = [
         "types",
         "metadata",
@@ -27,13 +33,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "sites",
     ]
     .map(|name| format!("{root}/cairn/v1/{name}.proto"));
-    println!("cargo::rerun-if-changed={root}");
     // Imports are left out of the descriptor set, so `options.proto` yields no Rust types.
     let mut compiler = protox::Compiler::new([root])?;
     compiler.include_source_info(true).include_imports(false).open_files(&files)?;
     let rights = authorization::generate(&compiler.descriptor_pool())?;
-    fs::write(Path::new(&env::var("OUT_DIR")?).join("rights.rs"), rights.to_string())?;
+    let rights = prettyplease::unparse(&syn::parse2(rights)?);
+    fs::write(directory.join("rights.rs"), format!("// This file is @generated.\n{rights}"))?;
     prost_build::Config::new()
+        .out_dir(directory)
         .service_generator(Box::<codegen::GrpcGenerator>::default())
         // Large payloads are `Bytes`, so that they are not copied.
         .bytes([
@@ -70,4 +77,15 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         ])
         .compile_fds(compiler.file_descriptor_set())?;
     Ok(())
+}
+
+#[test]
+fn the_generated_code_is_current() {
+    let fresh = tempfile::tempdir().unwrap();
+    generate(fresh.path()).unwrap();
+    for name in ["cairn.v1.rs", "rights.rs"] {
+        let read = |directory: &Path| fs::read(directory.join(name)).unwrap();
+        let is_current = read(fresh.path()) == read(Path::new(GENERATED));
+        assert!(is_current, "{name} is out of date: run `cargo run` in crates/proto/generator");
+    }
 }

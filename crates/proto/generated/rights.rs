@@ -1,0 +1,2200 @@
+// This file is @generated.
+/// Every method of every service.
+static TABLE: &[(&str, &[Rpc])] = &[
+    (
+        "Metadata",
+        &[
+            Rpc {
+                name: "CreateAccount",
+                right: Right::Accounts,
+                action: "cairn:CreateAccount",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::CreateAccountRequest>,
+            },
+            Rpc {
+                name: "ShowAccount",
+                right: Right::Read,
+                action: "s3:ListAllMyBuckets",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::AccountRequest>,
+            },
+            Rpc {
+                name: "UpdateAccount",
+                right: Right::Manage,
+                action: "cairn:UpdateAccount",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::UpdateAccountRequest>,
+            },
+            Rpc {
+                name: "DeleteAccount",
+                right: Right::Accounts,
+                action: "cairn:DeleteAccount",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::DeleteAccountRequest>,
+            },
+            Rpc {
+                name: "ListAccounts",
+                right: Right::Accounts,
+                action: "cairn:ListAccounts",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListAccountsRequest>,
+            },
+            Rpc {
+                name: "ListContainers",
+                right: Right::Read,
+                action: "s3:ListAllMyBuckets",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListContainersRequest>,
+            },
+            Rpc {
+                name: "FindContainers",
+                right: Right::Accounts,
+                action: "cairn:FindContainers",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::FindContainersRequest>,
+            },
+            Rpc {
+                name: "RefreshAccount",
+                right: Right::Accounts,
+                action: "cairn:RefreshAccount",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::AccountStepRequest>,
+            },
+            Rpc {
+                name: "FlushAccount",
+                right: Right::Accounts,
+                action: "cairn:FlushAccount",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::AccountStepRequest>,
+            },
+            Rpc {
+                name: "CreateContainer",
+                right: Right::Write,
+                action: "s3:CreateBucket",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::CreateContainerRequest>,
+            },
+            Rpc {
+                name: "ShowContainer",
+                right: Right::Read,
+                action: "s3:GetBucketLocation",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ContainerRequest>,
+            },
+            Rpc {
+                name: "UpdateContainer",
+                right: Right::Write,
+                action: "s3:PutBucketTagging",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::UpdateContainerRequest>,
+            },
+            Rpc {
+                name: "DeleteContainer",
+                right: Right::Write,
+                action: "s3:DeleteBucket",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::DeleteContainerRequest>,
+            },
+            Rpc {
+                name: "DeleteEmptyContainer",
+                right: Right::Write,
+                action: "s3:DeleteBucket",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::DeleteEmptyContainerRequest>,
+            },
+            Rpc {
+                name: "LockContainer",
+                right: Right::Manage,
+                action: "s3:PutBucketObjectLockConfiguration",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::LockContainerRequest>,
+            },
+            Rpc {
+                name: "ListObjects",
+                right: Right::Read,
+                action: "s3:ListBucket",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListObjectsRequest>,
+            },
+            Rpc {
+                name: "PurgeContainer",
+                right: Right::Write,
+                action: "s3:DeleteObjectVersion",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::PurgeContainerRequest>,
+            },
+            Rpc {
+                name: "FlushContainer",
+                right: Right::Write,
+                action: "s3:DeleteObjectVersion",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::FlushContainerRequest>,
+            },
+            Rpc {
+                name: "RefreshContainer",
+                right: Right::Write,
+                action: "cairn:RefreshContainer",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::RefreshContainerRequest>,
+            },
+            Rpc {
+                name: "SetFrozen",
+                right: Right::Write,
+                action: "cairn:SetFrozen",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::SetFrozenRequest>,
+            },
+            Rpc {
+                name: "Prepare",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::PrepareRequest>,
+            },
+            Rpc {
+                name: "StagePage",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::StagePageRequest>,
+            },
+            Rpc {
+                name: "Commit",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::CommitRequest>,
+            },
+            Rpc {
+                name: "StoreObject",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::StoreObjectRequest>,
+            },
+            Rpc {
+                name: "StoreSmall",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::StoreSmallRequest>,
+            },
+            Rpc {
+                name: "Abort",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::AbortRequest>,
+            },
+            Rpc {
+                name: "ShowObject",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::LocateRequest>,
+            },
+            Rpc {
+                name: "Locate",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::LocateRequest>,
+            },
+            Rpc {
+                name: "ShowRevision",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::LocateRequest>,
+            },
+            Rpc {
+                name: "LocateRevision",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::LocateRequest>,
+            },
+            Rpc {
+                name: "ResolveContent",
+                right: Right::Read,
+                action: "s3:ListBucket",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ResolveContentRequest>,
+            },
+            Rpc {
+                name: "TruncateObject",
+                right: Right::Write,
+                action: "s3:DeleteObjectVersion",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::TruncateObjectRequest>,
+            },
+            Rpc {
+                name: "DrainObject",
+                right: Right::Write,
+                action: "s3:DeleteObjectVersion",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::DrainObjectRequest>,
+            },
+            Rpc {
+                name: "DeleteObject",
+                right: Right::Write,
+                action: "s3:DeleteObject",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::DeleteObjectRequest>,
+            },
+            Rpc {
+                name: "DeleteObjects",
+                right: Right::Write,
+                action: "s3:DeleteObject",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::DeleteObjectsRequest>,
+            },
+            Rpc {
+                name: "UpdateObject",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::UpdateObjectRequest>,
+            },
+            Rpc {
+                name: "RemoveObject",
+                right: Right::Write,
+                action: "s3:DeleteObject",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::RemoveObjectRequest>,
+            },
+            Rpc {
+                name: "RemoveObjects",
+                right: Right::Write,
+                action: "s3:DeleteObject",
+                effect: Effect::Delete,
+                decode: decode::<crate::v1::RemoveObjectsRequest>,
+            },
+            Rpc {
+                name: "MakeCurrent",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::MakeCurrentRequest>,
+            },
+            Rpc {
+                name: "DescribeObject",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::DescribeObjectRequest>,
+            },
+            Rpc {
+                name: "LockObject",
+                right: Right::Write,
+                action: "s3:PutObjectRetention",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::LockObjectRequest>,
+            },
+            Rpc {
+                name: "ChangePolicies",
+                right: Right::Write,
+                action: "cairn:ChangePolicies",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::ChangePoliciesRequest>,
+            },
+            Rpc {
+                name: "ShowPolicyChange",
+                right: Right::Read,
+                action: "cairn:ShowPolicyChange",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ShowPolicyChangeRequest>,
+            },
+            Rpc {
+                name: "CreateSnapshot",
+                right: Right::Write,
+                action: "s3:CreateBucket",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::CreateSnapshotRequest>,
+            },
+            Rpc {
+                name: "ListSnapshot",
+                right: Right::Write,
+                action: "s3:CreateBucket",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListSnapshotRequest>,
+            },
+            Rpc {
+                name: "ImportVersion",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ImportVersionRequest>,
+            },
+            Rpc {
+                name: "ImportSmall",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ImportSmallRequest>,
+            },
+            Rpc {
+                name: "DropImported",
+                right: Right::Write,
+                action: "s3:CreateBucket",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::DropImportedRequest>,
+            },
+            Rpc {
+                name: "PublishSnapshot",
+                right: Right::Write,
+                action: "s3:CreateBucket",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::PublishSnapshotRequest>,
+            },
+            Rpc {
+                name: "DiscardSnapshot",
+                right: Right::Write,
+                action: "s3:CreateBucket",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::DiscardSnapshotRequest>,
+            },
+            Rpc {
+                name: "KeepContent",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::KeepContentRequest>,
+            },
+            Rpc {
+                name: "ReportDamage",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReportDamageRequest>,
+            },
+            Rpc {
+                name: "CheckChunks",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::CheckChunksRequest>,
+            },
+        ],
+    ),
+    (
+        "Volumes",
+        &[
+            Rpc {
+                name: "ListVolumes",
+                right: Right::Daemon,
+                action: "cairn:ListVolumes",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ListVolumesRequest>,
+            },
+            Rpc {
+                name: "DeleteChunks",
+                right: Right::Daemon,
+                action: "cairn:DeleteChunks",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::DeleteChunksRequest>,
+            },
+            Rpc {
+                name: "VerifyChunk",
+                right: Right::Daemon,
+                action: "cairn:VerifyChunk",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::VerifyChunkRequest>,
+            },
+            Rpc {
+                name: "RebuildChunk",
+                right: Right::Daemon,
+                action: "cairn:RebuildChunk",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RebuildChunkRequest>,
+            },
+            Rpc {
+                name: "ListChunks",
+                right: Right::Daemon,
+                action: "cairn:ListChunks",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ListChunksRequest>,
+            },
+            Rpc {
+                name: "CheckFiles",
+                right: Right::Daemon,
+                action: "cairn:CheckFiles",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::CheckFilesRequest>,
+            },
+            Rpc {
+                name: "DescribeChunk",
+                right: Right::Daemon,
+                action: "cairn:DescribeChunk",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::VerifyChunkRequest>,
+            },
+            Rpc {
+                name: "CheckFooters",
+                right: Right::Daemon,
+                action: "cairn:CheckFooters",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::CheckFootersRequest>,
+            },
+            Rpc {
+                name: "TrashChunks",
+                right: Right::Daemon,
+                action: "cairn:TrashChunks",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::TrashRequest>,
+            },
+            Rpc {
+                name: "ReturnChunks",
+                right: Right::Daemon,
+                action: "cairn:ReturnChunks",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::TrashRequest>,
+            },
+            Rpc {
+                name: "PurgeTrash",
+                right: Right::Daemon,
+                action: "cairn:PurgeTrash",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::TrashRequest>,
+            },
+            Rpc {
+                name: "ListTrash",
+                right: Right::Daemon,
+                action: "cairn:ListTrash",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ListChunksRequest>,
+            },
+            Rpc {
+                name: "Follow",
+                right: Right::Daemon,
+                action: "cairn:Follow",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::Era>,
+            },
+        ],
+    ),
+    (
+        "Directory",
+        &[
+            Rpc {
+                name: "GetMap",
+                right: Right::Known,
+                action: "cairn:GetMap",
+                effect: Effect::Status,
+                decode: decode::<crate::v1::GetMapRequest>,
+            },
+            Rpc {
+                name: "RegisterVolume",
+                right: Right::Daemon,
+                action: "cairn:RegisterVolume",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RegisterVolumeRequest>,
+            },
+            Rpc {
+                name: "RegisterVolumeKind",
+                right: Right::Daemon,
+                action: "cairn:RegisterVolumeKind",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RegisterVolumeRequest>,
+            },
+            Rpc {
+                name: "Heartbeat",
+                right: Right::Daemon,
+                action: "cairn:Heartbeat",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::HeartbeatRequest>,
+            },
+            Rpc {
+                name: "ReleaseChunk",
+                right: Right::Daemon,
+                action: "cairn:ReleaseChunk",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReleaseChunkRequest>,
+            },
+            Rpc {
+                name: "SetVolume",
+                right: Right::Cluster,
+                action: "cairn:SetVolume",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::SetVolumeRequest>,
+            },
+            Rpc {
+                name: "SetPolicy",
+                right: Right::Cluster,
+                action: "cairn:SetPolicy",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::SetPolicyRequest>,
+            },
+            Rpc {
+                name: "SetPolicyClass",
+                right: Right::Cluster,
+                action: "cairn:SetPolicyClass",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::SetPolicyClassRequest>,
+            },
+            Rpc {
+                name: "GetStatus",
+                right: Right::Cluster,
+                action: "cairn:GetStatus",
+                effect: Effect::Status,
+                decode: decode::<crate::v1::GetStatusRequest>,
+            },
+            Rpc {
+                name: "ListLostObjects",
+                right: Right::Cluster,
+                action: "cairn:ListLostObjects",
+                effect: Effect::Status,
+                decode: decode::<crate::v1::ListLostObjectsRequest>,
+            },
+            Rpc {
+                name: "RaiseLevel",
+                right: Right::Cluster,
+                action: "cairn:RaiseLevel",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::RaiseLevelRequest>,
+            },
+        ],
+    ),
+    (
+        "Peer",
+        &[
+            Rpc {
+                name: "Identify",
+                right: Right::Daemon,
+                action: "cairn:Identify",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::IdentifyRequest>,
+            },
+            Rpc {
+                name: "Admit",
+                right: Right::Daemon,
+                action: "cairn:Admit",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::AdmitRequest>,
+            },
+            Rpc {
+                name: "AppendEntries",
+                right: Right::Daemon,
+                action: "cairn:AppendEntries",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RaftMessage>,
+            },
+            Rpc {
+                name: "Vote",
+                right: Right::Daemon,
+                action: "cairn:Vote",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RaftMessage>,
+            },
+            Rpc {
+                name: "PreVote",
+                right: Right::Daemon,
+                action: "cairn:PreVote",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RaftMessage>,
+            },
+            Rpc {
+                name: "TransferLeader",
+                right: Right::Daemon,
+                action: "cairn:TransferLeader",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RaftMessage>,
+            },
+            Rpc {
+                name: "InstallSnapshot",
+                right: Right::Daemon,
+                action: "cairn:InstallSnapshot",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SnapshotPart>,
+            },
+            Rpc {
+                name: "UpdateAccount",
+                right: Right::Daemon,
+                action: "cairn:UpdateAccount",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::UpdateAccountStatesRequest>,
+            },
+            Rpc {
+                name: "ReadIndex",
+                right: Right::Daemon,
+                action: "cairn:ReadIndex",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReadIndexRequest>,
+            },
+        ],
+    ),
+    (
+        "Uploads",
+        &[
+            Rpc {
+                name: "CreateUpload",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::CreateUploadRequest>,
+            },
+            Rpc {
+                name: "StorePart",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::StorePartRequest>,
+            },
+            Rpc {
+                name: "CompleteUpload",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::CompleteUploadRequest>,
+            },
+            Rpc {
+                name: "AbortUpload",
+                right: Right::Write,
+                action: "s3:AbortMultipartUpload",
+                effect: Effect::Write,
+                decode: decode::<crate::v1::AbortUploadRequest>,
+            },
+            Rpc {
+                name: "ListParts",
+                right: Right::Read,
+                action: "s3:ListMultipartUploadParts",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListPartsRequest>,
+            },
+            Rpc {
+                name: "ListUploads",
+                right: Right::Read,
+                action: "s3:ListBucketMultipartUploads",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListUploadsRequest>,
+            },
+            Rpc {
+                name: "LocateParts",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::LocatePartsRequest>,
+            },
+        ],
+    ),
+    (
+        "Users",
+        &[
+            Rpc {
+                name: "Login",
+                right: Right::Anyone,
+                action: "cairn:Login",
+                effect: Effect::Login,
+                decode: decode::<crate::v1::LoginRequest>,
+            },
+            Rpc {
+                name: "PutUser",
+                right: Right::Cluster,
+                action: "cairn:PutUser",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::PutUserRequest>,
+            },
+            Rpc {
+                name: "ShowUser",
+                right: Right::Cluster,
+                action: "cairn:ShowUser",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::UserRequest>,
+            },
+            Rpc {
+                name: "ListUsers",
+                right: Right::Cluster,
+                action: "cairn:ListUsers",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListUsersRequest>,
+            },
+            Rpc {
+                name: "DeleteUser",
+                right: Right::Cluster,
+                action: "cairn:DeleteUser",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::DeleteUserRequest>,
+            },
+            Rpc {
+                name: "SetSuspended",
+                right: Right::Cluster,
+                action: "cairn:SetSuspended",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::SetSuspendedRequest>,
+            },
+            Rpc {
+                name: "ListSuspendedAccounts",
+                right: Right::Accounts,
+                action: "cairn:ListSuspendedAccounts",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListSuspendedAccountsRequest>,
+            },
+            Rpc {
+                name: "IsAccountSuspended",
+                right: Right::Daemon,
+                action: "cairn:IsAccountSuspended",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::IsAccountSuspendedRequest>,
+            },
+        ],
+    ),
+    (
+        "Keys",
+        &[
+            Rpc {
+                name: "CreateAccessKey",
+                right: Right::Known,
+                action: "iam:CreateAccessKey",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::CreateAccessKeyRequest>,
+            },
+            Rpc {
+                name: "UpdateAccessKey",
+                right: Right::Known,
+                action: "iam:UpdateAccessKey",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::UpdateAccessKeyRequest>,
+            },
+            Rpc {
+                name: "DeleteAccessKey",
+                right: Right::Known,
+                action: "iam:DeleteAccessKey",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::DeleteAccessKeyRequest>,
+            },
+            Rpc {
+                name: "ListAccessKeys",
+                right: Right::Known,
+                action: "iam:ListAccessKeys",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListAccessKeysRequest>,
+            },
+            Rpc {
+                name: "CheckSecretKey",
+                right: Right::Cluster,
+                action: "cairn:CheckSecretKey",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::CheckSecretKeyRequest>,
+            },
+            Rpc {
+                name: "SetSecretKey",
+                right: Right::Cluster,
+                action: "cairn:SetSecretKey",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::SetSecretKeyRequest>,
+            },
+            Rpc {
+                name: "FindAccessKey",
+                right: Right::Daemon,
+                action: "cairn:FindAccessKey",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::FindAccessKeyRequest>,
+            },
+            Rpc {
+                name: "GetMasterKey",
+                right: Right::Cluster,
+                action: "cairn:GetMasterKey",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::Empty>,
+            },
+            Rpc {
+                name: "PutMasterKey",
+                right: Right::Cluster,
+                action: "cairn:PutMasterKey",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::PutMasterKeyRequest>,
+            },
+        ],
+    ),
+    (
+        "Buckets",
+        &[
+            Rpc {
+                name: "ClaimBucket",
+                right: Right::Cluster,
+                action: "cairn:ClaimBucket",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ClaimBucketRequest>,
+            },
+            Rpc {
+                name: "ShowClaim",
+                right: Right::Cluster,
+                action: "cairn:ShowClaim",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ShowClaimRequest>,
+            },
+            Rpc {
+                name: "ReleaseBucket",
+                right: Right::Cluster,
+                action: "cairn:ReleaseBucket",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReleaseBucketRequest>,
+            },
+            Rpc {
+                name: "PutDocument",
+                right: Right::Cluster,
+                action: "s3:PutBucketPolicy",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::PutDocumentRequest>,
+            },
+            Rpc {
+                name: "GetDocument",
+                right: Right::Cluster,
+                action: "cairn:GetDocument",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::GetDocumentRequest>,
+            },
+            Rpc {
+                name: "ShowJobs",
+                right: Right::Read,
+                action: "cairn:ShowJobs",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ShowJobsRequest>,
+            },
+            Rpc {
+                name: "RecordJob",
+                right: Right::Cluster,
+                action: "cairn:RecordJob",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RecordJobRequest>,
+            },
+            Rpc {
+                name: "ListEvents",
+                right: Right::Cluster,
+                action: "cairn:ListEvents",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListEventsRequest>,
+            },
+            Rpc {
+                name: "EventsDone",
+                right: Right::Cluster,
+                action: "cairn:EventsDone",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::EventsDoneRequest>,
+            },
+            Rpc {
+                name: "DueJobs",
+                right: Right::Cluster,
+                action: "cairn:DueJobs",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::DueJobsRequest>,
+            },
+            Rpc {
+                name: "ListJobs",
+                right: Right::Cluster,
+                action: "cairn:ListJobs",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListJobsRequest>,
+            },
+        ],
+    ),
+    (
+        "Upkeep",
+        &[
+            Rpc {
+                name: "GetUpkeep",
+                right: Right::Cluster,
+                action: "cairn:GetUpkeep",
+                effect: Effect::Status,
+                decode: decode::<crate::v1::GetUpkeepRequest>,
+            },
+            Rpc {
+                name: "ReportVault",
+                right: Right::Daemon,
+                action: "cairn:ReportVault",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::VaultStatus>,
+            },
+            Rpc {
+                name: "ReportRemotes",
+                right: Right::Daemon,
+                action: "cairn:ReportRemotes",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReportRemotesRequest>,
+            },
+            Rpc {
+                name: "ReportLinks",
+                right: Right::Daemon,
+                action: "cairn:ReportLinks",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::LinkReport>,
+            },
+            Rpc {
+                name: "ReportWorkers",
+                right: Right::Daemon,
+                action: "cairn:ReportWorkers",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReportWorkersRequest>,
+            },
+            Rpc {
+                name: "SetWorker",
+                right: Right::Cluster,
+                action: "cairn:SetWorker",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::SetWorkerRequest>,
+            },
+            Rpc {
+                name: "SetGoal",
+                right: Right::Cluster,
+                action: "cairn:SetGoal",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::SetGoalRequest>,
+            },
+            Rpc {
+                name: "SetMinParity",
+                right: Right::Cluster,
+                action: "cairn:SetMinParity",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::SetMinParityRequest>,
+            },
+            Rpc {
+                name: "ConfirmClock",
+                right: Right::Cluster,
+                action: "cairn:ConfirmClock",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::ConfirmClockRequest>,
+            },
+            Rpc {
+                name: "MarkVolume",
+                right: Right::Cluster,
+                action: "cairn:MarkVolume",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::MarkVolumeRequest>,
+            },
+            Rpc {
+                name: "ListGarbage",
+                right: Right::Cluster,
+                action: "cairn:ListGarbage",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListGarbageRequest>,
+            },
+        ],
+    ),
+    (
+        "Membership",
+        &[
+            Rpc {
+                name: "Join",
+                right: Right::Daemon,
+                action: "cairn:Join",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::JoinRequest>,
+            },
+            Rpc {
+                name: "GetMembers",
+                right: Right::Cluster,
+                action: "cairn:GetMembers",
+                effect: Effect::Status,
+                decode: decode::<crate::v1::Empty>,
+            },
+            Rpc {
+                name: "ChangeMembers",
+                right: Right::Cluster,
+                action: "cairn:ChangeMembers",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::ChangeMembersRequest>,
+            },
+            Rpc {
+                name: "CreateToken",
+                right: Right::Cluster,
+                action: "cairn:CreateToken",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::CreateTokenRequest>,
+            },
+            Rpc {
+                name: "RedeemToken",
+                right: Right::Anyone,
+                action: "cairn:RedeemToken",
+                effect: Effect::Login,
+                decode: decode::<crate::v1::RedeemTokenRequest>,
+            },
+        ],
+    ),
+    (
+        "Recoveries",
+        &[
+            Rpc {
+                name: "Backup",
+                right: Right::Cluster,
+                action: "cairn:Backup",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::Empty>,
+            },
+            Rpc {
+                name: "GetRecovery",
+                right: Right::Cluster,
+                action: "cairn:GetRecovery",
+                effect: Effect::Status,
+                decode: decode::<crate::v1::GetRecoveryRequest>,
+            },
+            Rpc {
+                name: "FinishRecovery",
+                right: Right::Cluster,
+                action: "cairn:FinishRecovery",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::FinishRecoveryRequest>,
+            },
+            Rpc {
+                name: "ClaimRecovered",
+                right: Right::Cluster,
+                action: "cairn:ClaimRecovered",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::ClaimRecoveredRequest>,
+            },
+            Rpc {
+                name: "ListUnclaimed",
+                right: Right::Daemon,
+                action: "cairn:ListUnclaimed",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ListUnclaimedRequest>,
+            },
+        ],
+    ),
+    (
+        "Iam",
+        &[
+            Rpc {
+                name: "CheckAccess",
+                right: Right::Known,
+                action: "cairn:CheckAccess",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::CheckAccessRequest>,
+            },
+            Rpc {
+                name: "GetIdentity",
+                right: Right::Known,
+                action: "cairn:GetIdentity",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::IdentityName>,
+            },
+            Rpc {
+                name: "ListIdentities",
+                right: Right::Known,
+                action: "cairn:ListIdentities",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::IdentityName>,
+            },
+            Rpc {
+                name: "ListIdentityNames",
+                right: Right::Cluster,
+                action: "cairn:ListIdentityNames",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::IdentityName>,
+            },
+            Rpc {
+                name: "ListHolders",
+                right: Right::Known,
+                action: "cairn:ListHolders",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::IdentityName>,
+            },
+            Rpc {
+                name: "ListNamePage",
+                right: Right::Daemon,
+                action: "cairn:ListNamePage",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ListNamePageRequest>,
+            },
+            Rpc {
+                name: "PutIdentity",
+                right: Right::Cluster,
+                action: "cairn:PutIdentity",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::PutIdentityRequest>,
+            },
+            Rpc {
+                name: "DeleteIdentity",
+                right: Right::Cluster,
+                action: "cairn:DeleteIdentity",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::DeleteIdentityRequest>,
+            },
+            Rpc {
+                name: "ResolvePrincipal",
+                right: Right::Cluster,
+                action: "cairn:ResolvePrincipal",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::IdentityName>,
+            },
+            Rpc {
+                name: "ListNumberedAccounts",
+                right: Right::Cluster,
+                action: "cairn:ListNumberedAccounts",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListNumberedAccountsRequest>,
+            },
+            Rpc {
+                name: "SetPoliciesBind",
+                right: Right::Cluster,
+                action: "cairn:SetPoliciesBind",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::SetPoliciesBindRequest>,
+            },
+            Rpc {
+                name: "GetKmsKey",
+                right: Right::Cluster,
+                action: "cairn:GetKmsKey",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::GetKmsKeyRequest>,
+            },
+            Rpc {
+                name: "ListKmsKeys",
+                right: Right::Cluster,
+                action: "cairn:ListKmsKeys",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListKmsKeysRequest>,
+            },
+            Rpc {
+                name: "PutKmsKey",
+                right: Right::Cluster,
+                action: "cairn:PutKmsKey",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::PutKmsKeyRequest>,
+            },
+            Rpc {
+                name: "DeleteKmsKey",
+                right: Right::Cluster,
+                action: "cairn:DeleteKmsKey",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::DeleteKmsKeyRequest>,
+            },
+        ],
+    ),
+    (
+        "DataKeys",
+        &[
+            Rpc {
+                name: "GetDataKey",
+                right: Right::Read,
+                action: "s3:GetObject",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::LocateRequest>,
+            },
+            Rpc {
+                name: "GenerateDataKey",
+                right: Right::Write,
+                action: "s3:PutObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::GenerateDataKeyRequest>,
+            },
+        ],
+    ),
+    (
+        "Replicas",
+        &[
+            Rpc {
+                name: "AcceptReplica",
+                right: Right::Manage,
+                action: "s3:PutReplicationConfiguration",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::AcceptReplicaRequest>,
+            },
+            Rpc {
+                name: "PromoteReplica",
+                right: Right::Manage,
+                action: "s3:PutReplicationConfiguration",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::PromoteReplicaRequest>,
+            },
+            Rpc {
+                name: "OpenSession",
+                right: Right::Daemon,
+                action: "cairn:OpenSession",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::OpenSessionRequest>,
+            },
+            Rpc {
+                name: "ShowSession",
+                right: Right::Daemon,
+                action: "cairn:ShowSession",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SessionRef>,
+            },
+            Rpc {
+                name: "UpdateSession",
+                right: Right::Daemon,
+                action: "cairn:UpdateSession",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::UpdateSessionRequest>,
+            },
+            Rpc {
+                name: "SyncObject",
+                right: Right::Daemon,
+                action: "cairn:SyncObject",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SyncObjectRequest>,
+            },
+            Rpc {
+                name: "HealData",
+                right: Right::Daemon,
+                action: "cairn:HealData",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::HealDataRequest>,
+            },
+            Rpc {
+                name: "RecordMirrorHash",
+                right: Right::Daemon,
+                action: "cairn:RecordMirrorHash",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RecordMirrorHashRequest>,
+            },
+            Rpc {
+                name: "RecordDataCheck",
+                right: Right::Daemon,
+                action: "cairn:RecordDataCheck",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RecordDataCheckRequest>,
+            },
+            Rpc {
+                name: "ListVersionDetails",
+                right: Right::Daemon,
+                action: "cairn:ListVersionDetails",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ListVersionDetailsRequest>,
+            },
+            Rpc {
+                name: "LookUpAliases",
+                right: Right::Daemon,
+                action: "cairn:LookUpAliases",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::LookUpAliasesRequest>,
+            },
+        ],
+    ),
+    (
+        "Replication",
+        &[
+            Rpc {
+                name: "ShowReplication",
+                right: Right::Read,
+                action: "s3:GetReplicationConfiguration",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ShowReplicationRequest>,
+            },
+            Rpc {
+                name: "ListReplications",
+                right: Right::Cluster,
+                action: "cairn:ListReplications",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListReplicationsRequest>,
+            },
+            Rpc {
+                name: "SetReplication",
+                right: Right::Manage,
+                action: "s3:PutReplicationConfiguration",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::SetReplicationRequest>,
+            },
+            Rpc {
+                name: "ListChanges",
+                right: Right::Read,
+                action: "s3:GetReplicationConfiguration",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListChangesRequest>,
+            },
+            Rpc {
+                name: "RecordReplication",
+                right: Right::Daemon,
+                action: "cairn:RecordReplication",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RecordReplicationRequest>,
+            },
+            Rpc {
+                name: "ShowReplicationState",
+                right: Right::Daemon,
+                action: "cairn:ShowReplicationState",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ShowReplicationStateRequest>,
+            },
+        ],
+    ),
+    (
+        "Sites",
+        &[
+            Rpc {
+                name: "ListSites",
+                right: Right::Cluster,
+                action: "cairn:ListSites",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListSitesRequest>,
+            },
+            Rpc {
+                name: "SetRemote",
+                right: Right::Cluster,
+                action: "cairn:SetRemote",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::SetRemoteRequest>,
+            },
+            Rpc {
+                name: "SetAccountMirror",
+                right: Right::Cluster,
+                action: "cairn:SetAccountMirror",
+                effect: Effect::Rights,
+                decode: decode::<crate::v1::SetAccountMirrorRequest>,
+            },
+            Rpc {
+                name: "RecordAccountMirror",
+                right: Right::Daemon,
+                action: "cairn:RecordAccountMirror",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SetAccountMirrorRequest>,
+            },
+            Rpc {
+                name: "ListShared",
+                right: Right::Daemon,
+                action: "cairn:ListShared",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ListSharedRequest>,
+            },
+            Rpc {
+                name: "ExportShared",
+                right: Right::Daemon,
+                action: "cairn:ExportShared",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SharedRequest>,
+            },
+            Rpc {
+                name: "ImportShared",
+                right: Right::Daemon,
+                action: "cairn:ImportShared",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SharedRequest>,
+            },
+            Rpc {
+                name: "MarkShared",
+                right: Right::Daemon,
+                action: "cairn:MarkShared",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SharedRequest>,
+            },
+            Rpc {
+                name: "ShowBucketSite",
+                right: Right::Daemon,
+                action: "cairn:ShowBucketSite",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ShowBucketSiteRequest>,
+            },
+            Rpc {
+                name: "SetBucketSite",
+                right: Right::Daemon,
+                action: "cairn:SetBucketSite",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SetBucketSiteRequest>,
+            },
+            Rpc {
+                name: "Unfence",
+                right: Right::Cluster,
+                action: "cairn:Unfence",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::UnfenceRequest>,
+            },
+        ],
+    ),
+];
+impl ResourceNames for crate::v1::AbortRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::AbortUploadRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.object)
+    }
+}
+impl ResourceNames for crate::v1::AcceptReplicaRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::AccountRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+}
+impl ResourceNames for crate::v1::AccountStepRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+}
+impl ResourceNames for crate::v1::AdmitRequest {}
+impl ResourceNames for crate::v1::ChangeMembersRequest {}
+impl ResourceNames for crate::v1::ChangePoliciesRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::CheckAccessRequest {}
+impl ResourceNames for crate::v1::CheckChunksRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::CheckFilesRequest {}
+impl ResourceNames for crate::v1::CheckFootersRequest {}
+impl ResourceNames for crate::v1::CheckSecretKeyRequest {}
+impl ResourceNames for crate::v1::ClaimBucketRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+}
+impl ResourceNames for crate::v1::ClaimRecoveredRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::CommitRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::CompleteUploadRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.object)
+    }
+}
+impl ResourceNames for crate::v1::ConfirmClockRequest {}
+impl ResourceNames for crate::v1::ContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::CreateAccessKeyRequest {}
+impl ResourceNames for crate::v1::CreateAccountRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+}
+impl ResourceNames for crate::v1::CreateContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::CreateSnapshotRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::CreateTokenRequest {}
+impl ResourceNames for crate::v1::CreateUploadRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::DeleteAccessKeyRequest {}
+impl ResourceNames for crate::v1::DeleteAccountRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+}
+impl ResourceNames for crate::v1::DeleteChunksRequest {}
+impl ResourceNames for crate::v1::DeleteContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::DeleteEmptyContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::DeleteIdentityRequest {}
+impl ResourceNames for crate::v1::DeleteKmsKeyRequest {}
+impl ResourceNames for crate::v1::DeleteObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::DeleteObjectsRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::DeleteUserRequest {}
+impl ResourceNames for crate::v1::DescribeObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::DiscardSnapshotRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::DrainObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::DropImportedRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::DueJobsRequest {}
+impl ResourceNames for crate::v1::Empty {}
+impl ResourceNames for crate::v1::Era {}
+impl ResourceNames for crate::v1::EventsDoneRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::FindAccessKeyRequest {}
+impl ResourceNames for crate::v1::FindContainersRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+}
+impl ResourceNames for crate::v1::FinishRecoveryRequest {}
+impl ResourceNames for crate::v1::FlushContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::GenerateDataKeyRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::GetDocumentRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::GetKmsKeyRequest {}
+impl ResourceNames for crate::v1::GetMapRequest {}
+impl ResourceNames for crate::v1::GetRecoveryRequest {}
+impl ResourceNames for crate::v1::GetStatusRequest {}
+impl ResourceNames for crate::v1::GetUpkeepRequest {}
+impl ResourceNames for crate::v1::HealDataRequest {}
+impl ResourceNames for crate::v1::HeartbeatRequest {}
+impl ResourceNames for crate::v1::IdentifyRequest {}
+impl ResourceNames for crate::v1::IdentityName {}
+impl ResourceNames for crate::v1::ImportSmallRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.version.as_ref()?.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.version.as_ref()?.container)
+    }
+}
+impl ResourceNames for crate::v1::ImportVersionRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::IsAccountSuspendedRequest {}
+impl ResourceNames for crate::v1::JoinRequest {}
+impl ResourceNames for crate::v1::KeepContentRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::LinkReport {}
+impl ResourceNames for crate::v1::ListAccessKeysRequest {}
+impl ResourceNames for crate::v1::ListAccountsRequest {}
+impl ResourceNames for crate::v1::ListChangesRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::ListChunksRequest {}
+impl ResourceNames for crate::v1::ListContainersRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+}
+impl ResourceNames for crate::v1::ListEventsRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::ListGarbageRequest {}
+impl ResourceNames for crate::v1::ListJobsRequest {}
+impl ResourceNames for crate::v1::ListKmsKeysRequest {}
+impl ResourceNames for crate::v1::ListLostObjectsRequest {}
+impl ResourceNames for crate::v1::ListNamePageRequest {}
+impl ResourceNames for crate::v1::ListNumberedAccountsRequest {}
+impl ResourceNames for crate::v1::ListObjectsRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::ListPartsRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.object)
+    }
+}
+impl ResourceNames for crate::v1::ListReplicationsRequest {}
+impl ResourceNames for crate::v1::ListSharedRequest {}
+impl ResourceNames for crate::v1::ListSitesRequest {}
+impl ResourceNames for crate::v1::ListSnapshotRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::ListSuspendedAccountsRequest {}
+impl ResourceNames for crate::v1::ListUnclaimedRequest {}
+impl ResourceNames for crate::v1::ListUploadsRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::ListUsersRequest {}
+impl ResourceNames for crate::v1::ListVersionDetailsRequest {}
+impl ResourceNames for crate::v1::ListVolumesRequest {}
+impl ResourceNames for crate::v1::LocatePartsRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.object)
+    }
+}
+impl ResourceNames for crate::v1::LocateRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::LockContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::LockObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::LoginRequest {}
+impl ResourceNames for crate::v1::LookUpAliasesRequest {}
+impl ResourceNames for crate::v1::MakeCurrentRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::MarkVolumeRequest {}
+impl ResourceNames for crate::v1::OpenSessionRequest {}
+impl ResourceNames for crate::v1::PrepareRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::PromoteReplicaRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::PublishSnapshotRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::PurgeContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::PutDocumentRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::PutIdentityRequest {}
+impl ResourceNames for crate::v1::PutKmsKeyRequest {}
+impl ResourceNames for crate::v1::PutMasterKeyRequest {}
+impl ResourceNames for crate::v1::PutUserRequest {}
+impl ResourceNames for crate::v1::RaftMessage {}
+impl ResourceNames for crate::v1::RaiseLevelRequest {}
+impl ResourceNames for crate::v1::ReadIndexRequest {}
+impl ResourceNames for crate::v1::RebuildChunkRequest {}
+impl ResourceNames for crate::v1::RecordDataCheckRequest {}
+impl ResourceNames for crate::v1::RecordJobRequest {}
+impl ResourceNames for crate::v1::RecordMirrorHashRequest {}
+impl ResourceNames for crate::v1::RecordReplicationRequest {}
+impl ResourceNames for crate::v1::RedeemTokenRequest {}
+impl ResourceNames for crate::v1::RefreshContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::RegisterVolumeRequest {}
+impl ResourceNames for crate::v1::ReleaseBucketRequest {}
+impl ResourceNames for crate::v1::ReleaseChunkRequest {}
+impl ResourceNames for crate::v1::RemoveObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::RemoveObjectsRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::ReportDamageRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::ReportRemotesRequest {}
+impl ResourceNames for crate::v1::ReportWorkersRequest {}
+impl ResourceNames for crate::v1::ResolveContentRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::SessionRef {}
+impl ResourceNames for crate::v1::SetAccountMirrorRequest {}
+impl ResourceNames for crate::v1::SetBucketSiteRequest {}
+impl ResourceNames for crate::v1::SetFrozenRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::SetGoalRequest {}
+impl ResourceNames for crate::v1::SetMinParityRequest {}
+impl ResourceNames for crate::v1::SetPoliciesBindRequest {}
+impl ResourceNames for crate::v1::SetPolicyClassRequest {}
+impl ResourceNames for crate::v1::SetPolicyRequest {}
+impl ResourceNames for crate::v1::SetRemoteRequest {}
+impl ResourceNames for crate::v1::SetReplicationRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::SetSecretKeyRequest {}
+impl ResourceNames for crate::v1::SetSuspendedRequest {}
+impl ResourceNames for crate::v1::SetVolumeRequest {}
+impl ResourceNames for crate::v1::SetWorkerRequest {}
+impl ResourceNames for crate::v1::SharedRequest {}
+impl ResourceNames for crate::v1::ShowBucketSiteRequest {}
+impl ResourceNames for crate::v1::ShowClaimRequest {}
+impl ResourceNames for crate::v1::ShowJobsRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::ShowPolicyChangeRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::ShowReplicationRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::ShowReplicationStateRequest {}
+impl ResourceNames for crate::v1::SnapshotPart {}
+impl ResourceNames for crate::v1::StagePageRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::StoreObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::StorePartRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.upload.as_ref()?.object)
+    }
+}
+impl ResourceNames for crate::v1::StoreSmallRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.object.as_ref()?.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.object.as_ref()?.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object.as_ref()?.object)
+    }
+}
+impl ResourceNames for crate::v1::SyncObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.session.as_ref()?.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.session.as_ref()?.container)
+    }
+}
+impl ResourceNames for crate::v1::TrashRequest {}
+impl ResourceNames for crate::v1::TruncateObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::UnfenceRequest {}
+impl ResourceNames for crate::v1::UpdateAccessKeyRequest {}
+impl ResourceNames for crate::v1::UpdateAccountRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+}
+impl ResourceNames for crate::v1::UpdateAccountStatesRequest {}
+impl ResourceNames for crate::v1::UpdateContainerRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
+impl ResourceNames for crate::v1::UpdateObjectRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
+impl ResourceNames for crate::v1::UpdateSessionRequest {}
+impl ResourceNames for crate::v1::UserRequest {}
+impl ResourceNames for crate::v1::VaultStatus {}
+impl ResourceNames for crate::v1::VerifyChunkRequest {}
+/// Implements a trait, with its default methods, for every request type without the option `extra_checks`.
+#[macro_export]
+macro_rules! impl_for_requests_without_extra_checks {
+    ($name:ident) => {
+        impl $name for $crate::v1::AbortRequest {} impl $name for
+        $crate::v1::AbortUploadRequest {} impl $name for $crate::v1::AcceptReplicaRequest
+        {} impl $name for $crate::v1::AccountRequest {} impl $name for
+        $crate::v1::AccountStepRequest {} impl $name for $crate::v1::AdmitRequest {} impl
+        $name for $crate::v1::ChangeMembersRequest {} impl $name for
+        $crate::v1::ChangePoliciesRequest {} impl $name for
+        $crate::v1::CheckAccessRequest {} impl $name for $crate::v1::CheckFilesRequest {}
+        impl $name for $crate::v1::CheckFootersRequest {} impl $name for
+        $crate::v1::CheckSecretKeyRequest {} impl $name for
+        $crate::v1::ClaimBucketRequest {} impl $name for
+        $crate::v1::ClaimRecoveredRequest {} impl $name for $crate::v1::CommitRequest {}
+        impl $name for $crate::v1::ConfirmClockRequest {} impl $name for
+        $crate::v1::CreateAccessKeyRequest {} impl $name for
+        $crate::v1::CreateTokenRequest {} impl $name for
+        $crate::v1::DeleteAccessKeyRequest {} impl $name for
+        $crate::v1::DeleteAccountRequest {} impl $name for
+        $crate::v1::DeleteChunksRequest {} impl $name for
+        $crate::v1::DeleteContainerRequest {} impl $name for
+        $crate::v1::DeleteEmptyContainerRequest {} impl $name for
+        $crate::v1::DeleteIdentityRequest {} impl $name for
+        $crate::v1::DeleteKmsKeyRequest {} impl $name for $crate::v1::DeleteObjectRequest
+        {} impl $name for $crate::v1::DeleteObjectsRequest {} impl $name for
+        $crate::v1::DeleteUserRequest {} impl $name for
+        $crate::v1::DiscardSnapshotRequest {} impl $name for
+        $crate::v1::DrainObjectRequest {} impl $name for $crate::v1::DropImportedRequest
+        {} impl $name for $crate::v1::DueJobsRequest {} impl $name for $crate::v1::Empty
+        {} impl $name for $crate::v1::Era {} impl $name for $crate::v1::EventsDoneRequest
+        {} impl $name for $crate::v1::FindAccessKeyRequest {} impl $name for
+        $crate::v1::FindContainersRequest {} impl $name for
+        $crate::v1::FinishRecoveryRequest {} impl $name for
+        $crate::v1::FlushContainerRequest {} impl $name for
+        $crate::v1::GenerateDataKeyRequest {} impl $name for
+        $crate::v1::GetDocumentRequest {} impl $name for $crate::v1::GetKmsKeyRequest {}
+        impl $name for $crate::v1::GetMapRequest {} impl $name for
+        $crate::v1::GetRecoveryRequest {} impl $name for $crate::v1::GetStatusRequest {}
+        impl $name for $crate::v1::GetUpkeepRequest {} impl $name for
+        $crate::v1::HealDataRequest {} impl $name for $crate::v1::HeartbeatRequest {}
+        impl $name for $crate::v1::IdentifyRequest {} impl $name for
+        $crate::v1::IdentityName {} impl $name for $crate::v1::ImportSmallRequest {} impl
+        $name for $crate::v1::ImportVersionRequest {} impl $name for
+        $crate::v1::IsAccountSuspendedRequest {} impl $name for $crate::v1::JoinRequest
+        {} impl $name for $crate::v1::KeepContentRequest {} impl $name for
+        $crate::v1::LinkReport {} impl $name for $crate::v1::ListAccessKeysRequest {}
+        impl $name for $crate::v1::ListAccountsRequest {} impl $name for
+        $crate::v1::ListChangesRequest {} impl $name for $crate::v1::ListChunksRequest {}
+        impl $name for $crate::v1::ListContainersRequest {} impl $name for
+        $crate::v1::ListEventsRequest {} impl $name for $crate::v1::ListGarbageRequest {}
+        impl $name for $crate::v1::ListJobsRequest {} impl $name for
+        $crate::v1::ListKmsKeysRequest {} impl $name for
+        $crate::v1::ListLostObjectsRequest {} impl $name for
+        $crate::v1::ListNamePageRequest {} impl $name for
+        $crate::v1::ListNumberedAccountsRequest {} impl $name for
+        $crate::v1::ListObjectsRequest {} impl $name for $crate::v1::ListPartsRequest {}
+        impl $name for $crate::v1::ListReplicationsRequest {} impl $name for
+        $crate::v1::ListSharedRequest {} impl $name for $crate::v1::ListSitesRequest {}
+        impl $name for $crate::v1::ListSnapshotRequest {} impl $name for
+        $crate::v1::ListSuspendedAccountsRequest {} impl $name for
+        $crate::v1::ListUnclaimedRequest {} impl $name for $crate::v1::ListUploadsRequest
+        {} impl $name for $crate::v1::ListUsersRequest {} impl $name for
+        $crate::v1::ListVersionDetailsRequest {} impl $name for
+        $crate::v1::ListVolumesRequest {} impl $name for $crate::v1::LocatePartsRequest
+        {} impl $name for $crate::v1::LocateRequest {} impl $name for
+        $crate::v1::LockObjectRequest {} impl $name for $crate::v1::LoginRequest {} impl
+        $name for $crate::v1::LookUpAliasesRequest {} impl $name for
+        $crate::v1::MakeCurrentRequest {} impl $name for $crate::v1::MarkVolumeRequest {}
+        impl $name for $crate::v1::OpenSessionRequest {} impl $name for
+        $crate::v1::PrepareRequest {} impl $name for $crate::v1::PromoteReplicaRequest {}
+        impl $name for $crate::v1::PublishSnapshotRequest {} impl $name for
+        $crate::v1::PurgeContainerRequest {} impl $name for
+        $crate::v1::PutDocumentRequest {} impl $name for $crate::v1::PutIdentityRequest
+        {} impl $name for $crate::v1::PutKmsKeyRequest {} impl $name for
+        $crate::v1::PutMasterKeyRequest {} impl $name for $crate::v1::PutUserRequest {}
+        impl $name for $crate::v1::RaftMessage {} impl $name for
+        $crate::v1::RaiseLevelRequest {} impl $name for $crate::v1::ReadIndexRequest {}
+        impl $name for $crate::v1::RebuildChunkRequest {} impl $name for
+        $crate::v1::RecordDataCheckRequest {} impl $name for $crate::v1::RecordJobRequest
+        {} impl $name for $crate::v1::RecordMirrorHashRequest {} impl $name for
+        $crate::v1::RecordReplicationRequest {} impl $name for
+        $crate::v1::RedeemTokenRequest {} impl $name for
+        $crate::v1::RefreshContainerRequest {} impl $name for
+        $crate::v1::RegisterVolumeRequest {} impl $name for
+        $crate::v1::ReleaseBucketRequest {} impl $name for
+        $crate::v1::ReleaseChunkRequest {} impl $name for $crate::v1::ReportDamageRequest
+        {} impl $name for $crate::v1::ReportRemotesRequest {} impl $name for
+        $crate::v1::ReportWorkersRequest {} impl $name for
+        $crate::v1::ResolveContentRequest {} impl $name for $crate::v1::SessionRef {}
+        impl $name for $crate::v1::SetAccountMirrorRequest {} impl $name for
+        $crate::v1::SetBucketSiteRequest {} impl $name for $crate::v1::SetGoalRequest {}
+        impl $name for $crate::v1::SetMinParityRequest {} impl $name for
+        $crate::v1::SetPoliciesBindRequest {} impl $name for
+        $crate::v1::SetPolicyClassRequest {} impl $name for $crate::v1::SetPolicyRequest
+        {} impl $name for $crate::v1::SetRemoteRequest {} impl $name for
+        $crate::v1::SetReplicationRequest {} impl $name for
+        $crate::v1::SetSecretKeyRequest {} impl $name for $crate::v1::SetSuspendedRequest
+        {} impl $name for $crate::v1::SetVolumeRequest {} impl $name for
+        $crate::v1::SetWorkerRequest {} impl $name for $crate::v1::SharedRequest {} impl
+        $name for $crate::v1::ShowBucketSiteRequest {} impl $name for
+        $crate::v1::ShowClaimRequest {} impl $name for $crate::v1::ShowJobsRequest {}
+        impl $name for $crate::v1::ShowPolicyChangeRequest {} impl $name for
+        $crate::v1::ShowReplicationRequest {} impl $name for
+        $crate::v1::ShowReplicationStateRequest {} impl $name for
+        $crate::v1::SnapshotPart {} impl $name for $crate::v1::StagePageRequest {} impl
+        $name for $crate::v1::StorePartRequest {} impl $name for
+        $crate::v1::SyncObjectRequest {} impl $name for $crate::v1::TrashRequest {} impl
+        $name for $crate::v1::TruncateObjectRequest {} impl $name for
+        $crate::v1::UnfenceRequest {} impl $name for $crate::v1::UpdateAccessKeyRequest
+        {} impl $name for $crate::v1::UpdateAccountStatesRequest {} impl $name for
+        $crate::v1::UpdateObjectRequest {} impl $name for
+        $crate::v1::UpdateSessionRequest {} impl $name for $crate::v1::UserRequest {}
+        impl $name for $crate::v1::VaultStatus {} impl $name for
+        $crate::v1::VerifyChunkRequest {}
+    };
+}
