@@ -62,11 +62,7 @@ impl Entry {
     pub fn encode(&self, level: u32) -> Result<Vec<u8>, Error> {
         let needed = self.command.proposal_level();
         if needed > level {
-            let message = format!(
-                "the request needs feature level {needed}, and the partition is at level {level}: \
-                 run `cairn cluster upgrade`, then repeat the request"
-            );
-            return Err(Error::unavailable(message));
+            return Err(model::error_condition::partition_needs_level(needed, level));
         }
         if let Command::RaiseFeatureLevel { level } = self.command
             && level > level::HIGHEST

@@ -5,6 +5,7 @@
 //!
 //! - clients recognize a frozen container by the end of the message ([`model::Frozen::refused`]);
 //! - gateways recognize the rejections of a replica in the same way ([`ReplicaRefusal`]);
+//! - so a conflict about a container may end with a name only if the message begins with "another job";
 //! - scripts recognize a missing container by "no container", as `tests/released/cluster.py` does;
 //! - gateways recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
 //!
@@ -20,7 +21,9 @@ use model::{
     MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS,
     MAX_SMALL_BYTES, MAX_STEP_NAMES, MAX_WIDTH, Method, NodeId, ObjectName, PolicyName, Quota,
     ReplicaRefusal, Role, Subject, UploadId, Usage, UserName, Version, VolumeId, Which, Worker,
-    WorkerChange, WorkerId, WriteId, iam::MAX_IDENTITIES,
+    WorkerChange, WorkerId, WriteId,
+    error_condition::{FROZEN_FOR_GOOD, FROZEN_UNTIL_THAWED},
+    iam::MAX_IDENTITIES,
 };
 use serde::{Deserialize, Serialize};
 use std::fmt::Display;
@@ -211,11 +214,11 @@ reasons! {
             "bucket {container} is not empty: delete its versions and delete markers first"
         );
     ContainerFrozen { container: ContainerName } => Conflict, Container,
-        format!("bucket {container} is frozen until somebody thaws it");
+        format!("bucket {container} {FROZEN_UNTIL_THAWED}");
     ContainerFrozenForSnapshot { container: ContainerName } => Unavailable, Container,
         format!("bucket {container} is frozen while a snapshot of it is made: try again later");
     LeaseOnFrozenContainer { container: ContainerName } => Conflict, Container,
-        format!("cannot start the snapshot: bucket {container} is frozen for good");
+        format!("cannot start the snapshot: bucket {container} {FROZEN_FOR_GOOD}");
     FrozenByOtherJob { container: ContainerName } => Unavailable, Container,
         format!("another job has frozen bucket {container}: try again when it has finished");
     InvalidFreezeLease { until: u64, now: u64 } => Invalid, Request,
@@ -567,14 +570,14 @@ reasons! {
         "the cluster map changed after the plan was made: run `cairn redundancy set` again";
     GoalAtProvider => Invalid, Policy,
         "a provider's bucket cannot have a redundancy goal: choose a volume class of disks, or use \
-         `cairn policy set POLICY METHOD`";
+         `cairn storage-policy set POLICY METHOD`";
     TooLittleParity { method: Method, failures: Failures } => Invalid, Policy,
         format!(
             "{method} cannot survive the loss of {} and {}: choose a code with more parity",
             count(failures.hosts, "host"), count(failures.disks, "more disk")
         );
     NoSuchPolicy { policy: PolicyName } => Invalid, Policy,
-        format!("there is no policy {policy}: `cairn policy list` shows the names");
+        format!("there is no policy {policy}: `cairn storage-policy list` shows the names");
     PolicyFollowsGoal { policy: PolicyName, goal: PolicyName } => Conflict, Policy,
         format!(
             "policy {policy} follows a redundancy goal: change the goal with \
@@ -714,7 +717,7 @@ reasons! {
     ContainerFenced { container: ContainerName } => Conflict, Container,
         format!(
             "bucket {container} is fenced, because another site takes its writes: write there; \
-             here it is frozen until somebody thaws it"
+             here it {FROZEN_UNTIL_THAWED}"
         );
     MirrorChanged => Precondition, Request,
         "the mirror has changed meanwhile: try again";

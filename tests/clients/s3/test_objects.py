@@ -168,7 +168,7 @@ def test_an_instant_class_of_aws_without_a_policy_is_standard(s3, bucket, key):
     assert [entry["StorageClass"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["STANDARD"] * 2
     with raises_s3_error(400, "InvalidStorageClass") as response:
         key.put_object(StorageClass="DEEP_ARCHIVE")
-    assert "cairn policy set" in response["Error"]["Message"]
+    assert "cairn storage-policy set" in response["Error"]["Message"]
 
 
 def test_each_key_of_a_deletion_has_its_own_outcome(main, s3, bucket):

@@ -188,7 +188,7 @@ def test_the_minimum_size_is_honoured(ruled: Bucket) -> None:
 def test_a_rule_needs_a_defined_class(store: Store, ruled: Bucket) -> None:
     with raises_s3_error(400, "InvalidStorageClass") as response:
         ruled.rules({"Expiration": {"Days": 1}}, to("ONEZONE_IA"))
-    assert "cairn policy set" in response["Error"]["Message"]
+    assert "cairn storage-policy set" in response["Error"]["Message"]
     with raises_s3_error(404, "NoSuchLifecycleConfiguration"):
         ruled.s3.get_bucket_lifecycle_configuration(Bucket=ruled.name)
     store.cairn("policy", "set", "ONEZONE_IA", "plain/nb_copy=2")

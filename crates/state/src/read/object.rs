@@ -274,7 +274,7 @@ pub fn resolve_content(
     container::existing(view, container)?;
     let entry: Option<content::ContentIndexEntry> =
         kv::get(view, content::key(container, id).as_bytes())?;
-    let message = || format!("no object in the container has the content id {id}");
+    let message = || format!("no object in the bucket has the content id {id}");
     let entry = entry.ok_or_else(|| Error::not_found(Subject::Object, message()))?;
     Ok((entry.object, entry.version))
 }
