@@ -71,11 +71,11 @@ impl ApplyContext<'_> {
     /// The time against which expiry and retention are checked. Log time stays ahead after a clock ran fast, so from
     /// feature level 2 on this is the leader's clock, which is never later than log time.
     fn expiry_clock(&self) -> u64 {
-        if self.has_links() { self.clock } else { self.now() }
+        if self.has_revision_links() { self.clock } else { self.now() }
     }
 
     /// Whether version records link to the current version and to the null revision.
-    fn has_links(&self) -> bool {
+    fn has_revision_links(&self) -> bool {
         self.partition.feature_level >= level::VERSIONS
     }
 

@@ -86,8 +86,10 @@ pub(crate) fn import_version(
     let record = VersionRecord { delete_at: command.delete_at, ..marker };
     let record = snapshot::with_body(
         cx,
-        (object, &mut container),
-        (command.version, record),
+        object,
+        &mut container,
+        command.version,
+        record,
         &command.body,
         false,
     )?;

@@ -62,9 +62,11 @@ pub(crate) fn upgrade_container(
 /// have been called on the container.
 pub(crate) fn is_null(
     view: &dyn Read,
-    (id, container): (&ContainerId, &ContainerRecord),
+    id: &ContainerId,
+    container: &ContainerRecord,
     name: &ObjectName,
-    (version, record): (Version, &VersionRecord),
+    version: Version,
+    record: &VersionRecord,
 ) -> Result<bool, Fatal> {
     if container.format1_ids != Some(Format1Ids::Null)
         || record.is_marker()

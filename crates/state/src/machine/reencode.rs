@@ -62,7 +62,7 @@ fn reencode(
     check_segment(cx, &old, command)?;
     let new = &command.extent;
     let weakens = rating.weakens(&old.extent.blob, old.extent.method, new.method);
-    lock::permit_conversion(cx, (&at.object, at.version), before, &new.policy, weakens)?;
+    lock::permit_conversion(cx, &at.object, at.version, before, &new.policy, weakens)?;
     let segment = [CommitExtent::from(new.clone())];
     let added = extents::check_within(cx, &old.owner.container, &segment, METACHUNKS_PER_PAGE)?;
     // A segment replaces readable data only if it needs no repair.

@@ -179,7 +179,7 @@ pub fn replica_session(
     session: JobId,
 ) -> Result<ReplicaStatus, Failure> {
     let container = container::existing(view, id)?;
-    let record = replica_records::existing(view, (id, &container), Some(session))?;
+    let record = replica_records::existing(view, id, &container, Some(session))?;
     replica_status(view, id, record)
 }
 

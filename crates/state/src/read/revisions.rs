@@ -137,7 +137,7 @@ impl<'a> RevisionReader<'a> {
     ) -> Result<bool, Fatal> {
         let is_newest_in_format1 = record.links.is_none() && version == newest.version;
         if is_newest_in_format1 {
-            format1::is_null(self.view, (self.id, &self.container), name, (version, record))
+            format1::is_null(self.view, self.id, &self.container, name, version, record)
         } else {
             Ok(record.is_null(version))
         }

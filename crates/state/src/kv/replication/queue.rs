@@ -160,7 +160,8 @@ impl Queue {
 /// becomes pending again.
 pub(crate) fn push(
     txn: &mut Txn,
-    (id, name): (&ContainerId, &ObjectName),
+    id: &ContainerId,
+    name: &ObjectName,
     now: u64,
     stamp: u64,
     level: u32,

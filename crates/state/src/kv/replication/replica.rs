@@ -38,7 +38,8 @@ pub(crate) fn read(view: &dyn Read, id: &ContainerId) -> Result<Option<ReplicaRe
 /// The record of a replica. Fails if the container is none, or if `session` is given and has ended.
 pub(crate) fn existing(
     view: &dyn Read,
-    (id, container): (&ContainerId, &ContainerRecord),
+    id: &ContainerId,
+    container: &ContainerRecord,
     session: Option<JobId>,
 ) -> Result<ReplicaRecord, ApplyError> {
     let name = || container.name.clone();

@@ -138,7 +138,8 @@ pub(crate) fn interrupt(txn: &mut Txn, id: &ContainerId, now: u64) -> Result<(),
 /// because a partial queue would make the target look complete.
 pub(crate) fn remove(
     txn: &mut Txn,
-    (id, container): (&ContainerId, &mut ContainerRecord),
+    id: &ContainerId,
+    container: &mut ContainerRecord,
 ) -> Result<bool, Fatal> {
     let Some(mut record) = read(txn, id)? else { return Ok(true) };
     let paused = record.pause(super::generation(txn)?).filter(|reason| reason.needs_discard());

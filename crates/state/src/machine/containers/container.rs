@@ -64,7 +64,7 @@ pub(super) fn new_record(
     versioning: Versioning,
 ) -> ContainerRecord {
     // Without this field the record is encoded in format 1, as feature level 1 requires.
-    let format1_ids = if cx.has_links() { Some(Format1Ids::Numbered) } else { None };
+    let format1_ids = if cx.has_revision_links() { Some(Format1Ids::Numbered) } else { None };
     ContainerRecord {
         account: account.clone(),
         name: name.clone(),
@@ -106,7 +106,7 @@ pub(crate) fn in_session(
     session: JobId,
 ) -> Result<ContainerRecord, ApplyError> {
     let container = configurable(cx, id)?;
-    replica::existing(&cx.txn, (id, &container), Some(session))?;
+    replica::existing(&cx.txn, id, &container, Some(session))?;
     Ok(container)
 }
 
@@ -116,7 +116,7 @@ pub(crate) fn configurable(
     id: &ContainerId,
 ) -> Result<ContainerRecord, ApplyError> {
     let mut container = container::unfrozen(&cx.txn, id, cx.now())?;
-    if cx.has_links() {
+    if cx.has_revision_links() {
         format1::upgrade_container(&cx.txn, id, &mut container)?;
     }
     Ok(container)
@@ -233,13 +233,13 @@ fn remove_dependents(
     container: &mut ContainerRecord,
 ) -> Result<bool, ApplyError> {
     // The markers are removed without queueing their names, so the rule must go first.
-    let is_rule_removed = source::remove(&mut cx.txn, (id, container))?;
+    let is_rule_removed = source::remove(&mut cx.txn, id, container)?;
     if !is_rule_removed {
         return Ok(false);
     }
     kv::replication::peers::remove(&mut cx.txn, id)?;
 
-    let (aborted, next_upload) = orphan_parts::abort_some(cx, (id, container))?;
+    let (aborted, next_upload) = orphan_parts::abort_some(cx, id, container)?;
     if aborted > 0 {
         kv::put(&mut cx.txn, container::key(id), container)?;
     }

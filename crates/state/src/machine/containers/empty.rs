@@ -77,7 +77,7 @@ pub(crate) fn empty(
     if next.is_some() {
         return Ok(EmptyStep { versions, markers, uploads: 0, next });
     }
-    let (uploads, next_object) = orphan_parts::abort_some(cx, (id, container))?;
+    let (uploads, next_object) = orphan_parts::abort_some(cx, id, container)?;
     // Remaining uploads need another step. All revisions were visited, so any cursor will do.
     let next = next_object.map(|name| (name, Version(0)));
     Ok(EmptyStep { versions, markers, uploads, next })

@@ -234,7 +234,7 @@ fn visit_revision(
     record: &VersionRecord,
     mut kept: u32,
 ) -> Result<Position, Fatal> {
-    if cx.has_links() && record.pointer().is_some() {
+    if cx.has_revision_links() && record.pointer().is_some() {
         // A release 0.1 pointer is not a version, and the version that it references stays current without it.
         batch.push(&object, version, record);
     } else if !record.is_marker() {
@@ -258,7 +258,7 @@ fn is_current(
     object: &ObjectName,
     version: Version,
 ) -> Result<bool, Fatal> {
-    if !cx.has_links() {
+    if !cx.has_revision_links() {
         return Ok(false);
     }
     let Some((_, newest)) = version::latest(&cx.txn, id, object)? else { return Ok(false) };

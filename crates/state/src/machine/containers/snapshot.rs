@@ -88,7 +88,7 @@ pub(crate) fn import_object(
     let record = VersionRecord { delete_at: command.delete_at, ..marker };
     let authenticated = cx.is_authenticated(&command.protection);
     let mut record =
-        with_body(cx, (object, &mut container), (version, record), &command.body, authenticated)?;
+        with_body(cx, object, &mut container, version, record, &command.body, authenticated)?;
     record.copied_pointer = pointed_version(record.size, &command.description.media_type).is_some();
     let is_null = match command.id {
         Some(id) => id == VersionId::Null,
@@ -102,7 +102,7 @@ pub(crate) fn import_object(
         None
     };
     let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-    revisions.import(cx, (version, record), command.description.clone(), (is_null, current))?;
+    revisions.import(cx, (version, record), command.description.clone(), is_null, current)?;
     if !command.protection.is_empty() {
         revisions.protect(cx, version, command.protection.clone())?;
     }
@@ -134,8 +134,10 @@ fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason>
 /// `authenticated` says whether the data has authenticated encryption.
 pub(crate) fn with_body(
     cx: &mut ApplyContext,
-    (object, container): (ObjectAddress, &mut ContainerRecord),
-    (version, record): (Version, VersionRecord),
+    object: ObjectAddress,
+    container: &mut ContainerRecord,
+    version: Version,
+    record: VersionRecord,
     body: &ImportBody,
     authenticated: bool,
 ) -> Result<VersionRecord, ApplyError> {
@@ -233,7 +235,7 @@ pub(crate) fn publish(
         snapshot.hidden = false;
     }
     // Each interrupted job may have left a few open uploads.
-    orphan_parts::abort_some(cx, (id, &mut container))?;
+    orphan_parts::abort_some(cx, id, &mut container)?;
     container.frozen = Frozen::Forever;
     container.modified = cx.latest_date(&container);
     kv::put(&mut cx.txn, containers::key(id), &container)?;

@@ -51,7 +51,8 @@ pub(crate) fn abort(
 /// the next upload if any remain.
 pub(crate) fn abort_some(
     cx: &mut ApplyContext,
-    (id, container): (&ContainerId, &mut ContainerRecord),
+    id: &ContainerId,
+    container: &mut ContainerRecord,
 ) -> Result<(usize, Option<ObjectName>), ApplyError> {
     // One more upload than the limit is read, to learn whether any remain.
     let mut open = Vec::new();

@@ -101,7 +101,7 @@ pub(crate) fn commit(
     // A gateway of release 0.1 may have sent this just before the upgrade. If it were stored now, its pointer would
     // become an empty version that hides the version it references.
     let is_pointer = pointed_version(command.size, &command.mime_type).is_some();
-    if cx.has_links() && command.mode == CommitMode::Version && is_pointer {
+    if cx.has_revision_links() && command.mode == CommitMode::Version && is_pointer {
         return Err(Reason::GatewayTooOld.into());
     }
     let StoredVersion { version, content, size, tolerance, dropped, .. } =
@@ -301,7 +301,7 @@ fn remove_replaced(
         }
         Versioning::Suspended | Versioning::Paused => revisions.replaced(cx)?,
         // Overwrites are forbidden, so this finds only what no read returns, such as an expired version.
-        Versioning::Disabled if cx.has_links() => revisions.replaced(cx)?,
+        Versioning::Disabled if cx.has_revision_links() => revisions.replaced(cx)?,
         Versioning::Disabled | Versioning::Unlimited | Versioning::Keep(_) => None,
     };
     if let Some(replaced) = replaced {
@@ -348,7 +348,7 @@ fn append(
     revisions.check_resizable(cx, &live)?;
     let mut description = revisions.description(cx, &live)?;
     let (version, mut record) = live;
-    lock::permit(cx, (&command.object, version), &record, false)?;
+    lock::permit(cx, &command.object, version, &record, false)?;
     check_appendable(command, &record)?;
     check_quota(revisions.container, command.size, quota_bytes(revisions.container))?;
 

@@ -25,20 +25,22 @@ use std::collections::BTreeSet;
 /// Rejects removing or changing a locked version. `bypass` overrides a governance retention.
 pub(crate) fn permit(
     cx: &ApplyContext,
-    (name, version): (&ObjectName, Version),
+    name: &ObjectName,
+    version: Version,
     record: &VersionRecord,
     bypass: bool,
 ) -> Result<(), Reason> {
     if record.lock.hold {
         return Err(Reason::LegalHold { object: name.clone(), version });
     }
-    permit_retention(cx, (name, version), record, bypass)
+    permit_retention(cx, name, version, record, bypass)
 }
 
 /// As [`permit`], but ignores a legal hold.
 pub(crate) fn permit_retention(
     cx: &ApplyContext,
-    (name, version): (&ObjectName, Version),
+    name: &ObjectName,
+    version: Version,
     record: &VersionRecord,
     bypass: bool,
 ) -> Result<(), Reason> {
@@ -92,7 +94,8 @@ impl Rating<'_> {
 /// governance retention first.
 pub(crate) fn permit_conversion(
     cx: &ApplyContext,
-    (name, version): (&ObjectName, Version),
+    name: &ObjectName,
+    version: Version,
     record: &VersionRecord,
     policy: &PolicyName,
     weakens: bool,
@@ -240,7 +243,7 @@ pub(crate) fn lock_object(
             // A retention may always be extended. Any other change needs the same permission as a removal.
             let existing = record.lock_at(cx.expiry_clock()).retention;
             if !extends(existing, requested) {
-                permit_retention(cx, (object.name, version), &record, command.bypass)?;
+                permit_retention(cx, object.name, version, &record, command.bypass)?;
                 record.later_retention = None;
             }
             record.lock.retention = requested;

@@ -94,7 +94,7 @@ fn touch(
     revision: StoredRevision,
 ) -> Result<(), ApplyError> {
     let (version, mut record) = revision;
-    lock::permit(cx, (revisions.object.name, version), &record, false)?;
+    lock::permit(cx, revisions.object.name, version, &record, false)?;
     revisions::metadata_changed(cx, &mut record);
     let kind = if record.is_multipart() { EventKind::Completed } else { EventKind::Stored };
     revisions.change(cx, (version, record), None)?;
@@ -149,7 +149,7 @@ fn apply(
     }
     // In a locked version, only the tags and the expiry time can change.
     if changes_other_metadata {
-        lock::permit(cx, (revisions.object.name, version), &record, false)?;
+        lock::permit(cx, revisions.object.name, version, &record, false)?;
     }
     // Changing tags does not count as a modification.
     let is_modified = changes_other_metadata || changes_delete_at;

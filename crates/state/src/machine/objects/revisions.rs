@@ -240,7 +240,7 @@ impl<'a> ObjectRevisions<'a> {
         mut record: VersionRecord,
         description: Description,
     ) -> Result<(), Fatal> {
-        if cx.has_links() {
+        if cx.has_revision_links() {
             // An object has at most one null revision, and Swift gives an id to every version that is covered.
             let mut older_null = self.links().null_revision;
             if !numbered || self.rules == Rules::Swift {
@@ -312,7 +312,7 @@ impl<'a> ObjectRevisions<'a> {
         description: Option<Description>,
     ) -> Result<(), Fatal> {
         let (version, mut record) = revision;
-        if cx.has_links() {
+        if cx.has_revision_links() {
             // A record without links would be encoded in format 1.
             record.links.get_or_insert_default();
         }
@@ -359,7 +359,7 @@ impl<'a> ObjectRevisions<'a> {
         grace: u64,
     ) -> Result<(), ApplyError> {
         let ObjectAddress { container, name } = self.object;
-        lock::permit(cx, (name, version), record, self.bypass)?;
+        lock::permit(cx, name, version, record, self.bypass)?;
         cx.txn.delete(version::key(container, name.as_str(), version).into_bytes());
         cx.txn.delete(properties::object_key(container, name, version).into_bytes());
         self.index_expiry(cx, version, record.due(), None)?;
@@ -398,7 +398,7 @@ impl<'a> ObjectRevisions<'a> {
         keep: CutPoint,
         grace: u64,
     ) -> Result<(), ApplyError> {
-        lock::permit(cx, (self.object.name, version), record, false)?;
+        lock::permit(cx, self.object.name, version, record, false)?;
         inline::release(cx, record, grace)?;
         if let Some(parts) = record.parts() {
             orphan_parts::drop_parts(cx, &parts.upload, grace)?;

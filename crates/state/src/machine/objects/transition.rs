@@ -88,7 +88,7 @@ fn relabel_version(
     let FinishTransition { at, policy, .. } = command;
     let is_inline = matches!(record.body, VersionBody::Waiting { .. });
     let weakens = is_inline && rating.weakens_inline();
-    lock::permit_conversion(cx, (&at.object, at.version), &record, policy, weakens)?;
+    lock::permit_conversion(cx, &at.object, at.version, &record, policy, weakens)?;
     relabel_data(cx, &mut record, command)?;
     let is_complete = all_data_has_policy(cx, &record, policy)?;
     if is_complete {

@@ -109,7 +109,7 @@ pub(crate) fn unpack(
     };
     let weakens = pack::weakens(cx, &record, command.extent.method, rating)?;
     let policy = &command.extent.policy;
-    lock::permit_conversion(cx, (target.object, target.version), &record, policy, weakens)?;
+    lock::permit_conversion(cx, target.object, target.version, &record, policy, weakens)?;
     let extent = [command.extent.clone().into()];
     let added = extents::check_data(cx, target.container, &blob, &extent, record.size)?;
     move_out(cx, &record, command.delete_grace)?;

@@ -147,8 +147,7 @@ fn lock_permits_move(
     }
     let weakens = weakens(cx, record, pack.extent.method, rating)?;
     let policy = &pack.extent.policy;
-    Ok(lock::permit_conversion(cx, (target.object, target.version), record, policy, weakens)
-        .is_ok())
+    Ok(lock::permit_conversion(cx, target.object, target.version, record, policy, weakens).is_ok())
 }
 
 /// Returns whether a version's requested or present policy is among the `names` of the pack's policy. Removes such a

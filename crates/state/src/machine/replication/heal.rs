@@ -144,7 +144,7 @@ fn check_same_data(
         Some(hash) if hash == command.hash => Ok(()),
         // A time does not prove that the bytes stay the same, so the version must not be locked.
         None if is_data_unchanged_since(record, command.modified) => {
-            lock::permit(cx, (&command.at.object, command.at.version), record, false)
+            lock::permit(cx, &command.at.object, command.at.version, record, false)
         }
         _ => Err(other_data(command)),
     }
@@ -218,8 +218,8 @@ fn permit_new_code(
     record: &VersionRecord,
     weakens: bool,
 ) -> Result<(), Reason> {
-    let version = (&command.at.object, command.at.version);
-    lock::permit_conversion(cx, version, record, &command.extent.policy, weakens)
+    let at = &command.at;
+    lock::permit_conversion(cx, &at.object, at.version, record, &command.extent.policy, weakens)
 }
 
 fn other_data(command: &HealData) -> Reason {

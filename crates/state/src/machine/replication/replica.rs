@@ -50,7 +50,7 @@ pub(crate) fn set(
             session
         }
         ReplicaAction::Progress { session, complete_up_to, checkpoint } => {
-            let mut record = replica::existing(&cx.txn, (id, &container), Some(session))?;
+            let mut record = replica::existing(&cx.txn, id, &container, Some(session))?;
             record.contact = Some(cx.date());
             record.complete_up_to = complete_up_to;
             record.checkpoints = Checkpoints { received: checkpoint, required: 0 };
@@ -59,7 +59,7 @@ pub(crate) fn set(
         }
         ReplicaAction::AbortUpload { session, ref object, upload } => {
             // Both the session and the upload must still be open.
-            replica::existing(&cx.txn, (id, &container), Some(session))?;
+            replica::existing(&cx.txn, id, &container, Some(session))?;
             assembly::open(cx, ObjectAddress { container: id, name: object }, &upload)?;
             orphan_parts::abort(cx, &mut container, &upload)?;
             CommandResponse::Progress { complete: true }
@@ -99,7 +99,7 @@ pub(crate) fn accept(
     contents: Contents,
 ) -> Result<bool, ApplyError> {
     let record = accepted_record(cx, id, container, user, contents)?;
-    let is_queue_removed = source::remove(&mut cx.txn, (id, &mut *container))?;
+    let is_queue_removed = source::remove(&mut cx.txn, id, container)?;
     // If the unsent changes were saved, the first command already makes the replica. A repeated one would find the rule
     // half removed, and `safe_source` would reject the container.
     if is_queue_removed || contents == Contents::Saved {
@@ -212,7 +212,7 @@ fn open_session(
     source: Peer,
     may_discard: bool,
 ) -> Result<CommandResponse, ApplyError> {
-    let mut record = replica::existing(&cx.txn, (id, container), None)?;
+    let mut record = replica::existing(&cx.txn, id, container, None)?;
     if let Some(known) = record.source {
         // A lower generation is a cluster that still runs although a restored one has replaced it.
         if source.container != known.container || source.generation < known.generation {
@@ -248,8 +248,8 @@ pub(crate) fn promote(
     container: &mut ContainerRecord,
     is_drill: bool,
 ) -> Result<bool, ApplyError> {
-    let record = replica::existing(&cx.txn, (id, container), None)?;
-    let (_, next_upload) = orphan_parts::abort_some(cx, (id, container))?;
+    let record = replica::existing(&cx.txn, id, container, None)?;
+    let (_, next_upload) = orphan_parts::abort_some(cx, id, container)?;
     if next_upload.is_some() {
         kv::put(&mut cx.txn, replica::key(id), &ReplicaRecord { session: None, ..record })?;
         return Ok(false);

@@ -28,7 +28,7 @@ pub(crate) fn set(
     let mut complete = true;
     match &command.action {
         ReplicationAction::Start(rule) => complete = start(cx, id, &mut container, rule)?,
-        ReplicationAction::Stop => complete = source::remove(&mut cx.txn, (id, &mut container))?,
+        ReplicationAction::Stop => complete = source::remove(&mut cx.txn, id, &mut container)?,
         ReplicationAction::Verify => verify(cx, id, &container)?,
         ReplicationAction::Resume { discard } => resume(cx, id, &container, *discard)?,
     }
@@ -126,7 +126,7 @@ fn start(
         return Ok(true);
     }
 
-    let is_old_rule_removed = source::remove(&mut cx.txn, (id, &mut *container))?;
+    let is_old_rule_removed = source::remove(&mut cx.txn, id, container)?;
     if !is_old_rule_removed {
         return Ok(false);
     }

@@ -211,17 +211,19 @@ fn insert(
 ) -> Result<(), ApplyError> {
     let VersionAttributes { version, null, description, protection, .. } = attributes.clone();
     // The record begins as a delete marker without dates, and then gets its body and its attributes.
-    let empty = (version, VersionRecord::marker(policy.clone(), 0, 0));
+    let empty = VersionRecord::marker(policy.clone(), 0, 0);
     let authenticated = cx.is_authenticated(&protection);
     let record = snapshot::with_body(
         cx,
-        (revisions.object, &mut *revisions.container),
+        revisions.object,
+        revisions.container,
+        version,
         empty,
         body,
         authenticated,
     )?;
     commit::check_quota(revisions.container, record.clear_size(), used_before)?;
-    revisions.import(cx, with_attributes(record, attributes), description, (null, None))?;
+    revisions.import(cx, with_attributes(record, attributes), description, null, None)?;
     if !protection.is_empty() {
         revisions.protect(cx, version, protection)?;
     }
@@ -242,7 +244,7 @@ fn update(
     let encryption = revisions.protection(cx, &revision)?.encryption;
     let (_, record) = revision;
     if !is_allowed_under_retention(&record, old_description, attributes) {
-        lock::permit_retention(cx, (name, version), &record, true)?;
+        lock::permit_retention(cx, name, version, &record, true)?;
     }
     let description = if record.is_marker() { None } else { Some(description) };
     revisions.change(cx, with_attributes(record, attributes), description)?;

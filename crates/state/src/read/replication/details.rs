@@ -49,7 +49,7 @@ pub fn version_details(
         if is_source {
             source::running(view, id, query.job)?;
         } else {
-            replica::existing(view, (id, &container), query.job)?;
+            replica::existing(view, id, &container, query.job)?;
         }
     }
     let mut builder = PageBuilder {

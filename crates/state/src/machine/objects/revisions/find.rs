@@ -42,7 +42,7 @@ impl ObjectRevisions<'_> {
     /// The version that a read returns. From feature level 2 on, an expired version does not count.
     pub(crate) fn live(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         let Some((version, record)) = self.current(cx)? else { return Ok(None) };
-        let is_expired = cx.has_links() && record.is_expired(cx.expiry_clock());
+        let is_expired = cx.has_revision_links() && record.is_expired(cx.expiry_clock());
         if record.is_marker() || is_expired {
             return Ok(None);
         }
@@ -107,7 +107,7 @@ impl ObjectRevisions<'_> {
             Which::Number(version) => self.find(cx, version)?,
         };
         // Below feature level 2, every revision is visible.
-        if !cx.has_links() {
+        if !cx.has_revision_links() {
             return Ok(revision);
         }
         Ok(revision.filter(|(_, record)| record.is_visible(Some(self.rules))))

@@ -55,6 +55,6 @@ impl ObjectRevisions<'_> {
         self.is_queued = true;
         let now = cx.now();
         let level = cx.partition.feature_level;
-        queue::push(&mut cx.txn, (self.object.container, self.object.name), now, cx.index, level)
+        queue::push(&mut cx.txn, self.object.container, self.object.name, now, cx.index, level)
     }
 }

@@ -110,7 +110,8 @@ impl ObjectRevisions<'_> {
         cx: &mut ApplyContext,
         revision: StoredRevision,
         description: Description,
-        (is_null, current): (bool, Option<CurrentLink>),
+        is_null: bool,
+        current: Option<CurrentLink>,
     ) -> Result<(), Fatal> {
         let (version, mut record) = revision;
         let mut own_links = RevisionLinks::default();

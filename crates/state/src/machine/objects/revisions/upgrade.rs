@@ -26,9 +26,11 @@ impl ObjectRevisions<'_> {
         if record.links.is_none() {
             let is_null = format1::is_null(
                 &cx.txn,
-                (self.object.container, &*self.container),
+                self.object.container,
+                self.container,
                 self.object.name,
-                (version, record),
+                version,
+                record,
             )?;
             let null_revision = if is_null { Some(version) } else { None };
             self.add_missing_links(cx, RevisionLinks { null_revision, current: None })?;
@@ -48,7 +50,7 @@ impl ObjectRevisions<'_> {
 
     /// The hidden target of a snapshot is not upgraded, because it must have the same revisions as its source.
     fn may_upgrade(&self, cx: &ApplyContext) -> bool {
-        cx.has_links() && !self.container.is_hidden()
+        cx.has_revision_links() && !self.container.is_hidden()
     }
 
     /// Replaces the newest revision, a pointer to `current`, with a link in the revision below it.
