@@ -83,8 +83,10 @@ fn upgrade_with_mirror_hash(
     at: &VersionKey,
     hash: Hash,
 ) -> Result<(), ApplyError> {
-    if container::writable(cx, &at.container).is_err() {
-        return Ok(());
+    match container::writable(cx, &at.container) {
+        Ok(_) => {}
+        Err(ApplyError::Fatal(fatal)) => return Err(fatal.into()),
+        Err(_) => return Ok(()),
     }
     let object = ObjectAddress { container: &at.container, name: &at.object };
     revisions::edit(cx, object, Rules::S3, |cx, revisions| {
