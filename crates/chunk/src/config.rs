@@ -35,7 +35,6 @@ pub struct VolumeConfig {
     pub path: PathBuf,
     /// The disk's failure domains.
     pub location: Location,
-    /// The volume's class.
     pub class: Option<model::Class>,
     /// The provider bucket that stores the chunks of a remote volume. The directory then holds only state files and
     /// uploads in progress.
@@ -52,7 +51,6 @@ impl VolumeConfig {
 /// The settings of a remote volume.
 #[derive(Debug, Clone)]
 pub struct RemoteConfig {
-    /// The provider bucket.
     pub bucket: Arc<provider::ProviderBucket>,
     /// The file with the provider's credentials.
     pub key_file: PathBuf,

@@ -48,7 +48,6 @@ pub enum VolumeError {
          delete something or add a volume"
     )]
     Full {
-        /// The volume.
         path: PathBuf,
         /// Bytes free.
         free: u64,
@@ -61,7 +60,6 @@ pub enum VolumeError {
          delete something or add a volume"
     )]
     NoInodes {
-        /// The volume.
         path: PathBuf,
         /// Inodes free.
         free: u64,
@@ -73,7 +71,6 @@ pub enum VolumeError {
     OutOfSpace {
         /// The action that failed.
         action: &'static str,
-        /// The volume.
         path: PathBuf,
         /// The reason.
         #[source]
@@ -84,7 +81,6 @@ pub enum VolumeError {
     Busy {
         /// The action that failed.
         action: &'static str,
-        /// The volume.
         path: PathBuf,
         /// The reason.
         #[source]
@@ -93,7 +89,6 @@ pub enum VolumeError {
     /// The volume has too many concurrent requests.
     #[error("volume {path} has reached its limit of {limit} concurrent requests; retry later")]
     TooManyRequests {
-        /// The volume.
         path: PathBuf,
         /// The maximum number of concurrent requests.
         limit: usize,
@@ -101,7 +96,6 @@ pub enum VolumeError {
     /// The volume has failed and is out of service.
     #[error("volume {path} failed and is out of service: {reason}")]
     Failed {
-        /// The volume.
         path: PathBuf,
         /// The cause of the failure.
         reason: String,
@@ -111,23 +105,16 @@ pub enum VolumeError {
         "volume {path} hangs: its disk has completed no request for several seconds; check the \
      disk"
     )]
-    Hangs {
-        /// The volume.
-        path: PathBuf,
-    },
+    Hangs { path: PathBuf },
     /// The volume's file system is read-only. The volume returns to service when it is writable.
     #[error(
         "volume {path} is read-only, probably after a file system error: see the kernel log, \
          check the disk and remount it read-write"
     )]
-    ReadOnly {
-        /// The volume.
-        path: PathBuf,
-    },
+    ReadOnly { path: PathBuf },
     /// The volume failed after the change was made but before it was durable.
     #[error("volume {path} failed before the change was durable: {reason}")]
     NotDurable {
-        /// The volume.
         path: PathBuf,
         /// The cause of the failure.
         reason: String,
@@ -135,9 +122,7 @@ pub enum VolumeError {
     /// A chunk cannot be read.
     #[error("chunk {chunk} on {path} cannot be read")]
     Read {
-        /// The chunk.
         chunk: ChunkName,
-        /// The volume.
         path: PathBuf,
         /// The reason.
         #[source]
@@ -161,12 +146,7 @@ pub enum VolumeError {
     },
     /// The volume's index is unavailable.
     #[error("the index of volume {path} {reason}")]
-    Index {
-        /// The volume.
-        path: PathBuf,
-        /// The reason.
-        reason: String,
-    },
+    Index { path: PathBuf, reason: String },
 }
 
 impl VolumeError {
@@ -269,9 +249,7 @@ pub enum VolumeOpenError {
          it to its cluster, or empty its directory to make it a volume of this cluster"
     )]
     OtherCluster {
-        /// The volume.
         path: PathBuf,
-        /// The volume's cluster.
         theirs: ClusterId,
         /// The server's cluster.
         ours: ClusterId,
@@ -283,13 +261,11 @@ pub enum VolumeOpenError {
         path: PathBuf,
         /// The earlier directory with that identity.
         other: PathBuf,
-        /// Their identity.
         identity: String,
     },
     /// The metadata nodes have removed or rejected the volume.
     #[error("{path}: {reason}")]
     Removed {
-        /// The volume.
         path: PathBuf,
         /// The metadata nodes' message.
         reason: String,
@@ -304,16 +280,12 @@ pub enum VolumeOpenError {
     },
     /// Another process serves the volume.
     #[error("the volume {path} is in use by another process")]
-    Locked {
-        /// The volume.
-        path: PathBuf,
-    },
+    Locked { path: PathBuf },
     /// One of Cairn's files cannot be parsed.
     #[error("{path} is not valid: {reason}")]
     Malformed {
         /// The file.
         path: PathBuf,
-        /// The reason.
         reason: String,
     },
     /// A later release formatted the volume.
@@ -322,9 +294,7 @@ pub enum VolumeOpenError {
      upgrade it"
     )]
     NewerFormat {
-        /// The volume.
         path: PathBuf,
-        /// The volume's format.
         format: u32,
         /// The newest supported format.
         known: u32,

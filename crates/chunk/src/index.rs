@@ -39,7 +39,6 @@ pub trait ChunkIndex: Send + Sync {
 
 /// An index that has just been opened.
 pub struct OpenedIndex {
-    /// The index.
     pub index: Arc<dyn ChunkIndex>,
     /// Whether the index was closed cleanly; otherwise it is empty and must be rebuilt.
     pub complete: bool,

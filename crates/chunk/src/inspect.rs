@@ -6,7 +6,6 @@ use std::{path::Path, sync::Arc};
 
 /// The contents of a path.
 pub(crate) enum PathContents {
-    /// A volume.
     Volume(VolumeIdentity),
     /// No directory, or an empty one.
     Empty,

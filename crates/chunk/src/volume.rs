@@ -95,7 +95,6 @@ impl Volume {
         &self.config.location
     }
 
-    /// The volume's identity.
     pub fn identity(&self) -> VolumeIdentity {
         self.identity.read().clone()
     }
@@ -105,7 +104,6 @@ impl Volume {
         self.identity.read().id
     }
 
-    /// The volume's health.
     pub fn health(&self) -> &Arc<HealthMonitor> {
         &self.health
     }

@@ -118,7 +118,6 @@ impl WrappingKey {
         Self { id, secret }
     }
 
-    /// The key's id.
     pub fn id(&self) -> KeyId {
         self.id
     }
@@ -222,7 +221,6 @@ pub struct StreamId {
 pub struct StreamKey {
     /// The sealed data key.
     pub sealed: Encryption,
-    /// The stream's salt.
     pub salt: [u8; 12],
     /// The secret bytes. In the legacy format they are the data key.
     pub key: [u8; 32],

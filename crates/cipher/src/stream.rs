@@ -94,7 +94,6 @@ impl Encryptor {
 /// A range of the plaintext of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StreamRange {
-    /// The stream.
     pub id: StreamId,
     /// The size of the stream's plaintext.
     pub size: u64,

@@ -156,6 +156,7 @@
 //!
 //! [`openio`] maps each operation of OpenIO's API to this library and lists the differences.
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
 #[doc = include_str!("../OPENIO.md")]
 pub mod openio {}

@@ -26,6 +26,7 @@
 //! A [`Problem`] is a fault of a daemon or volume that makes the cluster unhealthy. A [`Finding`] is any condition that
 //! needs attention, including the problems. A [`Warning`] concerns the layout, a goal, access or replication.
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
 mod advice;
 pub mod declarations;

@@ -116,7 +116,6 @@ pub trait Disk: Send + Sync + 'static {
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Creates a hard link; fails with `AlreadyExists` if the target exists.
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Removes a file.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     /// Creates a directory and its missing parents, each made durable in its parent.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;

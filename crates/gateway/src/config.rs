@@ -39,7 +39,6 @@ pub struct Config {
     pub anonymous_limits: Limits,
     /// The proxies whose `X-Forwarded-For` names the client.
     pub trusted_proxies: Vec<CidrRange>,
-    /// The audit log.
     pub audit: AuditLog,
     /// The TLS certificate and key, if TLS is enabled.
     pub tls: Option<TlsCertificate>,

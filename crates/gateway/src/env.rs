@@ -7,7 +7,6 @@ use std::{fmt, sync::Arc};
 /// The gateway's clock and random source. Cheap to clone.
 #[derive(Clone)]
 pub struct GatewayEnv {
-    /// The clock.
     pub clock: Clock,
     /// Random bytes.
     pub random: Random,

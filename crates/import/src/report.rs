@@ -26,7 +26,6 @@ pub enum Phase {
     /// Counting the source's versions.
     #[default]
     Counting,
-    /// Copying.
     Copying,
     /// Waiting for MinIO to count its objects.
     Waiting,

@@ -42,10 +42,7 @@ pub enum Error {
     },
     /// A partition's name is empty or too long.
     #[error("{name:?} is not a valid name for a partition's store")]
-    Name {
-        /// The name.
-        name: String,
-    },
+    Name { name: String },
 }
 
 impl Error {

@@ -129,7 +129,6 @@ struct GapScan<'a> {
     /// The iterator over the pairs up to the next gap.
     pairs: Option<Pairs<'a>>,
     ends_at_gap: bool,
-    /// The keys beyond that gap.
     beyond_gap: KeyRange,
     /// The keys beyond the last returned pair, while the scan still looks for new gaps.
     beyond_last_pair: KeyRange,

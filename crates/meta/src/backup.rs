@@ -36,7 +36,6 @@ const HEADER_BYTES: usize = 40;
 /// The first bytes of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct BackupHeader {
-    /// The cluster.
     pub cluster: ClusterId,
     /// When the backup started, in microseconds since 1970.
     pub time: u64,
@@ -65,7 +64,6 @@ impl BackupHeader {
         })
     }
 
-    /// The partitions in the order of the file.
     fn partitions_in_file_order(&self) -> impl Iterator<Item = PartitionId> + use<> {
         (1..=self.partitions).map(PartitionId).chain([PartitionId::DIRECTORY])
     }

@@ -55,7 +55,6 @@ pub struct Config {
     pub large_partition_bytes: u64,
     /// Maximum preallocated size of a log segment; 1 KiB to 1 GiB.
     pub log_segment_bytes: u64,
-    /// Lifetime of a token.
     pub token_lifetime: Duration,
     /// Lifetime of a chunk capability.
     pub capability_lifetime: Duration,

@@ -59,7 +59,6 @@ pub enum Error {
     /// The cluster knows this node at another address, or another process runs as this node.
     #[error("metadata node {node} at {address} cannot take part in its cluster: {why}")]
     Misplaced {
-        /// The node's id.
         node: model::NodeId,
         /// The node's configured address.
         address: String,
@@ -121,7 +120,6 @@ pub enum Error {
     /// Consensus cannot be started or has stopped.
     #[error("partition {partition} has stopped: {why}")]
     Partition {
-        /// The partition's id.
         partition: model::PartitionId,
         /// The reason that openraft gave.
         why: String,

@@ -7,6 +7,7 @@
 //! *Raft log time* is the time that a partition's leader records in a Raft log entry, so it is the same on all
 //! replicas. It never goes back. The *date* of an entry is the same, unless log time is [ahead of the clock](clock).
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
 mod auth;
 pub mod clock;

@@ -136,7 +136,6 @@ struct QueueState {
 }
 
 impl StreamQueue {
-    /// Queues streams.
     fn enqueue(&self, streams: impl IntoIterator<Item = Arc<SharedStream>>) {
         let mut state = self.state.lock();
         state.streams.extend(streams);

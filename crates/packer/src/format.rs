@@ -21,11 +21,8 @@ pub const ENCRYPTED: &str = "\0encrypted";
 /// An object in the directory of a pack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PackEntry {
-    /// The account.
     pub account: AccountName,
-    /// The container.
     pub container: ContainerName,
-    /// The object's name.
     pub object: ObjectName,
     /// The object's version.
     pub version: Version,

@@ -55,6 +55,6 @@ pub const COPY_OF_HEADER: &str = "x-cairn-copy-of-bin";
 
 /// Messages, clients and servers of protocol version 1.
 pub mod v1 {
-    #![allow(missing_docs, clippy::all)]
+    #![allow(clippy::all)]
     include!("../generated/cairn.v1.rs");
 }

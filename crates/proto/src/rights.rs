@@ -16,12 +16,10 @@ pub trait ResourceNames: Any + Send + Sync {
         None
     }
 
-    /// The container.
     fn container(&self) -> Option<&str> {
         None
     }
 
-    /// The object.
     fn object(&self) -> Option<&str> {
         None
     }
@@ -29,7 +27,6 @@ pub trait ResourceNames: Any + Send + Sync {
 
 /// What an RPC does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[allow(missing_docs, reason = "options.proto describes the values")]
 pub enum Effect {
     Status,
     Read,

@@ -54,7 +54,6 @@ impl ProviderBucket {
         Self { settings, driver, read_key, logins: Mutex::new(0) }
     }
 
-    /// The bucket's settings.
     pub fn settings(&self) -> &ProviderSettings {
         &self.settings
     }

@@ -52,7 +52,6 @@ pub struct UploadContent {
 /// A file, or one version of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProviderFile {
-    /// The file's name.
     pub name: String,
     /// The length in bytes; 0 for a delete marker.
     pub bytes: u64,

@@ -27,7 +27,6 @@ pub const MAX_BUCKETS: usize = 20_000;
 
 /// A site's part in an account mirror. The fields are those of [`model::sites::AccountMirror`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "`AccountMirror` describes them")]
 pub struct SiteState {
     pub cluster: ClusterId,
     pub role: MirrorRole,
@@ -65,7 +64,6 @@ pub enum AccountCall {
     Finish {
         /// All buckets of the source.
         buckets: Vec<ContainerName>,
-        /// The account's properties.
         properties: Properties,
     },
     /// Makes the replica the source. Returns `State`, once its buckets take writes.

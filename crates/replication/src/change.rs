@@ -14,7 +14,6 @@ pub const MAX_REMOVALS: usize = 1000;
 /// An atomic change of one object. Repeating it has no further effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// The object's name.
     pub name: ObjectName,
     /// The versions to remove. If the current version is among them, no other takes its place.
     pub remove: Vec<Version>,
@@ -184,7 +183,6 @@ impl fmt::Debug for TransferKey {
 /// A part of a multipart version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartInfo {
-    /// The part number.
     pub number: u32,
     /// The size of the plaintext, in bytes.
     pub size: u64,

@@ -37,7 +37,6 @@ pub fn digest<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Hash {
 /// An object whose entries differ.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
-    /// The object's name.
     pub name: ObjectName,
     /// Whether the replica has a version that the source lacks.
     pub only_at_replica: bool,

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 /// A version or delete marker, without its storage policy, the location of its data, and its key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// The object's name.
     pub name: ObjectName,
     /// The version number.
     pub version: Version,

@@ -40,7 +40,6 @@ pub const MAX_CHECK_BYTES: u64 = 64 << 20;
 /// A range of the stored bytes of a version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DataRange {
-    /// The version.
     pub at: VersionPosition,
     /// The first byte.
     pub offset: u64,
@@ -94,7 +93,6 @@ pub enum Request {
 
 /// A call in a session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the methods of `Session` describe the calls and their arguments")]
 pub enum Call {
     List {
         after: Option<VersionPosition>,
@@ -157,7 +155,6 @@ pub const HELD_SETTINGS: &str = "settings that grant more access take effect at 
 
 /// The message of a successful response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the methods of `Session` describe the results")]
 pub enum Reply {
     Done,
     Opened { session: JobId, replica: Peer, complete_up_to: Option<u64>, checkpoints: Checkpoints },

@@ -10,7 +10,6 @@ macro_rules! codes {
     ($($status:ident: $($code:ident)+;)+) => {
         /// An S3 error code.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[allow(missing_docs, reason = "the names are those of AWS")]
         pub enum Code { $($($code,)+)+ }
 
         impl Code {

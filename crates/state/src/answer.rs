@@ -110,10 +110,7 @@ pub enum CommandResponse {
     /// Response to the commands from feature level 2 on that store or change a version.
     Stored(StoredVersion),
     /// Response to [`CreateUpload`](crate::Command::CreateUpload).
-    UploadCreated {
-        /// The id of the upload.
-        upload: UploadId,
-    },
+    UploadCreated { upload: UploadId },
     /// Response to [`StorePart`](crate::Command::StorePart).
     PartStored {
         /// The blob of the part.
@@ -145,7 +142,6 @@ pub enum CommandResponse {
     Moved {
         /// The number of objects that this command moved.
         contents: u32,
-        /// Their bytes.
         bytes: u64,
     },
     /// The purpose of the token that was consumed.
@@ -170,7 +166,6 @@ pub enum CommandResponse {
     },
     /// Response to opening a session at a replica.
     Session {
-        /// The session.
         session: JobId,
         /// The replica's identity.
         identity: Peer,
@@ -190,7 +185,6 @@ pub struct StoredVersion {
     pub etag: Option<String>,
     /// The blob that it was created with; [`BlobId::NONE`] for inline data.
     pub blob: BlobId,
-    /// Its content id.
     pub content: ContentId,
     /// Its size in bytes.
     pub size: u64,

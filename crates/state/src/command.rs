@@ -72,23 +72,14 @@ pub use upload::{
 pub enum Command {
     /// Creates an account, unless it exists. Returns `Created`.
     CreateAccount {
-        /// Its name.
         account: AccountName,
         /// Its initial properties.
         properties: Properties,
     },
     /// Changes an account's properties. Returns `Done`.
-    UpdateAccount {
-        /// Its name.
-        account: AccountName,
-        /// The changes.
-        properties: PropertyChanges,
-    },
+    UpdateAccount { account: AccountName, properties: PropertyChanges },
     /// Removes an account; rejected while it lists containers. Returns `Done`.
-    DeleteAccount {
-        /// Its name.
-        account: AccountName,
-    },
+    DeleteAccount { account: AccountName },
     /// Applies container states from another partition to their accounts. Returns `Done`.
     ApplyContainerStates {
         /// The partition of the containers.
@@ -102,10 +93,7 @@ pub enum Command {
     UpdateContainer(UpdateContainer),
     /// Removes a container; rejected while it has versions other than delete markers. Returns
     /// `ContainerDeleted`.
-    DeleteContainer {
-        /// Its id.
-        container: ContainerId,
-    },
+    DeleteContainer { container: ContainerId },
     /// Commits uploaded chunks as a version. Returns `Committed`.
     Commit(Box<Commit>),
     /// Removes an object or a version, or covers it with a delete marker. Returns
@@ -114,10 +102,7 @@ pub enum Command {
     /// Changes the metadata of a version. Returns `Done`.
     UpdateObject(UpdateObject),
     /// Prevents a blob from being committed. Rejected (conflict) if it already was. Returns `Done`.
-    Abort {
-        /// The blob.
-        blob: BlobId,
-    },
+    Abort { blob: BlobId },
     /// Advances the GC watermark (*fence*): write ids minted before `millis` are rejected from now on. A value below
     /// the current one changes nothing. Returns `Fence`.
     RaiseFence {
@@ -161,28 +146,24 @@ pub enum Command {
     RegisterVolume(RegisterVolume),
     /// Marks a volume up or down. Returns `Done`.
     SetLiveness {
-        /// The volume.
         volume: VolumeId,
         /// Up or down.
         liveness: Liveness,
     },
     /// Sets the administrative state of a volume. Returns `Done`.
     SetAdministrative {
-        /// The volume.
         volume: VolumeId,
         /// The state that the operator wants.
         administrative: Administrative,
     },
     /// Creates or changes a policy. Returns `Done`.
     SetPolicy {
-        /// The policy.
         policy: Policy,
         /// Also make it the cluster's default.
         make_default: bool,
     },
     /// Sets the address of a metadata node. Returns `Done`.
     UpdateNode {
-        /// The node.
         id: NodeId,
         /// `host:port`.
         address: String,
@@ -203,20 +184,13 @@ pub enum Command {
     RefreshContainer {
         /// The account it is in.
         account: AccountName,
-        /// Its name.
         container: ContainerName,
     },
     /// Runs one bounded step of recomputing an account's totals. Returns `AccountRefreshed`.
-    RefreshAccount {
-        /// Its name.
-        account: AccountName,
-    },
+    RefreshAccount { account: AccountName },
     /// Empties the list of an account's containers, and its counters with it; containers and
     /// objects stay. Returns `AccountFlushed`.
-    FlushAccount {
-        /// Its name.
-        account: AccountName,
-    },
+    FlushAccount { account: AccountName },
     /// Records the progress of a scan for the chunks of a volume. Returns `Done`.
     RecordScan(RecordScan),
     /// Creates the hidden target of a snapshot. Returns `SnapshotTarget`.
@@ -232,30 +206,20 @@ pub enum Command {
     /// Creates or changes a user. Returns `Done`.
     PutUser(PutUser),
     /// Removes a user; rejected for the last operator. Returns `Done`.
-    DeleteUser {
-        /// Its name.
-        name: UserName,
-    },
+    DeleteUser { name: UserName },
     /// Announces chunks before they are written, so that none is orphaned if the writer fails.
     /// Returns `Done`.
-    BeginRebuilds {
-        /// The chunks.
-        rebuilds: Vec<AnnouncedChunk>,
-    },
+    BeginRebuilds { rebuilds: Vec<AnnouncedChunk> },
     /// Abandons announced chunks that are still unreferenced: they can no longer be swapped in, and are
     /// queued for deletion. Returns `Done`.
     EndRebuilds {
-        /// The chunks.
         chunks: Vec<ChunkName>,
         /// How long until they are deleted, in microseconds.
         delete_grace: u64,
     },
     /// Sets the list of lost volumes: commits that reference them are queued for repair, and no chunk
     /// is moved to them. Returns `Done`.
-    SetLost {
-        /// The volumes.
-        volumes: Vec<VolumeId>,
-    },
+    SetLost { volumes: Vec<VolumeId> },
     /// Removes expired versions of a container. Returns `Expired`.
     Expire(Expire),
     /// Corrects the counters of a container. Returns `Done`.
@@ -271,7 +235,6 @@ pub enum Command {
     /// Removes a container; rejected while it has a revision that is visible to the protocol. Returns
     /// `ContainerDeleted`.
     DeleteEmptyContainer {
-        /// Its id.
         container: ContainerId,
         /// The protocol.
         rules: Rules,
@@ -294,7 +257,6 @@ pub enum Command {
     ClaimBucket(ClaimBucket),
     /// Frees a bucket name, unless its reservation was renewed or replaced. Returns `Done`.
     ReleaseBucket {
-        /// The name.
         bucket: ContainerName,
         /// The reservation that the proposer read.
         claim: Claim,
@@ -320,7 +282,6 @@ pub enum Command {
     PutDocument(PutDocument),
     /// Removes the oldest events of a container, which were delivered. Returns `Done`.
     EventsDone {
-        /// The container.
         container: ContainerId,
         /// The last delivered event.
         through: EventId,
@@ -339,7 +300,6 @@ pub enum Command {
     OpenVolume(Box<OpenVolume>),
     /// Changes the status of a volume. Returns `Done`.
     MarkVolume {
-        /// The volume.
         volume: VolumeId,
         /// The change.
         mark: VolumeMark,
@@ -371,16 +331,13 @@ pub enum Command {
     FinishRecovery,
     /// Registers a volume, and sets its class. Returns `Volume`.
     OpenKind {
-        /// The volume.
         volume: Box<OpenVolume>,
         /// Its class, and whether it is a remote volume.
         kind: model::VolumeKind,
     },
     /// Sets a policy and its class. Returns `Done`.
     SetPolicyClass {
-        /// The policy.
         policy: model::Policy,
-        /// Its class.
         class: Option<model::Class>,
         /// Whether it becomes the default.
         make_default: bool,
@@ -399,7 +356,6 @@ pub enum Command {
     PutIdentity(Box<PutIdentity>),
     /// Deletes an identity that has no holders, and with a user's identity the user. Returns `Done`.
     DeleteIdentity {
-        /// Its name.
         name: IdentityName,
         /// The revision that it must have.
         revision: Option<u64>,
@@ -463,7 +419,6 @@ pub enum Command {
     /// Records the hash that checks the healing of a version that has none of its own. Does nothing if the version is
     /// gone, has a hash, or may have other data by now. Returns `Done`.
     RecordMirrorHash {
-        /// The version.
         at: VersionKey,
         /// The BLAKE3 of its stored bytes.
         hash: model::Hash,
@@ -520,7 +475,6 @@ pub struct ContainerState {
     pub index: u64,
     /// The account it is in.
     pub account: AccountName,
-    /// Its name.
     pub container: ContainerName,
     /// Its counters; absent when the container is gone.
     pub counters: Option<ContainerCounters>,
@@ -546,7 +500,6 @@ pub struct ContainerCounters {
 pub struct CreateContainer {
     /// The account it is in; it need not exist.
     pub account: AccountName,
-    /// Its name.
     pub container: ContainerName,
     /// Its own policy, which the proposer has looked up.
     pub policy: Option<PolicyName>,
@@ -561,9 +514,7 @@ pub struct CreateContainer {
 /// Changes a container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateContainer {
-    /// Its id.
     pub container: ContainerId,
-    /// Changes of its properties.
     pub properties: PropertyChanges,
     /// `None`: unchanged; `Some(None)`: back to the cluster's default.
     pub policy: Option<Option<PolicyName>>,

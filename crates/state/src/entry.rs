@@ -26,7 +26,6 @@ pub struct Entry {
     pub expires: Option<u64>,
     /// The client's idempotency key, under which the reply is stored.
     pub request: Option<RequestId>,
-    /// The command.
     pub command: Command,
 }
 

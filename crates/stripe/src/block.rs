@@ -25,7 +25,6 @@ pub enum BlockError {
          metachunk has {computed:08x}"
     )]
     Checksum {
-        /// The block's number.
         number: u32,
         /// The checksum in the block.
         stored: u32,
@@ -198,7 +197,6 @@ impl StripesHash {
         self.0.update(&stripe_crc.to_le_bytes());
     }
 
-    /// The hash.
     pub fn finish(&self) -> Hash {
         Hash(*self.0.finalize().as_bytes())
     }

@@ -83,11 +83,8 @@ pub struct StoredFooter {
     pub policy: PolicyName,
     /// How the stripes were encoded.
     pub method: Method,
-    /// The account.
     pub account: AccountName,
-    /// The container.
     pub container: ContainerName,
-    /// The object.
     pub object: ObjectName,
 }
 

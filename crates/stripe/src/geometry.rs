@@ -97,7 +97,6 @@ impl StripeGeometry {
 /// A stripe, and a range of its data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StripeRange {
-    /// The stripe.
     pub stripe: Stripe,
     /// The range, relative to the stripe's data.
     pub range: Range<usize>,

@@ -25,7 +25,6 @@ pub enum VerifyError {
 /// A chunk that has passed verification.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerifiedChunk {
-    /// The chunk's footer.
     pub footer: StoredFooter,
     /// The chunk's length, including the footer.
     pub bytes: u64,

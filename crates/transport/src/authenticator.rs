@@ -18,7 +18,6 @@ use tonic::metadata::{Ascii, MetadataValue};
 /// The authenticated identity of a caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Caller {
-    /// An anonymous caller.
     Anonymous,
     /// A user who logged in.
     User(Arc<Claims>),
@@ -58,7 +57,6 @@ impl Caller {
 /// A call that the gate admitted. Handlers find it in the request's extensions.
 #[derive(Debug, Clone)]
 pub struct AdmittedCall {
-    /// The caller.
     pub caller: Caller,
     /// The right that the call needs.
     pub right: Right,
@@ -110,7 +108,6 @@ pub type Seconds = Arc<dyn Fn() -> Option<u64> + Send + Sync>;
 pub struct SupervisedCall {
     /// The method.
     pub rpc: &'static Rpc,
-    /// The caller.
     pub caller: Caller,
     /// The delegation in the caller's token, or else the properties of the connection.
     pub origin: Delegation,

@@ -66,7 +66,6 @@ impl Capability {
     /// The encoded length.
     pub const BYTES: usize = 1 + 8 + MAC_BYTES;
 
-    /// Its bytes.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }

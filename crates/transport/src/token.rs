@@ -34,7 +34,6 @@ const MAX_BYTES: usize = 6 * 1024;
 /// The contents of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claims {
-    /// The user.
     pub user: UserName,
     /// The user's role.
     pub role: Role,

@@ -63,7 +63,6 @@ pub enum Error {
     /// An append that does not continue its group's log.
     #[error("group {group} expects index {expected}, not {found}")]
     Gap {
-        /// The group.
         group: u32,
         /// The index that would continue it.
         expected: u64,
@@ -77,7 +76,6 @@ pub enum Error {
         what: &'static str,
         /// Its size.
         bytes: usize,
-        /// The limit.
         limit: usize,
     },
 }

@@ -13,7 +13,6 @@ pub(crate) struct FrameLocation {
     pub segment: u64,
     /// Where the frame begins; segments are smaller than 4 GiB.
     pub offset: u32,
-    /// Bytes of the payload.
     pub payload_bytes: u32,
 }
 

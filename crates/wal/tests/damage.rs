@@ -1,5 +1,5 @@
 //! Damage to durable frames prevents opening the log. Damage to other frames is a torn tail.
-#![allow(missing_docs, clippy::unwrap_used)]
+#![allow(clippy::unwrap_used)]
 
 mod support;
 

@@ -1,5 +1,5 @@
 //! A failed write or sync stops the log, and nothing is acknowledged afterwards.
-#![allow(missing_docs, clippy::unwrap_used)]
+#![allow(clippy::unwrap_used)]
 
 mod support;
 

@@ -1,5 +1,5 @@
 //! The individual calls, group commit, and the lifecycle of segments.
-#![allow(missing_docs, clippy::unwrap_used)]
+#![allow(clippy::unwrap_used)]
 
 mod support;
 

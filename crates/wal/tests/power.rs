@@ -1,5 +1,5 @@
 //! Random calls against a naive model, with closes, kills and power cuts at random points.
-#![allow(missing_docs, clippy::unwrap_used)]
+#![allow(clippy::unwrap_used)]
 
 mod support;
 

@@ -155,7 +155,6 @@ impl DeclaredBucket {
         self.replication.is_some() || self.replica.is_some()
     }
 
-    /// The declared bucket policy.
     pub fn policy(&self) -> Option<&Policy> {
         match &self.configs.get(&DocumentKind::Policy)?.as_ref()?.parsed {
             S3BucketConfig::Policy(policy) => Some(policy),

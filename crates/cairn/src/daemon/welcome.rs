@@ -98,7 +98,6 @@ impl ReadyReport {
         }
     }
 
-    /// Prints the report.
     pub fn print(&self, output: Output) -> io::Result<()> {
         output.show(self, |ready| ready.text() + &ready.s3_examples())
     }

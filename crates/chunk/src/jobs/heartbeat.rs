@@ -52,7 +52,6 @@ pub struct HeartbeatReply {
     pub time: u64,
     /// Damaged chunks that need not be reported again.
     pub acknowledged: Vec<(VolumeId, ChunkName)>,
-    /// The settings of the scrub.
     pub scrub: WorkerSetting,
     /// The sleeping volumes that a proof waits for.
     pub wake: Vec<VolumeId>,
@@ -67,7 +66,6 @@ pub struct VolumeRegistration {
     pub request: RequestId,
     /// The volume's cluster, if known.
     pub cluster: Option<ClusterId>,
-    /// The volume's identity.
     pub identity: String,
     /// The address of its server, `host:port`.
     pub address: String,
@@ -89,16 +87,13 @@ pub struct VolumeRegistration {
 /// The directory's response to a registration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RegistrationReply {
-    /// The volume's ID.
     pub id: VolumeId,
-    /// The cluster.
     pub cluster: ClusterId,
 }
 
 /// One volume's part of a heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeHeartbeat {
-    /// The volume's identity.
     pub identity: String,
     /// Some of the chunks that were found missing or damaged.
     pub damaged: Vec<ChunkName>,

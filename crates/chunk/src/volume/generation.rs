@@ -57,7 +57,6 @@ impl Default for GenerationFence {
 }
 
 impl GenerationFence {
-    /// The current generation.
     pub(crate) fn current(&self) -> v1::Era {
         let FenceState { generation, nodes, cluster, .. } = &*self.0.lock();
         let cluster = cluster.map(|cluster| cluster.0.to_vec()).unwrap_or_default();

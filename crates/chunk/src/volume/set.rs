@@ -53,7 +53,6 @@ impl VolumeSet {
         Ok(volume)
     }
 
-    /// Changes the set.
     pub(crate) fn change(&self, change: impl FnOnce(&mut VolumeLists)) {
         change(&mut self.lists.write());
         self.reindex();

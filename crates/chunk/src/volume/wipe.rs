@@ -6,7 +6,6 @@ use std::{fs, io, path::Path};
 
 /// A volume that no server has open.
 pub struct OfflineVolume {
-    /// The volume's identity.
     pub identity: VolumeIdentity,
     paths: VolumePaths,
     _lock: Box<dyn Send + Sync>,

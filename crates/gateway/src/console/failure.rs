@@ -17,7 +17,6 @@ pub type Result<T> = std::result::Result<T, ConsoleError>;
 /// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsoleError {
-    /// Its kind.
     pub kind: ErrorKind,
     /// The error message.
     pub text: String,

@@ -22,11 +22,8 @@ pub fn volume_link(page: &str, id: VolumeId) -> String {
 /// A folder: a container and a prefix, which is empty or ends with a slash.
 #[derive(Debug, Clone)]
 pub struct Folder {
-    /// The account.
     pub account: AccountName,
-    /// The container.
     pub container: ContainerName,
-    /// The prefix.
     pub prefix: String,
 }
 

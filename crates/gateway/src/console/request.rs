@@ -52,15 +52,12 @@ impl Default for ConsoleState {
 
 /// A request, which may be unauthenticated.
 pub struct ConsoleRequest {
-    /// The gateway.
     pub gateway: Gateway,
-    /// The console's settings.
     pub settings: ConsoleConfig,
     /// The console's shared state.
     pub state: ConsoleState,
     /// The console's base URL, as the browser sees it.
     pub base_url: String,
-    /// The headers.
     pub headers: HeaderMap,
     /// The URL's query parameters, followed by the form's fields.
     pub query: Query,
@@ -135,11 +132,9 @@ impl ConsoleRequest {
 
 /// A request with a valid session.
 pub struct UserRequest {
-    /// The request.
     pub request: ConsoleRequest,
     /// Its body, unless that was a form.
     pub body: RequestPayload,
-    /// The user.
     pub user: ConsoleUser,
     /// Access to the cluster with the user's rights.
     pub access: ClusterAccess,

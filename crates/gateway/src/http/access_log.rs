@@ -24,7 +24,6 @@ use transport::{Body, BoxError};
 pub struct LogDetails {
     /// The operation, if the request was routed to one.
     pub operation: Option<&'static str>,
-    /// The bucket.
     pub bucket: Option<ContainerName>,
     /// The account of the bucket.
     pub account: Option<AccountName>,

@@ -178,7 +178,6 @@ pub fn lend<S>(stream: S) -> (LentStream<S>, oneshot::Receiver<S>) {
 }
 
 impl<S: Unpin> LentStream<S> {
-    /// The stream.
     pub fn get_ref(&self) -> &S {
         self.stream.as_ref().expect("the stream is present until the wrapper is dropped")
     }

@@ -8,7 +8,6 @@ use std::{fmt::Write, net::IpAddr};
 /// A request's ID, client address and base URL.
 #[derive(Debug, Clone)]
 pub struct RequestInfo {
-    /// The transaction (request) ID.
     pub transaction_id: String,
     /// The client's address, behind any trusted proxies.
     pub remote: IpAddr,

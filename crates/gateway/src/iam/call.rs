@@ -11,7 +11,6 @@ use s3::{
 
 /// A call, with its result.
 pub struct QueryCall<'a> {
-    /// The gateway.
     pub gateway: &'a Gateway,
     /// The request's ID and client address.
     pub info: &'a RequestInfo,

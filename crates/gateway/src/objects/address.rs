@@ -6,11 +6,8 @@ use std::fmt;
 /// An object's account, container and name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FullObjectName {
-    /// The account.
     pub account: AccountName,
-    /// The container.
     pub container: ContainerName,
-    /// The object.
     pub object: ObjectName,
 }
 
@@ -32,13 +29,9 @@ impl FullObjectName {
 /// The address of an object's version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VersionAddress<'a> {
-    /// The account.
     pub account: &'a AccountName,
-    /// The container.
     pub container: &'a ContainerName,
-    /// The object.
     pub object: &'a ObjectName,
-    /// The version.
     pub which: Which,
 }
 

@@ -97,7 +97,6 @@ impl ClusterAccess {
         self.privileges.is_owner
     }
 
-    /// The client for the cluster.
     pub fn client(&self) -> &Client {
         &self.reader.client
     }

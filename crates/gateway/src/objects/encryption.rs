@@ -59,7 +59,6 @@ impl From<WrappingKey> for ObjectKey {
 /// The unsealed data key of an object or a multipart upload.
 #[derive(Clone)]
 pub struct OpenKey {
-    /// The key.
     pub data: DataKey,
     /// Set for SSE-C.
     pub customer: Option<CustomerKey>,

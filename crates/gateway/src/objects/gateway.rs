@@ -51,7 +51,6 @@ pub struct GatewayState {
     pub(crate) caches: LookupCaches,
     /// The computed MD5s of objects that were stored without one.
     pub(crate) md5s: Md5Cache,
-    /// The write rate limiter.
     pub(crate) rate_limiter: WriteRateLimiter,
     /// What callers have used of their limits.
     pub(super) meters: UsageMeters,
@@ -59,7 +58,6 @@ pub struct GatewayState {
     pub(super) vaults: Vaults,
     /// The state and the limits of the workers.
     pub(crate) workers: GatewayWorkers,
-    /// The OIDC providers.
     pub(crate) providers: Vec<OidcProvider>,
     /// The session tokens that were opened.
     pub(crate) session_tokens: SessionTokenCache,

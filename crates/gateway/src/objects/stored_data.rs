@@ -13,9 +13,7 @@ const CONCURRENT_CHECKS: usize = 8;
 pub struct StoredData<'a> {
     /// The client for the cluster.
     pub client: &'a Client,
-    /// The account.
     pub account: &'a AccountName,
-    /// The container.
     pub container: &'a ContainerName,
 }
 

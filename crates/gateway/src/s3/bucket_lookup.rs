@@ -12,7 +12,6 @@ use std::sync::Arc;
 /// A container with its S3 configuration, possibly cached for a few seconds.
 #[derive(Clone)]
 pub struct S3Bucket {
-    /// The container.
     pub container: Arc<Container>,
     /// The parsed bucket configuration.
     pub settings: Arc<BucketSettings>,

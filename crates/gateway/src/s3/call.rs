@@ -11,11 +11,9 @@ use s3::{Code, access::S3Caller, query::Query, route::S3Route};
 
 /// A routed and authenticated request.
 pub struct S3Call {
-    /// The gateway.
     pub gateway: Gateway,
     /// The request's ID, client address and base URL.
     pub info: RequestInfo,
-    /// The method.
     pub method: Method,
     /// The path and query, as sent.
     pub uri: Uri,
@@ -29,7 +27,6 @@ pub struct S3Call {
     pub selected: Option<Which>,
     /// The signer.
     pub caller: S3Caller,
-    /// The body.
     pub body: S3RequestBody,
 }
 

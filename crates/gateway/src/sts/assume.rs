@@ -33,7 +33,6 @@ pub fn is_name_character(character: char) -> bool {
 /// The session that a caller asks for.
 #[derive(Default)]
 pub struct SessionRequest {
-    /// The session's name.
     pub name: String,
     /// The length; `None` for the longest that the role allows.
     pub seconds: Option<u32>,

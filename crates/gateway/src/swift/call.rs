@@ -11,28 +11,21 @@ use std::{net::IpAddr, sync::Arc};
 
 /// A parsed request.
 pub struct SwiftCall {
-    /// The gateway.
     pub gateway: Gateway,
-    /// The method.
     pub method: Method,
     /// The account, container or object addressed.
     pub target: SwiftTarget,
     /// The raw, percent-encoded path. With domain remapping it lacks the account or container, which the host name
     /// supplies.
     pub path: String,
-    /// The query.
     pub query: Query,
-    /// The headers.
     pub headers: HeaderMap,
-    /// The body.
     pub body: RequestPayload,
-    /// The caller.
     pub caller: SwiftCaller,
     /// Scheme and host under which the client reaches this gateway.
     pub base_url: String,
     /// The client's address.
     pub remote: IpAddr,
-    /// The transaction ID.
     pub transaction_id: String,
 }
 

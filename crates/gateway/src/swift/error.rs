@@ -9,7 +9,6 @@ use transport::{Body, full_body};
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{status}: {}", self.text())]
 pub struct SwiftError {
-    /// The status.
     pub status: StatusCode,
     /// Whether `text` is HTML.
     html: bool,
@@ -28,7 +27,6 @@ impl SwiftError {
         Self { status, html: true, text: None, headers: Vec::new() }
     }
 
-    /// An error with a message.
     pub fn with_message(status: StatusCode, text: impl Into<Cow<'static, str>>) -> Self {
         Self { html: false, text: Some(text.into()), ..Self::new(status) }
     }

@@ -26,9 +26,7 @@ use std::fmt::Write;
 pub enum ListingFormat {
     /// One name per line.
     Text,
-    /// JSON.
     Json,
-    /// XML.
     Xml,
 }
 

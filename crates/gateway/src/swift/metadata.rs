@@ -28,11 +28,8 @@ const STORED_HEADERS: [Header; 6] = [
 /// The kind of resource that metadata belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResourceKind {
-    /// An account.
     Account,
-    /// A container.
     Container,
-    /// An object.
     Object,
 }
 

@@ -84,7 +84,6 @@ impl fmt::Display for SwiftAccount {
 /// The resource that a path below `/v1` addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SwiftTarget {
-    /// The account.
     pub account: SwiftAccount,
     /// The container, if the path has one.
     pub container: Option<ContainerName>,

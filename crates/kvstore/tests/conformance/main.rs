@@ -11,7 +11,6 @@ use tempfile::TempDir;
 pub trait Engine {
     /// An empty store.
     fn create() -> Self;
-    /// The store.
     fn store(&self) -> Arc<dyn Store>;
     /// Closes the store and opens it again. No other references to it may exist.
     fn reopen(self) -> Self;

@@ -35,7 +35,6 @@ pub enum RestoreSource<'a> {
 /// A node that was restored.
 #[derive(Debug, Clone, Serialize)]
 pub struct RestoredNode {
-    /// The cluster.
     pub cluster: ClusterId,
     /// The cluster's new generation ("era" in JSON).
     pub era: u64,

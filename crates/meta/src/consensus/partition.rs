@@ -176,7 +176,6 @@ impl Partition {
         }
     }
 
-    /// The partition's id.
     pub fn id(&self) -> PartitionId {
         self.inner.id
     }

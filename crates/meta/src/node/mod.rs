@@ -135,7 +135,6 @@ impl Node {
         identity.save(&*self.seams.disk, &self.config.data_dir)
     }
 
-    /// The node's id.
     pub fn id(&self) -> NodeId {
         self.id
     }

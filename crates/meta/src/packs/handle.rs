@@ -19,7 +19,6 @@ use state::{
 use tokio::sync::watch;
 
 impl PartitionHandle {
-    /// The partition.
     pub fn id(&self) -> PartitionId {
         self.partition.id()
     }

@@ -15,7 +15,6 @@ use std::sync::Arc;
 pub enum BlobPurpose {
     /// The chunks of one object.
     Unpack,
-    /// A pack.
     Pack,
     /// A pack that replaces fragmented packs when the cluster is full. Full volumes write it into their reserve, and
     /// the old packs are deleted within seconds.

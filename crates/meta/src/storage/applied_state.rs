@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// A replica's applied log time and feature level.
 #[derive(Debug, Default)]
 pub struct AppliedState {
-    /// Log time.
     pub time: LogTime,
     /// Checks applied records against the redundancy goals.
     pub goal_watch: GoalWatch,

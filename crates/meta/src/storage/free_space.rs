@@ -102,7 +102,6 @@ impl SpaceMonitor {
         }
     }
 
-    /// The last measurement.
     pub fn last_measurement(&self) -> Option<SpaceMeasurement> {
         self.last.lock().map(|(_, measurement)| measurement)
     }

@@ -20,7 +20,6 @@ const FORMAT: u32 = 2;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeIdentity {
     format: u32,
-    /// The node's id.
     pub id: NodeId,
     /// The cluster that it belongs to, once known.
     pub cluster: Option<ClusterId>,
@@ -63,7 +62,6 @@ fn first_level() -> u32 {
 /// The node's own record of a boot, persisted before any peer learns of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BootRecord {
-    /// The boot.
     pub boot: Boot,
     /// The last admitted boot before it.
     pub previous: Option<Boot>,

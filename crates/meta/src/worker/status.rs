@@ -19,7 +19,6 @@ use std::collections::BTreeSet;
 const MAX_SCANNED: usize = 256;
 
 impl Node {
-    /// The status of this node.
     pub(crate) fn status(&self) -> Result<NodeStatus, Error> {
         let reserve = self.config.reserve_bytes;
         let disk = self.space.last_measurement();

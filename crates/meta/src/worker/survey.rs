@@ -22,7 +22,6 @@ impl Node {
         led.map(|partition| PartitionLeader { node: self.clone(), partition: partition.clone() })
     }
 
-    /// The report of this node.
     pub(crate) fn worker_report(&self) -> Result<Upkeep, Error> {
         Ok(Upkeep {
             time: self.time(),

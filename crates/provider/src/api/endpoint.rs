@@ -107,7 +107,6 @@ impl Network {
         Ok(Self { connector, ca_file: None, tls: Arc::new(tls) })
     }
 
-    /// The connector.
     pub fn connector(&self) -> Arc<dyn Connect> {
         self.connector.clone()
     }

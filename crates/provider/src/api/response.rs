@@ -22,9 +22,7 @@ const MAX_ERROR_BYTES: usize = 64 * 1024;
 
 /// A response. Its connection is used again if the body is empty or read to its end.
 pub struct ApiResponse {
-    /// The status.
     pub status: StatusCode,
-    /// The headers.
     pub headers: HeaderMap,
     pub(super) body: ResponseBody,
 }

@@ -7,9 +7,7 @@ use std::sync::LazyLock;
 /// The resource whose owner must permit an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResourceScope {
-    /// The bucket.
     Bucket,
-    /// The object.
     Object,
     /// The bucket; the initiator and the owner of the open multipart upload are permitted too.
     Upload,

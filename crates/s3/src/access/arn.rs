@@ -68,7 +68,6 @@ fn in_account(account: Option<&AccountName>, resource: &str) -> String {
 pub struct IdentityArn<'a> {
     /// An account's name or number, `aws` for a built-in policy, or empty for no account.
     pub account: &'a str,
-    /// The kind.
     pub kind: IdentityKind,
     /// The path, which begins and ends with a slash.
     pub path: &'a str,

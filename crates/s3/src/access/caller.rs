@@ -251,7 +251,6 @@ impl S3Caller {
         )
     }
 
-    /// The user.
     pub fn user(&self) -> Option<&UserName> {
         self.signer().map(|signer| &signer.user)
     }

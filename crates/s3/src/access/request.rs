@@ -20,7 +20,6 @@ use std::{collections::BTreeMap, net::IpAddr, sync::LazyLock};
 pub struct ConditionContext<'a> {
     /// The sender.
     pub caller: &'a S3Caller,
-    /// The operation.
     pub operation: Operation,
     /// The headers. Other APIs than S3 must not pass on a client's `x-amz-*` headers, which have no effect there.
     pub headers: &'a HeaderMap,
@@ -160,7 +159,6 @@ impl<'a> From<&'a Upload> for ObjectFacts<'a> {
 /// One action of S3 that a request needs. A copy or a deletion of many objects needs several.
 #[derive(Clone, Copy)]
 pub struct AccessRequest<'a> {
-    /// The request.
     pub context: ConditionContext<'a>,
     /// The action, like `s3:GetObject`.
     pub action: &'static str,
@@ -168,7 +166,6 @@ pub struct AccessRequest<'a> {
     pub account: &'a AccountName,
     /// The bucket; `None` for ListBuckets.
     pub bucket: Option<&'a ContainerName>,
-    /// The object.
     pub key: Option<&'a ObjectName>,
     /// The object's version.
     pub which: Which,
@@ -256,7 +253,6 @@ impl<'a> AccessRequest<'a> {
 /// An action of IAM, STS or KMS.
 #[derive(Clone, Copy)]
 pub struct ServiceRequest<'a> {
-    /// The request.
     pub context: ConditionContext<'a>,
     /// The action in its usual spelling, like `iam:CreateUser`.
     pub action: &'a str,
@@ -282,11 +278,9 @@ pub struct WebIdentity<'a> {
 pub struct AssumeRequest<'a> {
     /// The request. With a web identity, the caller is anonymous.
     pub context: ConditionContext<'a>,
-    /// The role.
     pub role: &'a Identity,
     /// The `RoleSessionName`.
     pub session_name: &'a str,
-    /// The `ExternalId`.
     pub external_id: Option<&'a str>,
     /// The token of AssumeRoleWithWebIdentity.
     pub web_identity: Option<WebIdentity<'a>>,

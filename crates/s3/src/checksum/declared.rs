@@ -46,7 +46,6 @@ impl DeclaredChecksum {
         Ok(declared)
     }
 
-    /// The declared algorithm.
     pub fn algorithm(&self) -> ChecksumAlgorithm {
         match self {
             Self::Header(checksum) => checksum.algorithm,

@@ -43,7 +43,6 @@ impl ChecksumHasher {
         Self { algorithm, state }
     }
 
-    /// Its algorithm.
     pub fn algorithm(&self) -> ChecksumAlgorithm {
         self.algorithm
     }

@@ -10,11 +10,9 @@ use http::{StatusCode, Uri};
 /// The response to a form whose file is stored.
 #[derive(Debug, PartialEq, Eq)]
 pub struct PostSuccess {
-    /// Its status.
     pub status: StatusCode,
     /// The URL of the object, or the target of the redirect.
     pub location: String,
-    /// Its body.
     pub body: Option<String>,
 }
 

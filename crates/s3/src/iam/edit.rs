@@ -36,7 +36,6 @@ pub enum Edit {
     DefaultVersion(u32),
     /// Adds an audience to a provider.
     AddAudience(String),
-    /// Removes an audience.
     RemoveAudience(String),
     /// Sets a provider's thumbprints.
     Thumbprints(Vec<String>),

@@ -101,7 +101,6 @@ pub fn unique_id(kind: IdentityKind, id: u64) -> String {
 
 /// An identity, with what responses show of other records.
 pub struct Entity {
-    /// The identity.
     pub identity: Identity,
     /// A user's base role, if the ARN depends on it.
     pub base_role: Option<Role>,

@@ -14,7 +14,6 @@ pub struct IamRequest {
 /// An identity as a caller names it.
 #[derive(Clone)]
 pub struct Reference {
-    /// The kind.
     pub kind: IdentityKind,
     /// The name, in any case. Empty for the calling user, and in calls about the whole account.
     pub name: String,
@@ -35,7 +34,6 @@ pub enum IamOperation {
     List(Page),
     /// Lists the named policies.
     ListPolicies {
-        /// The page.
         page: Page,
         /// `Some` lists only the built-in policies, or only the others.
         built_in: Option<bool>,
@@ -60,27 +58,22 @@ pub enum IamOperation {
 
 /// What a response shows of an identity.
 pub enum View {
-    /// Nothing.
     Nothing,
     /// The identity.
     Whole,
     /// A provider's ARN and tags.
     ProviderArn,
-    /// An inline policy.
     InlinePolicy(String),
     /// A version of a named policy; `None` is the newest.
     Version(Option<u32>),
-    /// The login profile.
     LoginProfile,
 }
 
 /// A list that belongs to an identity.
 pub enum Listing {
-    /// The tags.
     Tags,
     /// The names of the inline policies.
     InlinePolicies,
-    /// The attached policies.
     AttachedPolicies,
     /// A user's groups.
     Groups,

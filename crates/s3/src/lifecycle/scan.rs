@@ -71,7 +71,6 @@ impl ListedVersion {
 /// A conditional delete of an expired version or delete marker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExpiredVersion {
-    /// The object.
     pub key: ObjectName,
     /// The version. The current version is deleted according to the bucket's versioning mode.
     pub which: Which,
@@ -82,9 +81,7 @@ pub struct ExpiredVersion {
 /// A version that belongs in a storage class. It may be there already.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueTransition {
-    /// The object.
     pub key: ObjectName,
-    /// The version.
     pub version: Version,
     /// A precondition that fails if the version was modified, or became current, since it was listed.
     pub condition: Condition,
@@ -104,7 +101,6 @@ pub struct DueTransition {
 pub struct DueActions {
     /// The deletes.
     pub expired: Vec<ExpiredVersion>,
-    /// The transitions.
     pub transitions: Vec<DueTransition>,
 }
 

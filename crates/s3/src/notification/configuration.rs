@@ -80,7 +80,6 @@ impl NotificationConfig {
         self.rules.is_empty()
     }
 
-    /// Its rules.
     pub fn rules(&self) -> &[NotificationRule] {
         &self.rules
     }

@@ -15,11 +15,8 @@ const ESCAPED: &AsciiSet =
 /// The bucket that messages are about.
 #[derive(Debug, Clone, Copy)]
 pub struct EventSource<'a> {
-    /// Its region.
     pub region: &'a str,
-    /// Its account.
     pub account: &'a AccountName,
-    /// Its name.
     pub bucket: &'a ContainerName,
 }
 

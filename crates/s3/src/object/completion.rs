@@ -78,9 +78,7 @@ impl ListedPart<'_> {
 /// The object that completing an upload creates.
 #[derive(Debug)]
 pub struct CompletedUpload {
-    /// Its parts.
     pub parts: Vec<Part>,
-    /// Its size.
     pub size: u64,
     /// Its ETag: the MD5 of the parts' MD5s, a hyphen, and the number of parts.
     pub etag: String,

@@ -15,14 +15,12 @@ const MAX_KEYS: usize = 1000;
 pub struct DeleteObjectsBody<'a> {
     /// Whether the response lists only the failures.
     pub quiet: bool,
-    /// The objects.
     pub items: Vec<DeleteItem<'a>>,
 }
 
 /// An object in the request.
 #[derive(Debug)]
 pub struct DeleteItem<'a> {
-    /// Its key.
     pub key: &'a str,
     /// The version ID.
     pub version: Option<&'a str>,

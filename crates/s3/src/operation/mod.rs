@@ -12,7 +12,6 @@ macro_rules! operations {
     ($($operation:ident: $action:ident $(| $of_version:ident)?;)+) => {
         /// An operation of S3.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[allow(missing_docs, reason = "the names are those of AWS")]
         pub enum Operation {
             $($operation,)+
             GetSetting(BucketSetting),

@@ -16,7 +16,6 @@ macro_rules! settings {
         /// A setting of a bucket. Cairn does not implement `Accelerate` and the later variants, so they always have
         /// AWS's default.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[allow(missing_docs, reason = "the names are those of S3's settings")]
         pub enum BucketSetting { $($setting,)+ }
 
         impl BucketSetting {

@@ -36,7 +36,6 @@ const SUB_RESOURCES: [&str; 9] = [
 /// The operation and target of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct S3Route {
-    /// The operation.
     pub operation: Operation,
     /// The bucket. `None` only for ListBuckets and for a preflight of `/`.
     pub bucket: Option<ContainerName>,

@@ -19,7 +19,6 @@ const FORMAT: u8 = 1;
 
 /// One bucket configuration, such as the policy or the CORS rules.
 #[derive(Debug, Clone)]
-#[allow(missing_docs, reason = "the names are those of S3's settings")]
 pub enum S3BucketConfig {
     Acl(Vec<Grant>),
     Policy(Policy),
@@ -44,7 +43,6 @@ macro_rules! kinds {
         }
 
         impl S3BucketConfig {
-            /// Its kind.
             pub fn kind(&self) -> Kind {
                 match self { $(Self::$kind(_) => Kind::$kind,)+ }
             }

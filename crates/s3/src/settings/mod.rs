@@ -29,7 +29,6 @@ pub use public_access::PublicAccess;
 
 /// The parsed configuration of a bucket.
 #[derive(Debug, Clone, Default)]
-#[allow(missing_docs, reason = "the names are those of S3's settings")]
 pub struct BucketSettings {
     pub acl: Option<Vec<Grant>>,
     pub policy: Option<Policy>,

@@ -18,7 +18,6 @@ const DROPPED_BY_PROXIES: [(&str, &str); 2] =
 
 /// The candidate strings that a client may have signed.
 pub struct StringsToSign {
-    /// The strings to sign.
     pub texts: Vec<String>,
     /// The canonical request of the first string.
     pub request: Vec<u8>,

@@ -25,9 +25,7 @@ const MAX_TOKEN_BYTES: usize = 6 * 1024;
 
 /// Temporary credentials.
 pub struct TemporaryKey {
-    /// The access key ID.
     pub id: AccessKeyId,
-    /// The secret key.
     pub secret: SecretKey,
     /// The session token.
     pub token: String,

@@ -26,7 +26,6 @@ pub struct WebsiteRequest<'a> {
 /// A redirect response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebsiteRedirect {
-    /// Its status.
     pub status: StatusCode,
     /// The value of `Location`.
     pub location: String,

@@ -23,7 +23,6 @@ const ALL_VERSIONS: &str = "the expiry of all versions at once: use NoncurrentVe
 /// An element. Names have no namespace prefixes, since some clients omit namespaces.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct XmlElement {
-    /// Its name.
     pub name: String,
     /// Its text, with the spaces around it: they can be part of a key.
     pub text: String,

@@ -17,18 +17,14 @@ pub struct PutMasterKey {
 pub enum PutAccessKey {
     /// Creates a key; rejected if its id is taken.
     New {
-        /// Its id.
         id: AccessKeyId,
-        /// Its user.
         user: UserName,
         /// Its secret key, encrypted under the master key.
         secret: Sealed,
-        /// Its policy.
         policy: Option<String>,
     },
     /// Changes a key.
     Existing {
-        /// The key.
         key: AccessKeyRef,
         /// `None`: unchanged.
         enabled: Option<bool>,
@@ -37,18 +33,14 @@ pub enum PutAccessKey {
     },
     /// Creates a key like `New`, on behalf of its own user, who may change the policy later. From feature level 12 on.
     Own {
-        /// Its id.
         id: AccessKeyId,
-        /// Its user.
         user: UserName,
         /// Its secret key, encrypted under the master key.
         secret: Sealed,
-        /// Its policy.
         policy: Option<String>,
     },
     /// Replaces the secret of a key, and keeps its restrictions. From feature level 12 on.
     Secret {
-        /// Its id.
         id: AccessKeyId,
         /// The user for whom the secret was encrypted. Another user's key is *not found*.
         user: UserName,
@@ -60,7 +52,6 @@ pub enum PutAccessKey {
 /// The access key that a command addresses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessKeyRef {
-    /// Its id.
     pub id: AccessKeyId,
     /// The user who makes the request; `None` for an operator. The keys of all other users are then *not found*, and
     /// from feature level 12 on an operator's restrictions hold.

@@ -13,9 +13,7 @@ pub const MAX_EVENT_BATCH: usize = 1000;
 /// Reserves a free bucket name for an account, or renews the account's reservation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimBucket {
-    /// The name.
     pub bucket: ContainerName,
-    /// The account.
     pub account: AccountName,
     /// A reservation whose container the proposer did not find. It is replaced if it is a minute old
     /// and was not renewed.
@@ -25,7 +23,6 @@ pub struct ClaimBucket {
 /// The state of a container with its time of creation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatedState {
-    /// The state.
     pub state: ContainerState,
     /// Log time of the creation, if the container exists and the state was queued from feature level 5 on.
     pub created: Option<u64>,
@@ -34,7 +31,6 @@ pub struct DatedState {
 /// Writes or removes a bucket configuration (a *document*), such as a policy or CORS rules.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutDocument {
-    /// The container.
     pub container: ContainerId,
     /// Its incarnation, so that a delayed command cannot make a re-created container public.
     pub incarnation: u64,
@@ -47,15 +43,12 @@ pub struct PutDocument {
 /// Records a step of a job, by compare-and-set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordJob {
-    /// The container.
     pub container: ContainerId,
-    /// The kind of the job.
     pub kind: JobKind,
     /// The job as the gateway last saw it.
     pub expected: ExpectedJob,
     /// The gateway.
     pub holder: JobId,
-    /// The step.
     pub step: JobStep,
 }
 
@@ -64,7 +57,6 @@ pub struct RecordJob {
 pub struct ExpectedJob {
     /// The revision of the bucket configuration.
     pub configuration_revision: u64,
-    /// The holder.
     pub holder: Option<JobId>,
     /// When it is due.
     pub due: Option<u64>,

@@ -10,7 +10,6 @@ pub const MAX_REMOVED: u32 = 1000;
 /// work and returns a cursor for the next.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Purge {
-    /// The container.
     pub container: ContainerId,
     /// Only this object.
     pub object: Option<ObjectName>,
@@ -41,7 +40,6 @@ pub struct PurgeCursor {
 /// intermediate state exposes overwritten or deleted data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flush {
-    /// The container.
     pub container: ContainerId,
     /// Its incarnation, so that a delayed command cannot empty a re-created container.
     pub incarnation: u64,
@@ -54,7 +52,6 @@ pub struct Flush {
 /// Freezes or thaws a container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetFrozen {
-    /// The container.
     pub container: ContainerId,
     /// The new state. A lease is acquired or renewed for at most an hour, unless another job holds one.
     pub frozen: Frozen,
@@ -66,9 +63,7 @@ pub struct SetFrozen {
 /// recounts, only the first correction applies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CorrectCounters {
-    /// The container.
     pub container: ContainerId,
-    /// Its incarnation.
     pub incarnation: u64,
     /// The container's number of corrections at the time of the recount.
     pub corrections: u64,

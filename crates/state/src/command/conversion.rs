@@ -25,7 +25,6 @@ pub enum Conversion {
 /// a provider, hosts or inline data, so the proposer has consulted the cluster map.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RatedConversion {
-    /// The conversion.
     pub conversion: Conversion,
     /// The extents and packs whose data would get less redundancy. [`BlobId::NONE`] stands for inline data.
     pub weakened: BTreeSet<BlobId>,

@@ -12,7 +12,6 @@ pub struct InitCluster {
     pub nodes: Vec<Node>,
     /// How many data partitions there are: 1 to 4096.
     pub partitions: u32,
-    /// The policies.
     pub policies: Vec<Policy>,
     /// The policy of containers that have none of their own.
     pub default_policy: PolicyName,
@@ -25,7 +24,6 @@ pub struct RegisterVolume {
     pub identity: String,
     /// Its server's address, `host:port`.
     pub address: String,
-    /// Its location.
     pub location: Location,
     /// Its capacity in bytes.
     pub capacity: u64,
@@ -39,7 +37,6 @@ pub struct RegisterVolume {
 /// Creates or changes a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutUser {
-    /// Its name.
     pub name: UserName,
     /// The role; `None` keeps the current one.
     pub role: Option<Role>,

@@ -18,7 +18,6 @@ pub enum LockContainer {
 pub struct LockObject {
     /// The container, whose object lock must be on.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
     /// Conditions on the version.
     pub conditions: Vec<Condition>,

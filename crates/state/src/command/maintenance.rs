@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// Writes a worker's progress. Rejected (conflict) unless the stored step count equals that in `passes`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdvanceWorker {
-    /// The worker.
     pub worker: Worker,
     /// The record as it was read, with the step's changes.
     pub passes: Passes,
@@ -16,9 +15,7 @@ pub struct AdvanceWorker {
 /// Changes the settings of a worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetWorker {
-    /// The worker.
     pub worker: WorkerId,
-    /// The change.
     pub change: WorkerChange,
 }
 

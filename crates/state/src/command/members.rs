@@ -20,7 +20,6 @@ pub struct BeginRecovery {
     pub generation: u64,
     /// When the backup was started, in microseconds since 1970.
     pub backup_time: u64,
-    /// The node.
     pub node: Node,
 }
 
@@ -35,9 +34,7 @@ impl BeginRecovery {
 /// Points a metachunk at the chunks that a recovery found. Skipped unless its chunk locations are still `old`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adoption {
-    /// The blob.
     pub blob: BlobId,
-    /// The metachunk.
     pub metachunk: u32,
     /// The chunk locations as they were read.
     pub old: Metachunk,

@@ -22,11 +22,9 @@ pub const MAX_EXTENTS: usize = 1024;
 /// Commits uploaded chunks as a new version, or appends them to a version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Commit {
-    /// The container.
     pub container: ContainerId,
     /// Its incarnation as returned by prepare.
     pub incarnation: u64,
-    /// The object's name.
     pub object: ObjectName,
     /// How to treat an existing current version.
     pub mode: CommitMode,
@@ -83,7 +81,6 @@ pub struct CommitExtent {
     pub method: Method,
     /// Blocks of a full chunk.
     pub chunk_blocks: u32,
-    /// Its chunk map.
     pub chunk_map: ChunkMapSource,
 }
 
@@ -132,11 +129,9 @@ pub struct StagePage {
 /// Truncates a version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Truncate {
-    /// The container.
     pub container: ContainerId,
     /// Its incarnation as returned by prepare.
     pub incarnation: u64,
-    /// The object's name.
     pub object: ObjectName,
     /// The version, otherwise the latest.
     pub version: Option<Version>,
@@ -159,9 +154,7 @@ pub struct Truncate {
 /// Deletes the data of a version and keeps its metadata, including its size.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drain {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
     /// The version, otherwise the latest.
     pub version: Option<Version>,
@@ -174,9 +167,7 @@ pub struct Drain {
 /// Removes an object or a version, or covers it with a delete marker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteObject {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
     /// Exactly this version; otherwise the object, according to the container's versioning.
     pub version: Option<Version>,
@@ -194,15 +185,12 @@ pub struct DeleteObject {
 /// Changes the metadata of a version: properties, media type and expiry time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateObject {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
     /// The version, otherwise the latest.
     pub version: Option<Version>,
     /// The condition on the latest version.
     pub precondition: Precondition,
-    /// Changes of its properties.
     pub properties: PropertyChanges,
     /// The media type; `None`: unchanged.
     pub mime_type: Option<String>,
@@ -224,7 +212,6 @@ pub const MAX_EXPIRED: usize = 200;
 /// postponed, it is locked or it is gone. Nothing is removed from a frozen container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expire {
-    /// The container.
     pub container: ContainerId,
     /// The versions, at most [`MAX_EXPIRED`].
     pub versions: Vec<(ObjectName, Version)>,

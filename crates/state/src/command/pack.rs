@@ -21,11 +21,8 @@ const MAX_NAME_BYTES: usize = 128 << 10;
 /// A version of a small object, and the location from which its data was read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SmallVersion {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
-    /// Its version.
     pub version: Version,
     /// The location. A command moves the data only if it is still there.
     pub location: SmallPlace,

@@ -47,7 +47,6 @@ pub const MAX_LOST: usize = 1024;
 /// A chunk that is about to be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnnouncedChunk {
-    /// Its name.
     pub chunk: ChunkName,
     /// The volume that it will be written to.
     pub volume: VolumeId,
@@ -56,11 +55,8 @@ pub struct AnnouncedChunk {
 /// A chunk that its server found missing or damaged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DamagedChunk {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
-    /// Its version.
     pub version: Version,
     /// The blob of the extent.
     pub blob: BlobId,
@@ -70,18 +66,14 @@ pub struct DamagedChunk {
     pub position: u8,
     /// The volume it should be on.
     pub volume: VolumeId,
-    /// Its write id.
     pub write: WriteId,
 }
 
 /// Replaces a chunk reference, if the chunk map still matches what the worker read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SwapChunk {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
-    /// Its version.
     pub version: Version,
     /// The blob of the extent.
     pub blob: BlobId,
@@ -93,7 +85,6 @@ pub struct SwapChunk {
     pub old: Option<(VolumeId, WriteId)>,
     /// The volume on which the new chunk is durable.
     pub volume: VolumeId,
-    /// Its write id.
     pub write: WriteId,
     /// How long the old chunk is kept, in microseconds.
     pub delete_grace: u64,
@@ -102,11 +93,8 @@ pub struct SwapChunk {
 /// Where a scan of a partition's chunk maps resumes: at this metachunk, or the first after it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScanCursor {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
-    /// Its version.
     pub version: Version,
     /// Number of the extent within the version.
     pub extent: u32,
@@ -117,16 +105,13 @@ pub struct ScanCursor {
 /// A part of an upload. The order is that of the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PartId {
-    /// The upload.
     pub upload: UploadId,
-    /// The part's number.
     pub number: u32,
 }
 
 /// Where a scan of the parts resumes: at this metachunk, or the first after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PartCursor {
-    /// The part.
     pub part: PartId,
     /// Number of the metachunk within its extent.
     pub metachunk: u32,
@@ -135,7 +120,6 @@ pub struct PartCursor {
 /// Where a scan of the packs resumes: at this metachunk, or the first after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PackCursor {
-    /// The pack.
     pub pack: BlobId,
     /// Number of the metachunk within its extent.
     pub metachunk: u32,
@@ -144,9 +128,7 @@ pub struct PackCursor {
 /// Records the progress of a scan for the chunks of a volume, so that the next leader can resume it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordScan {
-    /// The volume.
     pub volume: VolumeId,
-    /// The step.
     pub step: ScanStep,
 }
 

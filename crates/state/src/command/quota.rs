@@ -12,7 +12,6 @@ pub struct WithinQuota {
     pub quota: Quota,
     /// The account's usage in all other partitions.
     pub elsewhere: Usage,
-    /// The command.
     pub command: Command,
 }
 

@@ -10,11 +10,8 @@ use std::collections::BTreeSet;
 /// Identifies a version of an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct VersionKey {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
-    /// Its version.
     pub version: Version,
 }
 
@@ -22,7 +19,6 @@ pub struct VersionKey {
 /// queued. The version's own policy may be requested, because its definition may have changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueTransition {
-    /// The version.
     pub at: VersionKey,
     /// Conditions on the version.
     pub conditions: Vec<Condition>,
@@ -36,7 +32,6 @@ pub struct QueueTransition {
 /// request of a version whose data is gone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinishTransition {
-    /// The version.
     pub at: VersionKey,
     /// The request that the worker read. Nothing changes if another one has replaced it.
     pub request: PolicyName,
@@ -52,9 +47,7 @@ pub struct FinishTransition {
 /// as the worker read them; chunks may have moved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplaceExtent {
-    /// The blob of the old extent.
     pub old: BlobId,
-    /// Its policy.
     pub old_policy: PolicyName,
     /// The number of its metachunks.
     pub old_metachunks: u32,
@@ -74,7 +67,6 @@ pub struct ReplaceExtent {
 /// Sets the redundancy goal of a policy, together with the definition that meets it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetGoal {
-    /// The policy.
     pub policy: Policy,
     /// Its volume class.
     pub class: Option<Class>,

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 /// Starts, stops, verifies or resumes the replication of a container, which may be frozen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetReplication {
-    /// The container.
     pub container: ContainerId,
     /// Its incarnation, so that a delayed command cannot affect a re-created container.
     pub incarnation: u64,
@@ -23,18 +22,15 @@ pub struct SetReplication {
 /// Records a step of a replication job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordReplication {
-    /// The container.
     pub container: ContainerId,
     /// The gateway's id for this turn.
     pub holder: JobId,
-    /// The step.
     pub step: ReplicationStep,
 }
 
 /// Changes the state of a replica. The proposer checks that sessions belong to the accepted user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetReplica {
-    /// The container.
     pub container: ContainerId,
     /// As in [`SetReplication`].
     pub incarnation: u64,
@@ -48,9 +44,7 @@ pub struct SetReplica {
 pub struct SyncObject {
     /// The replica.
     pub container: ContainerId,
-    /// The session.
     pub session: JobId,
-    /// The object's name.
     pub object: ObjectName,
     /// Up to [`MAX_REMOVED`](crate::MAX_REMOVED) revisions to remove. Missing ones are ignored. If they are too much work
     /// for one command, it only removes some noncurrent ones.
@@ -69,7 +63,6 @@ pub struct SyncObject {
 /// lock, because the bytes stay the same.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealData {
-    /// The version.
     pub at: super::VersionKey,
     /// The part's number, if the version has parts.
     pub part: Option<u32>,
@@ -87,7 +80,6 @@ pub struct HealData {
 /// The revision that a [`SyncObject`] writes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncedVersion {
-    /// Its attributes.
     pub attributes: VersionAttributes,
     /// Its policy and data, in place of any revision with its number. `None` updates an existing revision.
     pub body: Option<(PolicyName, ImportBody)>,

@@ -16,9 +16,7 @@ pub enum Reserved {}
 /// Creates a version from uploaded chunks or inline data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreObject {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
     /// Conditions on the current version.
     pub conditions: Vec<Condition>,
@@ -109,9 +107,7 @@ impl From<Commit> for StoreObject {
 /// Removes a revision of an object, or leaves the object without a current version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoveObject {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
     /// Conditions on the addressed revision.
     pub conditions: Vec<Condition>,
@@ -134,13 +130,10 @@ pub struct RemoveObject {
 /// Makes a version current; it need not be the newest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MakeCurrent {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
     /// Conditions on the version that was current before.
     pub conditions: Vec<Condition>,
-    /// The version.
     pub version: Version,
     /// When it ceases to be current, in seconds since 1970.
     pub until: Option<u64>,
@@ -149,9 +142,7 @@ pub struct MakeCurrent {
 /// Changes the metadata and expiry time of a version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DescribeObject {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
     /// Conditions on the version.
     pub conditions: Vec<Condition>,
@@ -159,7 +150,6 @@ pub struct DescribeObject {
     pub rules: Rules,
     /// The version.
     pub which: Which,
-    /// The changes.
     pub changes: DescriptionChanges,
     /// As [`StoreObject::delete_at`]. `None`: unchanged; `Some(None)`: never.
     pub delete_at: Option<Option<u64>>,
@@ -176,7 +166,6 @@ pub struct ImportObject {
     pub container: ContainerId,
     /// The job that makes the snapshot.
     pub job: JobId,
-    /// The object's name.
     pub object: ObjectName,
     /// Its number.
     pub version: Version,

@@ -25,7 +25,6 @@ pub enum SetSite {
 /// Changes an identity or an access key for an account mirror. Either all of it takes effect, or nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Share {
-    /// The account.
     pub account: AccountName,
     /// The order that the account's mirror must have.
     pub order: u64,
@@ -42,13 +41,10 @@ pub struct Share {
 /// Changes a container's part in a mirror. Returns `Progress`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetBucketSite {
-    /// The container.
     pub container: ContainerId,
-    /// Its incarnation.
     pub incarnation: u64,
     /// The order of the account's mirror that the change follows. It is rejected once a later order has reached the
     /// container, so a gateway that has stalled undoes nothing.
     pub order: Option<u64>,
-    /// The change.
     pub change: BucketChange,
 }

@@ -15,9 +15,7 @@ pub struct CreateSnapshot {
     pub account: AccountName,
     /// The target's name.
     pub container: ContainerName,
-    /// The source container.
     pub source: ContainerId,
-    /// The source's incarnation.
     pub source_incarnation: u64,
     /// The job. Commands of any other job are rejected from now on.
     pub job: JobId,
@@ -38,7 +36,6 @@ pub struct ImportVersion {
     pub container: ContainerId,
     /// The job that makes the snapshot.
     pub job: JobId,
-    /// The object's name.
     pub object: ObjectName,
     /// The version it has in the source.
     pub version: Version,
@@ -74,7 +71,6 @@ pub enum ImportBody {
         size: u64,
         /// Its BLAKE3.
         hash: Option<Hash>,
-        /// Its MD5.
         md5: Option<[u8; 16]>,
         /// Its extents; `None` if its data was discarded.
         extents: Option<Vec<CommitExtent>>,
@@ -83,9 +79,7 @@ pub enum ImportBody {
     Parts {
         /// Its content id in the source, which it keeps.
         content: ContentId,
-        /// The upload.
         upload: UploadId,
-        /// Its parts.
         parts: SelectedParts,
     },
     /// Inline data (feature level 9).
@@ -94,7 +88,6 @@ pub enum ImportBody {
         content: ContentId,
         /// Its BLAKE3, which the proposer has checked.
         hash: Hash,
-        /// Its MD5.
         md5: Option<[u8; 16]>,
         /// At most [`model::MAX_SMALL_BYTES`].
         bytes: SmallBytes,

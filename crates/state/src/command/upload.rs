@@ -10,11 +10,9 @@ use serde::{Deserialize, Serialize};
 /// Starts a multipart upload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateUpload {
-    /// The container.
     pub container: ContainerId,
     /// The job that makes a snapshot, if the container is its hidden target; or a replica's session.
     pub job: Option<JobId>,
-    /// The object's name.
     pub object: ObjectName,
     /// The last bytes of the upload's id, after the container's slot and log time.
     pub random: [u8; 7],
@@ -35,13 +33,10 @@ pub struct CreateUpload {
 /// Adds a part to an open upload, in place of the one with its number.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorePart {
-    /// The container.
     pub container: ContainerId,
     /// The job that makes a snapshot, if the container is its hidden target; or a replica's session.
     pub job: Option<JobId>,
-    /// The object's name.
     pub object: ObjectName,
-    /// The upload.
     pub upload: UploadId,
     /// The part's number: 1 to [`model::MAX_PARTS`].
     pub number: u32,
@@ -53,7 +48,6 @@ pub struct StorePart {
     pub size: u64,
     /// BLAKE3 of the stored bytes.
     pub hash: Hash,
-    /// Its MD5.
     pub md5: [u8; 16],
     /// The checksum that the writer gave.
     pub checksum: Option<Checksum>,
@@ -66,11 +60,8 @@ pub struct StorePart {
 /// Creates a version from the selected parts of an upload, and removes the other parts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CompleteUpload {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
-    /// The upload.
     pub upload: UploadId,
     /// The parts of the version.
     pub parts: SelectedParts,
@@ -123,11 +114,8 @@ impl SelectedParts {
 /// Aborts an open upload and removes its parts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbortUpload {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
-    /// The upload.
     pub upload: UploadId,
     /// Always absent.
     pub reserved: Option<Reserved>,

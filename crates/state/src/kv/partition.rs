@@ -53,19 +53,16 @@ pub(crate) struct PartitionRecord {
 pub struct SmallCounters {
     /// Objects with inline data that is not packed yet.
     pub unpacked: u64,
-    /// Their bytes.
     pub unpacked_bytes: u64,
     /// The bytes of unpacked objects, with each object counted as at least 1 KiB.
     pub unpacked_weight: u64,
     /// A lower bound on the numbers of unpacked objects.
     pub lowest_unpacked: u64,
-    /// Packs.
     pub packs: u64,
     /// Their bytes, in use or not, without parity.
     pub pack_bytes: u64,
     /// Live objects in packs.
     pub packed: u64,
-    /// Their bytes.
     pub packed_bytes: u64,
     /// Bytes that were ever moved from one pack into another.
     pub moved_bytes: u64,

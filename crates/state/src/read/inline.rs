@@ -27,15 +27,12 @@ use std::collections::{BTreeMap, btree_map::Entry};
 pub struct SmallObjectInfo {
     /// Its version and location.
     pub at: SmallVersion,
-    /// The account.
     pub account: AccountName,
-    /// The container's name.
     pub container: ContainerName,
     /// Its size in bytes; never 0.
     pub size: u64,
     /// The BLAKE3 of its data.
     pub hash: Hash,
-    /// The media type.
     pub media_type: String,
     /// The policy it was written with.
     pub policy: PolicyName,
@@ -50,9 +47,7 @@ pub struct UnpackedObject {
     pub number: u64,
     /// Log time at which it was written, in microseconds.
     pub since: u64,
-    /// The object.
     pub object: SmallObjectInfo,
-    /// Its bytes.
     pub bytes: SmallBytes,
 }
 
@@ -65,7 +60,6 @@ pub enum SmallSource {
         number: u64,
         /// Log time at which it was written, in microseconds.
         since: u64,
-        /// Its bytes.
         bytes: SmallBytes,
     },
     /// The data is in a pack.

@@ -68,7 +68,6 @@ pub struct LocatedPart {
     pub offset: u64,
     /// The bytes of `offset` that authenticated encryption added to the earlier parts.
     pub overhead_before: u64,
-    /// The part.
     pub part: Part,
     /// Its chunks, unless it is empty.
     pub extent: Option<Extent>,

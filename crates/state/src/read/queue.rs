@@ -67,7 +67,6 @@ pub fn inbound_applied_index(view: &dyn Read, source: PartitionId) -> Result<u64
 /// An entry of the deletion queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueDeletion {
-    /// Its key.
     pub key: DeletionKey,
     /// The chunks to delete.
     pub chunks: Vec<(VolumeId, ChunkName)>,
@@ -121,7 +120,6 @@ pub fn orphan_parts(
 /// An entry of the repair queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueuedRepair {
-    /// Its key.
     pub key: RepairKey,
     /// The metachunk to repair.
     pub repair: repair::RepairRecord,

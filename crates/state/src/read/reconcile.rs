@@ -52,9 +52,7 @@ pub enum ChunkVerdict {
 /// A chunk on a volume where no metachunk references it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StrayChunk {
-    /// Its name.
     pub chunk: ChunkName,
-    /// Its volume.
     pub volume: VolumeId,
     /// Whether to delete it.
     pub verdict: ChunkVerdict,

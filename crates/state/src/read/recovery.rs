@@ -111,7 +111,6 @@ fn parse_listed_key(key: &[u8]) -> Option<(AccountName, ContainerName)> {
 /// Counts and hashes the records of a partition as they are streamed.
 #[derive(Debug, Default)]
 pub struct RecordInventory {
-    /// Containers.
     pub containers: u64,
     /// Versions of objects, and delete markers.
     pub versions: u64,

@@ -144,11 +144,8 @@ fn version_of(view: &dyn Read, owner: &BlobOwner) -> Result<Option<Version>, Fat
 /// An extent of a version, with all that is needed to verify it and to write it again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExtentSource {
-    /// The version.
     pub at: VersionKey,
-    /// The account.
     pub account: AccountName,
-    /// The container's name.
     pub container: ContainerName,
     /// The version's content id.
     pub content: ContentId,
@@ -156,7 +153,6 @@ pub struct ExtentSource {
     pub part: Option<PartId>,
     /// Whether a gateway encrypted the data.
     pub encrypted: bool,
-    /// The extent.
     pub extent: Extent,
     /// The BLAKE3 of the extent, if it is a whole part, or a whole version with a hash.
     pub hash: Option<Hash>,

@@ -1,5 +1,5 @@
 //! Helpers for the tests of this crate.
-#![allow(dead_code, missing_docs)]
+#![allow(dead_code)]
 
 pub mod disk;
 pub mod model;

@@ -70,7 +70,6 @@ impl FileReader {
         self.file.read_cached(buffer.as_mut(), offset).then(|| buffer.freeze())
     }
 
-    /// Reads; blocking.
     pub(super) fn read_blocking(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
         self.shared.health.check()?;
         let remaining = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(usize::MAX);

@@ -29,7 +29,6 @@ pub struct RebuildSpec {
 /// A chunk of the same metachunk to read from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RebuildSource {
-    /// The chunk's name.
     pub name: ChunkName,
     /// The chunk's volume.
     pub volume: VolumeId,

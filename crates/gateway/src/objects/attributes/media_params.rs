@@ -19,7 +19,6 @@ pub fn strip(media_type: &str) -> &str {
 pub struct VersionPointer<'a> {
     /// The version that is current.
     pub version: Version,
-    /// That version's MD5.
     pub md5: Option<[u8; 16]>,
     /// That version's media type, with its size among the internal parameters.
     pub media_type: &'a str,

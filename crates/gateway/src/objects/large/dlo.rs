@@ -28,7 +28,6 @@ const PAGE_SIZE: u32 = 10_000;
 /// Where the segments are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DloManifest {
-    /// The container.
     pub container: ContainerName,
     /// The prefix of the names of the segments.
     pub prefix: String,

@@ -21,7 +21,6 @@ pub enum ObjectSegment {
     Data(Bytes),
     /// A range of an object.
     Object {
-        /// The object.
         full_name: FullObjectName,
         /// The expected ETag.
         etag: String,

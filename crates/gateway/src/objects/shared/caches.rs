@@ -125,7 +125,6 @@ pub struct ParsedConfigs {
 
 /// The look-up caches.
 pub struct LookupCaches {
-    /// Accounts.
     pub accounts: TtlCache<AccountName, Option<Arc<Account>>>,
     /// Whether each account is suspended.
     pub suspensions: TtlCache<AccountName, bool>,

@@ -85,7 +85,6 @@ impl UsageMeters {
 
 /// What one holder has used of its limits.
 pub struct UsageMeter {
-    /// The limits.
     pub limits: Limits,
     /// When the requests so far would have ended at the allowed rate.
     requests_end: Mutex<Instant>,

@@ -16,7 +16,6 @@ use std::collections::BTreeSet;
 pub struct Replicas<'a> {
     /// The gateway, for the request of the source.
     pub gateway: &'a Gateway,
-    /// The buckets.
     pub buckets: MirroredBuckets<'a>,
 }
 

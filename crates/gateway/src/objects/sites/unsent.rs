@@ -19,7 +19,6 @@ const PAGE: u32 = 100;
 pub struct FormerSource<'a> {
     /// A client with an operator's rights.
     pub client: &'a Client,
-    /// The account.
     pub account: &'a AccountName,
     /// The bucket.
     pub name: &'a ContainerName,

@@ -23,7 +23,6 @@ use s3::{
 
 /// An object that the caller may read, and that satisfies the request's preconditions.
 pub struct CopySource {
-    /// Its bucket.
     pub bucket: S3Bucket,
     /// Whether the request specifies a version.
     pub by_version: bool,

@@ -67,11 +67,9 @@ pub fn write_checksum(xml: &mut XmlWriter, sum: Option<&Checksum>, parts: Option
 
 /// A current version, as lifecycle rules see it.
 pub struct LifecycleSubject<'a> {
-    /// The key.
     pub key: &'a ObjectName,
     /// The size in bytes.
     pub size: u64,
-    /// The tags.
     pub tags: &'a Tags,
     /// The modification time, in microseconds since 1970.
     pub modified: u64,

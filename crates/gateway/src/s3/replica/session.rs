@@ -18,11 +18,9 @@ pub struct SessionCall<'a> {
     pub call: &'a S3Call,
     /// The replica.
     pub bucket: &'a S3Bucket,
-    /// Access to the cluster.
     pub access: ClusterAccess,
     /// The library's handle of the replica.
     pub replica: Replication,
-    /// The session.
     pub id: JobId,
 }
 

@@ -24,11 +24,9 @@ pub struct SwiftAction<'a> {
     pub method: &'a Method,
     /// The name, by which policies decide.
     pub name: &'static str,
-    /// The account.
     pub account: &'a AccountName,
     /// The container, unless the action is on the account.
     pub container: Option<&'a ContainerName>,
-    /// The object.
     pub object: Option<&'a ObjectName>,
     /// The object's version.
     pub which: Which,

@@ -8,7 +8,6 @@ use client::ContainerName;
 pub struct SignatureGrant {
     /// The signed method.
     pub method: http::Method,
-    /// The account.
     pub account: SwiftAccount,
     /// The container of the signed path.
     pub container: ContainerName,

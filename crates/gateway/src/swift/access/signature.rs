@@ -85,7 +85,6 @@ impl HmacSignature {
 
 /// A signing key and its scope.
 pub struct TempUrlKey {
-    /// The key.
     pub key: String,
     /// Whether the key belongs to the account instead of the container.
     pub is_account_key: bool,

@@ -187,9 +187,7 @@ pub fn etag(entries: &[SloEntry]) -> String {
 
 /// The metadata of a segment's object.
 pub struct SegmentInfo {
-    /// Its ETag.
     pub etag: String,
-    /// Its size.
     pub size: u64,
     /// Its media type.
     pub mime_type: String,

@@ -105,7 +105,6 @@ impl IdentityRequest<'_> {
         Ok(KeystoneSession { claims, token: tempauth::to_keystone_form(token), account })
     }
 
-    /// The caller of this request.
     pub(super) async fn caller(&self) -> Result<KeystoneSession, SwiftError> {
         let token = header(&self.parts.headers, "x-auth-token").ok_or_else(unauthorized)?;
         self.log_in_with_token(token, None).await

@@ -104,7 +104,6 @@ enum TokenScope {
     Project(String),
     /// The domain as a whole.
     Domain,
-    /// Unscoped.
     Unscoped,
 }
 

@@ -38,7 +38,6 @@ pub fn to_keystone_form(token: &str) -> String {
 
 /// A user who logged in, and the account it works in.
 pub struct LoginResult {
-    /// The user.
     pub user: User,
     /// The account whose storage URL the user receives.
     pub account: SwiftAccount,

@@ -31,7 +31,6 @@ impl LogStore {
         Self { node, group, wal }
     }
 
-    /// The node that stores this log.
     pub fn node(&self) -> u64 {
         self.node
     }

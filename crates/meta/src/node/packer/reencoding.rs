@@ -21,7 +21,6 @@ pub enum ReencodeData {
 /// Data to re-encode, and why.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReencodeItem {
-    /// The data.
     pub data: ReencodeData,
     /// The policy that a transition requests. `None` for the work of a goal.
     pub request: Option<PolicyName>,

@@ -17,7 +17,6 @@ pub enum RepairPriority {
         /// When it was queued.
         queued: u64,
     },
-    /// A move.
     Move,
 }
 

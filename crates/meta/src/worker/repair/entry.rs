@@ -38,7 +38,6 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The result of a repair attempt.
 #[derive(Debug)]
 pub struct AttemptResult {
-    /// The metachunk.
     pub metachunk_key: MetachunkKey,
     /// When to retry.
     pub verdict: RepairVerdict,

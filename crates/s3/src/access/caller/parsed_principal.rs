@@ -32,11 +32,9 @@ pub struct IdentityPolicy {
 pub struct ParsedPrincipal {
     /// The user or IAM role.
     pub identity: Identity,
-    /// The base role.
     pub base_role: Role,
     /// A user's credential generation.
     pub credential_generation: u64,
-    /// The cluster's generation.
     pub cluster_generation: u64,
     pub(super) policies: Arc<[IdentityPolicy]>,
 }

@@ -214,7 +214,6 @@ impl Policy {
         })
     }
 
-    /// The principals in the policy.
     pub fn principals(&self) -> impl Iterator<Item = &Principal> {
         self.statements.iter().flatten().flat_map(PolicyStatement::principals)
     }

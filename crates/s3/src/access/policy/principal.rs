@@ -167,7 +167,6 @@ impl Principal {
         matches!((self, requester), (Self::User(user), Some(signer)) if names_user(user, signer))
     }
 
-    /// The verdict of an Allow for this principal.
     pub(super) fn allow_verdict(&self, request: AnyRequest<'_>) -> PolicyVerdict {
         let is_caller = match (self, request.signer()) {
             (Self::Everybody, _) => return PolicyVerdict::AllowsEverybody,

@@ -12,7 +12,6 @@ use model::AccountName;
 pub struct TrustPolicy(pub(in crate::access) Policy);
 
 impl TrustPolicy {
-    /// Parses a trust policy.
     pub fn parse(text: &str) -> Result<Self> {
         Policy::parse(text, PolicyKind::Trust).map(Self)
     }

@@ -14,9 +14,7 @@ const SERVICE: &str = "service";
 /// A user with a valid token.
 #[derive(Debug, Clone)]
 pub struct AuthenticatedUser {
-    /// The user's name.
     pub name: UserName,
-    /// The user's role.
     pub role: Role,
     /// Whether the request also has a valid service token.
     pub has_service_token: bool,
@@ -90,7 +88,6 @@ impl AuthenticatedUser {
 /// The parts of a request that authorization depends on.
 #[derive(Debug, Clone, Copy)]
 pub struct SwiftAccessRequest<'a> {
-    /// The method.
     pub method: &'a Method,
     /// The target account.
     pub account: &'a AccountName,
@@ -100,7 +97,6 @@ pub struct SwiftAccessRequest<'a> {
     pub targets_object: bool,
     /// The container ACL that applies, if any.
     pub container_acl: Option<&'a ContainerAcl>,
-    /// The account's ACL.
     pub account_acl: Option<&'a AccountAcl>,
     /// The `Referer` header.
     pub referrer: Option<&'a str>,
@@ -113,7 +109,6 @@ pub enum AccessDecision {
     Owner,
     /// Allowed.
     Granted,
-    /// Denied.
     Denied,
 }
 

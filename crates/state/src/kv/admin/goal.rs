@@ -20,7 +20,6 @@ pub(crate) struct FormerDefault(pub(crate) PolicyName, pub(crate) u64);
 /// A code that a policy had before it got less parity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerCode {
-    /// The code.
     pub method: Method,
     /// The log time at which it was replaced, in microseconds since 1970.
     pub until: u64,

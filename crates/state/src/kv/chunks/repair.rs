@@ -12,11 +12,8 @@ use serde::{Deserialize, Serialize};
 /// A metachunk with lost chunks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RepairRecord {
-    /// The container.
     pub container: ContainerId,
-    /// The object's name.
     pub object: ObjectName,
-    /// Its version.
     pub version: Version,
     /// The blob of the extent.
     pub blob: BlobId,

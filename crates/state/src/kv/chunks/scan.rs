@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 /// A scan of a partition's chunk maps for the chunks of a volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeScan {
-    /// The volume.
     pub volume: VolumeId,
     /// Where it resumes; `None` at the first metachunk, and after the last version.
     pub cursor: Option<ScanCursor>,

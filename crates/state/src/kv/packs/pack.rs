@@ -32,7 +32,6 @@ pub struct PackUse {
     pub content_bytes: u64,
     /// The number of live objects.
     pub objects: u32,
-    /// Their bytes.
     pub bytes: u64,
     /// Since when it holds dead data.
     pub first_removed: Option<u64>,

@@ -29,7 +29,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// An identity or an access key, as this site has it.
 #[derive(Debug, Clone)]
 pub struct LocalItem {
-    /// The item.
     pub item: SharedItem,
     /// The sealed secret of an access key.
     pub secret: Option<Sealed>,

@@ -22,7 +22,6 @@ pub const KINDS: [(IdentityKind, &str); 4] =
 
 /// A link to the page of an identity.
 pub struct IdentityLink {
-    /// The identity's kind.
     pub kind: IdentityKind,
     /// The name, for forms.
     pub name: String,

@@ -25,7 +25,6 @@ const MAX_UNHEALTHY_CHUNKS: usize = 50;
 pub struct ChunkTable {
     /// How many losses the object survives.
     pub verdict: Markup,
-    /// The chunks.
     pub rows: Vec<ChunkRow>,
     /// The number of chunks and the storage policy.
     pub summary: String,
@@ -35,9 +34,7 @@ pub struct ChunkTable {
 pub struct ChunkRow {
     /// Its metachunk and position.
     pub position: String,
-    /// Its volume.
     pub volume: String,
-    /// Its state.
     pub state: &'static str,
     /// Whether it is healthy.
     pub is_healthy: bool,

@@ -54,7 +54,6 @@ impl AccountJob {
         Self { gateway, client, mirror, connection: None }
     }
 
-    /// The account's buckets.
     pub fn buckets(&self) -> MirroredBuckets<'_> {
         MirroredBuckets { client: &self.client, mirror: &self.mirror }
     }

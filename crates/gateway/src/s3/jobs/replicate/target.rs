@@ -45,9 +45,7 @@ pub struct Source {
     pub gateway: Gateway,
     /// The client for the cluster.
     pub client: Client,
-    /// The account.
     pub account: AccountName,
-    /// The container.
     pub container: ContainerName,
     /// The status at the start of the turn. A change of the rule ends the turn.
     pub status: ReplicationStatus,

@@ -17,7 +17,6 @@ use crate::{
 use model::{Description, MAX_WIDTH, Revision, Rules, Version, Which};
 
 impl ObjectRevisions<'_> {
-    /// The newest revision.
     pub(crate) fn newest(&self) -> Option<&StoredRevision> {
         self.newest.as_ref()
     }
@@ -72,7 +71,6 @@ impl ObjectRevisions<'_> {
         Ok(record.map(|record| (version, record)))
     }
 
-    /// The null revision.
     pub(crate) fn null(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         let Some(version) = self.links().null_revision else { return Ok(None) };
         // The link may be outdated, so the revision's own record decides.

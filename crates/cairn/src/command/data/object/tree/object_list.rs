@@ -45,7 +45,6 @@ impl ObjectCursor {
         }
     }
 
-    /// The next object.
     pub async fn next(&mut self) -> Result<Option<ObjectEntry>, Error> {
         while self.page.is_empty() && self.fetch_page().await? {}
         Ok(self.page.pop_front())

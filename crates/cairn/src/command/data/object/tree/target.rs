@@ -63,7 +63,6 @@ impl RelativePath {
 
 /// The kind of entry found at a path.
 pub enum ExistingEntry {
-    /// Nothing.
     Nothing,
     /// A file, open for reading.
     File(File),

@@ -20,7 +20,6 @@ const BATCH_STEPS: usize = 256;
 
 /// A planned change, with what the source's listing had of its data.
 pub struct Step {
-    /// The change.
     pub change: Change,
     /// The sealed key of an encrypted version.
     pub key: Option<Encryption>,
@@ -71,7 +70,6 @@ impl Failures {
 /// Writes a source's versions in a session.
 #[derive(Clone, Copy)]
 pub struct ReplicaWriter<'a> {
-    /// The source.
     pub source: &'a Source,
     /// The session at the replica.
     pub session: &'a Session,
