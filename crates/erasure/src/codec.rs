@@ -108,28 +108,31 @@ impl Codec {
         if found < self.data {
             return Err(Error::TooFewPresent { present: found, needed: self.data });
         }
-        let present_lengths =
-            present.iter().enumerate().filter_map(|(i, f)| f.map(|f| (i, f.len())));
-        check_lengths(present_lengths.chain(missing.iter().map(|(i, f)| (*i, f.len()))))?;
+        let survivors =
+            present.iter().enumerate().filter_map(|(number, &fragment)| Some((number, fragment?)));
+        let present_lengths = survivors.clone().map(|(number, fragment)| (number, fragment.len()));
+        let missing_lengths = missing.iter().map(|(number, buffer)| (*number, buffer.len()));
+        check_lengths(present_lengths.chain(missing_lengths))?;
 
-        let mut numbers = [0; MAX_FRAGMENTS];
+        let mut source_numbers = [0; MAX_FRAGMENTS];
         let mut sources: [&[u8]; MAX_FRAGMENTS] = [&[]; MAX_FRAGMENTS];
-        let survivors = present.iter().enumerate().filter_map(|(i, f)| f.map(|f| (i, f)));
-        for (slot, (i, fragment)) in survivors.take(self.data).enumerate() {
-            numbers[slot] = i as u8;
+        for (slot, (number, fragment)) in survivors.take(self.data).enumerate() {
+            source_numbers[slot] = number as u8;
             sources[slot] = fragment;
         }
-        let count = missing.len();
-        let mut targets = [0; MAX_FRAGMENTS];
+
+        let output_count = missing.len();
+        let mut output_numbers = [0; MAX_FRAGMENTS];
         let mut outputs: [&mut [u8]; MAX_FRAGMENTS] = std::array::from_fn(|_| &mut [][..]);
-        for (slot, (i, buffer)) in missing.iter_mut().enumerate() {
-            targets[slot] = *i as u8;
+        for (slot, (number, buffer)) in missing.iter_mut().enumerate() {
+            output_numbers[slot] = *number as u8;
             outputs[slot] = buffer;
         }
+
         let mut rows = [0; MAX_COEFFICIENTS];
-        let rows = &mut rows[..self.data * count];
-        coefficients(&numbers[..self.data], &targets[..count], rows);
-        self.kernel.apply(rows, &sources[..self.data], &mut outputs[..count]);
+        let rows = &mut rows[..self.data * output_count];
+        coefficients(&source_numbers[..self.data], &output_numbers[..output_count], rows);
+        self.kernel.apply(rows, &sources[..self.data], &mut outputs[..output_count]);
         Ok(())
     }
 

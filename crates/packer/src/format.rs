@@ -36,9 +36,12 @@ pub struct PackEntry {
     pub media_type: String,
 }
 
+/// The account, container and media type that entries share.
+type Group = (AccountName, ContainerName, String);
+
 #[derive(Default, Serialize, Deserialize)]
 struct PackDirectory {
-    groups: Vec<(AccountName, ContainerName, String)>,
+    groups: Vec<Group>,
     /// One entry per object, in the order of their offsets.
     rows: Vec<StoredEntry>,
 }
@@ -77,16 +80,22 @@ pub(crate) fn padded(parts: &[(u64, Bytes)]) -> Vec<Bytes> {
 
 /// Encodes the directory and the tail of a pack.
 pub(crate) fn encode_trailer(entries: impl IntoIterator<Item = PackEntry>) -> Result<Bytes, Error> {
-    let (mut directory, mut group_numbers) = (PackDirectory::default(), BTreeMap::new());
+    let mut directory = PackDirectory::default();
+    let mut group_numbers: BTreeMap<Group, usize> = BTreeMap::new();
     for PackEntry { account, container, object, version, offset, size, hash, media_type } in entries
     {
-        let group =
-            *group_numbers.entry((account, container, media_type)).or_insert_with_key(|group| {
+        let group = (account, container, media_type);
+        let group_number = match group_numbers.get(&group) {
+            Some(&number) => number,
+            None => {
+                let number = directory.groups.len();
                 directory.groups.push(group.clone());
-                directory.groups.len() - 1
-            });
+                group_numbers.insert(group, number);
+                number
+            }
+        };
         directory.rows.push(StoredEntry {
-            group,
+            group: group_number,
             object,
             version: version.0,
             offset,
@@ -97,8 +106,11 @@ pub(crate) fn encode_trailer(entries: impl IntoIterator<Item = PackEntry>) -> Re
     let mut bytes = postcard::to_stdvec(&directory).map_err(|error| {
         Error::internal(format!("cannot encode the directory of a pack: {error}"))
     })?;
-    let (length, crc) = (bytes.len() as u32, crc32fast::hash(&bytes));
-    bytes.extend(length.to_le_bytes().iter().chain(&crc.to_le_bytes()).chain(MAGIC));
+    let length = bytes.len() as u32;
+    let crc = crc32fast::hash(&bytes);
+    bytes.extend_from_slice(&length.to_le_bytes());
+    bytes.extend_from_slice(&crc.to_le_bytes());
+    bytes.extend_from_slice(MAGIC);
     Ok(bytes.into())
 }
 
@@ -118,16 +130,24 @@ pub fn directory(pack: &[u8]) -> Result<Vec<PackEntry>, Error> {
 fn split(pack: &[u8]) -> Option<(&[u8], &[u8])> {
     let (rest, crc) = pack.strip_suffix(MAGIC)?.split_last_chunk()?;
     let (rest, length) = rest.split_last_chunk()?;
-    let parts = rest.split_at(rest.len().checked_sub(u32::from_le_bytes(*length) as usize)?);
-    (crc32fast::hash(parts.1) == u32::from_le_bytes(*crc)).then_some(parts)
+    let directory_bytes = u32::from_le_bytes(*length) as usize;
+    let data_bytes = rest.len().checked_sub(directory_bytes)?;
+    let (data, directory) = rest.split_at(data_bytes);
+    let is_intact = crc32fast::hash(directory) == u32::from_le_bytes(*crc);
+    is_intact.then_some((data, directory))
 }
 
 fn decode(directory: &[u8], data_bytes: u64) -> Option<Vec<PackEntry>> {
     let (PackDirectory { groups, rows: stored_entries }, rest) =
         postcard::take_from_bytes(directory).ok()?;
-    let (mut entries, mut end) = (Vec::with_capacity(stored_entries.len()), 0);
+    let mut entries = Vec::with_capacity(stored_entries.len());
+    let mut end = 0;
     for StoredEntry { group, object, version, offset, size, hash } in stored_entries {
-        end = offset.checked_add(size).filter(|_| offset >= end)?;
+        let overlaps_previous = offset < end;
+        if overlaps_previous {
+            return None;
+        }
+        end = offset.checked_add(size)?;
         let (account, container, media_type) = groups.get(group)?.clone();
         let (version, hash) = (Version(version), Hash(hash));
         entries.push(PackEntry {

@@ -78,24 +78,25 @@ unsafe fn vectors<const R: usize, const U: usize>(
 ) {
     let mut sums = [[_mm256_setzero_si256(); U]; R];
     for (source, source_matrices) in sources.iter().zip(matrices) {
-        let mut x = [_mm256_setzero_si256(); U];
-        for (u, x) in x.iter_mut().enumerate() {
+        let mut inputs = [_mm256_setzero_si256(); U];
+        for (u, input) in inputs.iter_mut().enumerate() {
             // SAFETY: the caller guarantees that every source has these bytes.
-            *x = unsafe { _mm256_loadu_si256(source.as_ptr().add(at + VECTOR_BYTES * u).cast()) };
+            *input =
+                unsafe { _mm256_loadu_si256(source.as_ptr().add(at + VECTOR_BYTES * u).cast()) };
         }
         for r in 0..R {
             let matrix = _mm256_set1_epi64x(source_matrices[r] as i64);
             for u in 0..U {
-                let x = _mm256_gf2p8affine_epi64_epi8::<0>(x[u], matrix);
-                sums[r][u] = _mm256_xor_si256(sums[r][u], x);
+                let product = _mm256_gf2p8affine_epi64_epi8::<0>(inputs[u], matrix);
+                sums[r][u] = _mm256_xor_si256(sums[r][u], product);
             }
         }
     }
-    for (r, sums) in sums.iter().enumerate() {
+    for (r, row) in sums.iter().enumerate() {
         // SAFETY: there are `R` outputs, and each has these bytes.
         unsafe {
             let output = outputs.get_unchecked_mut(r).as_mut_ptr().add(at);
-            for (u, sum) in sums.iter().enumerate() {
+            for (u, sum) in row.iter().enumerate() {
                 _mm256_storeu_si256(output.add(VECTOR_BYTES * u).cast(), *sum);
             }
         }

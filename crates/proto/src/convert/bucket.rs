@@ -41,6 +41,7 @@ convert!(AccessKey <=> v1::AccessKey {
 impl TryFrom<v1::AccessKey> for AccessKeyDetails {
     type Error = Error;
     fn try_from(m: v1::AccessKey) -> Result<Self, Error> {
+        // Copies the details, and leaves the rest in `m` for the key. Without `..`, no new field can be overlooked.
         let v1::AccessKey {
             expires,
             is_created_by_user,
@@ -50,7 +51,8 @@ impl TryFrom<v1::AccessKey> for AccessKeyDetails {
             enabled: _,
             policy: _,
         } = m;
-        let mut details = Self::new(m.try_into()?);
+        let key = AccessKey::try_from(m)?;
+        let mut details = Self::new(key);
         details.expires = expires;
         details.is_created_by_user = is_created_by_user;
         Ok(details)

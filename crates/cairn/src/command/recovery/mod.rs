@@ -17,15 +17,19 @@ use crate::{
     failure::usage,
     output::{Output, printable, time, words::format_count},
 };
-use client::{RecoveryReport, VolumeId};
+use client::{Cluster, RecoveryReport, VolumeId};
 use model::{ErrorKind, Subject};
+use std::time::Duration;
 
 pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()> {
     let client = session::open_for_users(&command.connection)?.client;
-    let (cluster, mut wait) = (client.cluster(), None);
+    let cluster = client.cluster();
     match command.action {
-        RecoveryAction::Show { wait: timeout } => wait = timeout.map(|span| span.0),
-        RecoveryAction::Finish { force } => cluster.finish_recovery(force).await?,
+        RecoveryAction::Show { wait } => show(&cluster, wait.map(|span| span.0), output).await,
+        RecoveryAction::Finish { force } => {
+            cluster.finish_recovery(force).await?;
+            show(&cluster, None, output).await
+        }
         RecoveryAction::Claim { container, account } => {
             let secret_file = command.connection.secret_file.ok_or_else(|| {
                 usage!(
@@ -35,10 +39,13 @@ pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()>
             let secret = transport::Secret::read(&secret_file)?.sealing_key();
             let container = input::text(&container, "the bucket name")?.parse()?;
             let account = account.map(|account| input::account(&account)).transpose()?;
-            return Box::pin(salvage::run(&client, secret, account.as_ref(), &container, output))
-                .await;
+            Box::pin(salvage::run(&client, secret, account.as_ref(), &container, output)).await
         }
     }
+}
+
+/// Prints the report. With `wait`, first waits up to that long for the search to end, and fails if it has not.
+async fn show(cluster: &Cluster, wait: Option<Duration>, output: Output) -> anyhow::Result<()> {
     let pending_reason = |report: &Option<RecoveryReport>| pending_step(report.as_ref()?);
     let report = waiting::poll(
         wait.unwrap_or_default(),
@@ -52,9 +59,9 @@ pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()>
     };
     let report = report.ok_or_else(never_restored)?;
     output.show(&report, text)?;
-    match pending_step(&report).filter(|_| wait.is_some()) {
-        Some(step) => anyhow::bail!("timed out waiting: {step}"),
-        None => Ok(()),
+    match pending_step(&report) {
+        Some(step) if wait.is_some() => anyhow::bail!("timed out waiting: {step}"),
+        _ => Ok(()),
     }
 }
 
@@ -64,7 +71,7 @@ fn pending_step(report: &RecoveryReport) -> Option<String> {
         let numbers: Vec<_> = ids.iter().map(ToString::to_string).collect();
         format!("{} {}", if ids.len() == 1 { "volume" } else { "volumes" }, numbers.join(", "))
     };
-    let RecoveryReport { disobeying, obeyed, searching, silent, .. } = report;
+    let RecoveryReport { disobeying, obeyed, searching, silent, searched, .. } = report;
     if !disobeying.is_empty() {
         return Some(format!(
             "the cluster at {} still controls {}. Volumes switch to this cluster once a \
@@ -74,19 +81,23 @@ fn pending_step(report: &RecoveryReport) -> Option<String> {
             format_count(disobeying.len() as u64, "volume")
         ));
     }
-    match (&searching[..], &silent[..]) {
-        ([_, ..], _) => Some(format!("searching {}", volumes(searching))),
-        (_, [_, ..]) => Some(format!(
+    if !searching.is_empty() {
+        return Some(format!("searching {}", volumes(searching)));
+    }
+    if !silent.is_empty() {
+        return Some(format!(
             "no response from {}: start the chunk servers, or mark lost volumes out with \
              `cairn volume rebuild VOLUME`",
             volumes(silent)
-        )),
-        _ if report.searched.is_empty() => Some(
+        ));
+    }
+    if searched.is_empty() {
+        return Some(
             "no volume has responded yet: start the chunk servers with this node's address"
                 .to_owned(),
-        ),
-        _ => None,
+        );
     }
+    None
 }
 
 fn text(report: &RecoveryReport) -> String {

@@ -19,7 +19,11 @@ pub(crate) struct IdleTracker(watch::Sender<u32>);
 impl IdleTracker {
     /// Records something that may give a worker work, and ends all longer pauses.
     pub(crate) fn note_activity(&self) {
-        self.0.send_if_modified(|checks| std::mem::take(checks) >= IDLE_AFTER_CHECKS);
+        self.0.send_if_modified(|checks| {
+            let must_wake_workers = *checks >= IDLE_AFTER_CHECKS;
+            *checks = 0;
+            must_wake_workers
+        });
     }
 
     /// Records a check that found no activity. No worker is woken.

@@ -6,7 +6,7 @@ mod data;
 use super::match_message;
 use crate::node::Node;
 use model::{Identity, KmsKey, KmsKeyRef, Limits};
-use proto::convert::role_from;
+use proto::{convert::role_from, v1};
 use s3::describe;
 use state::read;
 use std::{any::Any, collections::BTreeSet, fmt::Display};
@@ -20,43 +20,19 @@ pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) ->
     match_message!(request as m {
         PutUserRequest => {
             changes.add_if(m.create, "create");
-            changes.add_each("role", role_from(m.role()));
+            if let Some(role) = role_from(m.role()) {
+                changes.add(format!("role {role}"));
+            }
             changes.add_if(!m.create && m.key.is_some(), "new password");
         },
-        SetSuspendedRequest => changes.add_if(true, match (m.grants_only, m.suspended) {
-            (false, true) => "suspend",
-            (false, false) => "enable",
-            (true, true) => "suspend grants",
-            (true, false) => "inherit grants",
-        }),
-        PutIdentityRequest => {
-            let new = Identity::try_from(m.identity.clone()?).ok()?;
-            // The check limits the length of the line.
-            new.check().ok()?;
-            let old = read::find_identity(&*node.directory().local_view(), &new.name).ok()?;
-            changes.add_if(old.is_none(), "create");
-            let old = old.unwrap_or_else(|| Identity::new(new.name.clone()));
-            if old.revision != new.revision {
-                return None;
-            }
-            changes.compare_identities(&old, &new);
-        },
-        PutKmsKeyRequest => {
-            let new = KmsKey::try_from(m.key.clone()?).ok()?;
-            new.check().ok()?;
-            let (view, name) = (node.directory().local_view(), KmsKeyRef::Name(new.name.clone()));
-            let old = read::find_kms_key(&*view, &new.account, &name).ok()?;
-            changes.add_if(new.revision == 0, "create");
-            if let Some(old) = old.filter(|old| old.revision == new.revision) {
-                changes.add_if(old.versions.len() < new.versions.len(), "rotate");
-                changes.add_if(old.enabled && !new.enabled, "disable");
-                changes.add_if(!old.enabled && new.enabled, "enable");
-                changes.compare("set Vault key", old.vault.as_ref(), new.vault.as_ref());
-            }
-        },
+        SetSuspendedRequest => changes.add_for_suspension(m),
+        PutIdentityRequest => changes.add_for_identity(node, m)?,
+        PutKmsKeyRequest => changes.add_for_kms_key(node, m)?,
         CreateAccessKeyRequest => {
             changes.add_if(m.expires.is_some(), &describe::expiry(m.expires));
-            changes.add_each("policy", m.policy.as_deref().map(describe::policy));
+            if let Some(policy) = &m.policy {
+                changes.add(format!("policy {}", describe::policy(policy)));
+            }
         },
         UpdateAccessKeyRequest => {
             changes.add_if(m.enabled == Some(true), "enable");
@@ -101,6 +77,48 @@ impl Changes {
         self.0.extend(names.into_iter().map(|name| format!("{change} {name}")));
     }
 
+    fn add_for_suspension(&mut self, m: &v1::SetSuspendedRequest) {
+        let change = match (m.grants_only, m.suspended) {
+            (false, true) => "suspend",
+            (false, false) => "enable",
+            (true, true) => "suspend grants",
+            (true, false) => "inherit grants",
+        };
+        self.add(change.to_owned());
+    }
+
+    /// Returns `None` if the identity is invalid, or the stored one is unreadable or has another revision.
+    fn add_for_identity(&mut self, node: &Node, m: &v1::PutIdentityRequest) -> Option<()> {
+        let new = Identity::try_from(m.identity.clone()?).ok()?;
+        // The check limits the length of the line.
+        new.check().ok()?;
+        let old = read::find_identity(&*node.directory().local_view(), &new.name).ok()?;
+        self.add_if(old.is_none(), "create");
+        let old = old.unwrap_or_else(|| Identity::new(new.name.clone()));
+        if old.revision != new.revision {
+            return None;
+        }
+        self.compare_identities(&old, &new);
+        Some(())
+    }
+
+    /// Returns `None` if the key is invalid, or the stored one is unreadable.
+    fn add_for_kms_key(&mut self, node: &Node, m: &v1::PutKmsKeyRequest) -> Option<()> {
+        let new = KmsKey::try_from(m.key.clone()?).ok()?;
+        new.check().ok()?;
+        let view = node.directory().local_view();
+        let name = KmsKeyRef::Name(new.name.clone());
+        let old = read::find_kms_key(&*view, &new.account, &name).ok()?;
+        self.add_if(new.revision == 0, "create");
+        if let Some(old) = old.filter(|old| old.revision == new.revision) {
+            self.add_if(old.versions.len() < new.versions.len(), "rotate");
+            self.add_if(old.enabled && !new.enabled, "disable");
+            self.add_if(!old.enabled && new.enabled, "enable");
+            self.compare("set Vault key", old.vault.as_ref(), new.vault.as_ref());
+        }
+        Some(())
+    }
+
     fn compare<T: PartialEq + Display>(&mut self, setting: &str, old: Option<T>, new: Option<T>) {
         if old != new {
             self.set(setting, new);
@@ -119,21 +137,8 @@ impl Changes {
         self.add_each("detach", old.policies.difference(&new.policies));
         self.add_each("join", new.groups.difference(&old.groups));
         self.add_each("leave", old.groups.difference(&new.groups));
-
-        let (before, after) = (&old.inline_policies, &new.inline_policies);
-        for (name, text) in after.iter().filter(|(name, text)| before.get(*name) != Some(*text)) {
-            self.add(format!("put inline policy {name} {}", describe::policy(text)));
-        }
-        let deleted = before.keys().filter(|name| !after.contains_key(*name));
-        self.add_each("delete inline policy", deleted);
-
-        let (before, after) = (&old.versions, &new.versions);
-        for (number, version) in
-            after.iter().filter(|(n, version)| before.get(*n) != Some(*version))
-        {
-            self.add(format!("put version {number} {}", describe::policy(&version.document)));
-        }
-        self.add_each("delete version", before.keys().filter(|n| !after.contains_key(*n)));
+        self.compare_inline_policies(old, new);
+        self.compare_policy_versions(old, new);
         self.compare("default version", Some(old.default_version), Some(new.default_version));
 
         self.compare_limits("limit", old.limits, new.limits);
@@ -158,5 +163,26 @@ impl Changes {
         }
         self.compare("set path", Some(&old.path), Some(&new.path));
         self.add_if(old.description != new.description, "set description");
+    }
+
+    fn compare_inline_policies(&mut self, old: &Identity, new: &Identity) {
+        for (name, text) in &new.inline_policies {
+            if old.inline_policies.get(name) != Some(text) {
+                self.add(format!("put inline policy {name} {}", describe::policy(text)));
+            }
+        }
+        let deleted =
+            old.inline_policies.keys().filter(|name| !new.inline_policies.contains_key(*name));
+        self.add_each("delete inline policy", deleted);
+    }
+
+    fn compare_policy_versions(&mut self, old: &Identity, new: &Identity) {
+        for (number, version) in &new.versions {
+            if old.versions.get(number) != Some(version) {
+                self.add(format!("put version {number} {}", describe::policy(&version.document)));
+            }
+        }
+        let deleted = old.versions.keys().filter(|number| !new.versions.contains_key(*number));
+        self.add_each("delete version", deleted);
     }
 }

@@ -77,14 +77,15 @@ fn read_page(
     account: &AccountName,
     after: Option<&ContainerName>,
 ) -> Result<ContainerPage, Fatal> {
-    let all = listing::all(account);
+    let prefix = listing::all(account);
     let from = match after {
         // Appending a zero byte gives the next possible key.
         Some(container) => listing::key(account, container).u8(0),
-        None => all.clone(),
+        None => prefix.clone(),
     };
+    let rest_of_list = kv::between(&cx.txn, &from, &prefix);
     let mut containers = Vec::new();
-    for pair in kv::between(&cx.txn, &from, &all) {
+    for pair in rest_of_list {
         if containers.len() >= MAX_CONTAINERS_PER_COMMAND {
             return Ok(ContainerPage { containers, is_last: false });
         }

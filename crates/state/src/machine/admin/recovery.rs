@@ -67,10 +67,12 @@ pub(crate) fn adopt(
     let mut recovery = in_progress(cx)?;
     for adoption in adoptions {
         let Some(owner) = read::blob_owner(&cx.txn, &adoption.blob)? else { continue };
-        let missing = || Reason::OwnerMissing { blob: adoption.blob };
-        replace::change_extent(cx, &owner, &adoption.blob, missing, |cx, extent| {
-            let Some(extent) = extent else { return Ok(()) };
-            recovery.adopted += adopt_in(cx, &owner, extent, adoption)?;
+        // An owner entry must lead to a record, but that record need not have the extent any more.
+        let dangling_owner = || Reason::OwnerMissing { blob: adoption.blob };
+        replace::change_extent(cx, &owner, &adoption.blob, dangling_owner, |cx, extent| {
+            if let Some(extent) = extent {
+                recovery.adopted += adopt_in(cx, &owner, extent, adoption)?;
+            }
             Ok(())
         })?;
     }

@@ -95,7 +95,9 @@ impl ObjectRevisions<'_> {
         if record.is_null(version) == is_null {
             return Ok(());
         }
+        // Either way, the revision that was null so far stops being so, and gets its number as id.
         self.number_null(cx)?;
+
         // Both the revision itself and the newest one record which is the null revision.
         let null_revision = if is_null { Some(version) } else { None };
         record.links = Some(RevisionLinks { null_revision, current: record.current() });
