@@ -125,7 +125,7 @@ fn extent_changed(command: &ReplaceExtent) -> ApplyError {
     Reason::ExtentChanged { blob: command.old }.into()
 }
 
-/// Checks that the old extent is as the proposer read it, and that the segment holds exactly the bytes that it
+/// Checks that the old extent is as the proposer read it, and that the segment covers exactly the addresses that it
 /// replaces.
 fn check_segment(
     cx: &ApplyContext,

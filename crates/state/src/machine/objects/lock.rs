@@ -240,7 +240,7 @@ pub(crate) fn lock_object(
         condition::check(cx, revisions, command.which, &command.conditions)?;
         let (version, mut record) = revisions.unexpired(cx, command.which)?;
         if let Some(requested) = command.retention {
-            // A retention may always be extended. Any other change needs the same permission as a removal.
+            // A retention may always be extended. For any other change, it must have ended or be bypassed.
             let existing = record.lock_at(cx.expiry_clock()).retention;
             if !extends(existing, requested) {
                 permit_retention(cx, object.name, version, &record, command.bypass)?;

@@ -79,7 +79,7 @@ fn write(
 }
 
 /// The new `modified` of a replica that changes now. A later date stays, because the source's clock may be ahead. A
-/// date that is more than a day ahead comes from a wrong clock, and is replaced.
+/// date that is more than a day ahead comes from a wrong clock, and is replaced from feature level 13 on.
 pub(super) fn last_change(cx: &ApplyContext, container: &ContainerRecord) -> u64 {
     let now = cx.latest_date(container);
     let is_too_far_ahead = container.modified > now.saturating_add(snapshot::MAX_VERSION_LEAD);
@@ -253,7 +253,7 @@ fn update(
     Ok(revisions.set_null(cx, version, null)?)
 }
 
-/// Whether a client could make this change to a version under a retention: other tags, or a longer retention.
+/// Whether a client could make this change to a version under a retention, such as other tags or a longer retention.
 fn is_allowed_under_retention(
     old: &VersionRecord,
     old_description: Description,
