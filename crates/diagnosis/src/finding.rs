@@ -104,53 +104,29 @@ impl Finding {
 impl Survey {
     pub(crate) fn findings(&self, headroom: &Room, workers: &[WorkerHealth]) -> Vec<Finding> {
         let mut findings = Vec::new();
-        // A volume that is down has a finding of its own, which names the disk.
-        let problems = self.problems.iter().filter(|problem| problem.kind != Kind::VolumeDown);
-        findings.extend(
-            problems.map(|problem| Finding::Problem {
-                problem: problem.kind,
-                text: problem.text.clone(),
-            }),
-        );
-        self.volumes().for_each(|volume| self.add_volume_findings(volume, &mut findings));
-        for WorkerHealth { worker, trouble, paused_until, late, volumes, .. } in
-            workers.iter().cloned()
-        {
-            findings.extend(trouble.map(|why| Finding::WorkerFailing { worker, why }));
-            findings.extend(paused_until.map(|until| Finding::WorkerPaused { worker, until }));
-            findings.extend(late.then_some(Finding::WorkerLate { worker, volumes }));
+        for problem in &self.problems {
+            // A volume that is down has a finding of its own, which names the disk.
+            if problem.kind != Kind::VolumeDown {
+                let text = problem.text.clone();
+                findings.push(Finding::Problem { problem: problem.kind, text });
+            }
         }
-        let (mut clocks, mut pauses) = (BTreeMap::new(), BTreeMap::new());
         for volume in self.volumes() {
-            if volume.liveness == Liveness::Up && volume.vitals.clock_ahead_seconds != 0 {
-                clocks.insert(volume.address.clone(), volume.vitals.clock_ahead_seconds);
-            }
-            let until = volume.standing.paused_until.filter(|_| volume.is_paused(self.time));
-            pauses.extend(until.map(|until| (volume.location.host().to_owned(), until)));
+            self.add_volume_findings(volume, &mut findings);
         }
-        findings.extend(
-            clocks
-                .into_iter()
-                .map(|(address, ahead_seconds)| Finding::ClockOff { address, ahead_seconds }),
-        );
-        findings
-            .extend(pauses.into_iter().map(|(host, until)| Finding::HostPaused { host, until }));
-
-        let is_in_service = |volume: &&Volume| {
-            is_target(volume)
-                || volume.is_paused(self.time)
-                || volume.administrative == Administrative::Locked
-        };
-        for class in self.map.volume_classes() {
-            if let Some((policy, method)) = self.widest_policy(class)
-                && let lacking @ 1.. =
-                    method.width().saturating_sub(self.pool(class).filter(is_in_service).count())
-            {
-                findings.push(Finding::DiskNeeded { policy, lacking });
-            }
+        for health in workers {
+            add_worker_findings(health, &mut findings);
         }
-        if let metachunks @ 1.. = self.crowded() {
-            findings.push(Finding::Crowded { metachunks });
+        for (address, ahead_seconds) in self.clock_offsets_by_address() {
+            findings.push(Finding::ClockOff { address, ahead_seconds });
+        }
+        for (host, until) in self.pause_ends_by_host() {
+            findings.push(Finding::HostPaused { host, until });
+        }
+        self.add_needed_disks(&mut findings);
+        let crowded = self.crowded();
+        if crowded > 0 {
+            findings.push(Finding::Crowded { metachunks: crowded });
         }
         if let Room::Bytes { without, lacking } = headroom.clone() {
             findings.push(Finding::NoRoom { without, lacking });
@@ -164,38 +140,101 @@ impl Survey {
         self.censuses().flat_map(|census| &census.policies).map(|count| count.crowded).sum()
     }
 
-    fn add_volume_findings(&self, subject: &Volume, findings: &mut Vec<Finding>) {
-        let (volume, chunks) = (|| VolumeName::from(subject), self.load(subject.id).chunks);
-        let out = subject.administrative == Administrative::Out;
-        let is_leaving = out || subject.administrative == Administrative::Draining;
-        let is_replaced = successor(&self.map, subject).is_some();
+    fn clock_offsets_by_address(&self) -> BTreeMap<String, i64> {
+        let mut offsets = BTreeMap::new();
+        for volume in self.volumes() {
+            if volume.liveness == Liveness::Up && volume.vitals.clock_ahead_seconds != 0 {
+                offsets.insert(volume.address.clone(), volume.vitals.clock_ahead_seconds);
+            }
+        }
+        offsets
+    }
+
+    fn pause_ends_by_host(&self) -> BTreeMap<String, u64> {
+        let mut ends = BTreeMap::new();
+        for volume in self.volumes() {
+            if let Some(until) = volume.standing.paused_until
+                && volume.is_paused(self.time)
+            {
+                ends.insert(volume.location.host().to_owned(), until);
+            }
+        }
+        ends
+    }
+
+    fn add_needed_disks(&self, findings: &mut Vec<Finding>) {
+        let is_in_service = |volume: &&Volume| {
+            is_target(volume)
+                || volume.is_paused(self.time)
+                || volume.administrative == Administrative::Locked
+        };
+        for class in self.map.volume_classes() {
+            let Some((policy, method)) = self.widest_policy(class) else { continue };
+            let in_service = self.pool(class).filter(is_in_service).count();
+            let lacking = method.width().saturating_sub(in_service);
+            if lacking > 0 {
+                findings.push(Finding::DiskNeeded { policy, lacking });
+            }
+        }
+    }
+
+    fn add_volume_findings(&self, volume: &Volume, findings: &mut Vec<Finding>) {
+        if let Some(finding) = self.volume_state_finding(volume) {
+            findings.push(finding);
+        }
+        let comparisons = || self.partitions.values().map(|report| &report.comparison);
+        if comparisons().any(|comparison| comparison.is_alarmed_by(volume)) {
+            findings.push(Finding::NamedInTrash { volume: volume.into() });
+        }
+        if comparisons().any(|comparison| comparison.doubts(volume)) {
+            findings.push(Finding::OlderCopy { volume: volume.into() });
+        }
+        let last_passes = comparisons().filter_map(|comparison| comparison.last.as_ref());
+        let unapproved = last_passes.filter(|pass| pass.epoch >= volume.standing.garbage_allowed);
+        let held: u64 = unapproved.filter_map(|pass| pass.held.get(&volume.id)).sum();
+        if held > 0 {
+            findings.push(Finding::GarbageHeld { volume: volume.into(), chunks: held });
+        }
+        if volume.vitals.slow {
+            let latency_micros = volume.vitals.latency_micros;
+            findings.push(Finding::SlowVolume { volume: volume.into(), latency_micros });
+        }
+    }
+
+    /// Reports a volume as empty, down or draining: the first that applies.
+    fn volume_state_finding(&self, volume: &Volume) -> Option<Finding> {
+        let chunks = self.load(volume.id).chunks;
+        let out = volume.administrative == Administrative::Out;
+        let is_draining = volume.administrative == Administrative::Draining;
+        let is_replaced = successor(&self.map, volume).is_some();
         if out && is_replaced {
             // The operator has nothing left to do. `Kind::VolumeNotEmpty` reports the rebuild until it is done.
-        } else if is_leaving && !is_replaced && self.can_spare(subject.id) && self.is_exact() {
-            findings.push(Finding::VolumeEmpty { volume: volume(), out });
-        } else if subject.liveness == Liveness::Down && !subject.is_paused(self.time) {
-            let (since, why) = (subject.standing.down_since, subject.trouble.clone());
-            findings.push(Finding::VolumeDown { volume: volume(), out, since, chunks, why });
-        } else if is_leaving && !out {
-            findings.push(Finding::Draining { volume: volume(), chunks });
+            return None;
         }
-        let passes = || self.partitions.values().map(|report| &report.comparison);
-        if passes().any(|passes| passes.is_alarmed_by(subject)) {
-            findings.push(Finding::NamedInTrash { volume: volume() });
+        if (out || is_draining) && !is_replaced && self.can_spare(volume.id) && self.is_exact() {
+            return Some(Finding::VolumeEmpty { volume: volume.into(), out });
         }
-        if passes().any(|passes| passes.doubts(subject)) {
-            findings.push(Finding::OlderCopy { volume: volume() });
+        if volume.liveness == Liveness::Down && !volume.is_paused(self.time) {
+            let since = volume.standing.down_since;
+            let why = volume.trouble.clone();
+            return Some(Finding::VolumeDown { volume: volume.into(), out, since, chunks, why });
         }
-        let last = passes().filter_map(|passes| passes.last.as_ref());
-        let unapproved = last.filter(|pass| pass.epoch >= subject.standing.garbage_allowed);
-        if let chunks @ 1.. = unapproved.filter_map(|pass| pass.held.get(&subject.id)).sum() {
-            findings.push(Finding::GarbageHeld { volume: volume(), chunks });
+        if is_draining {
+            return Some(Finding::Draining { volume: volume.into(), chunks });
         }
-        if subject.vitals.slow {
-            findings.push(Finding::SlowVolume {
-                volume: volume(),
-                latency_micros: subject.vitals.latency_micros,
-            });
-        }
+        None
+    }
+}
+
+fn add_worker_findings(health: &WorkerHealth, findings: &mut Vec<Finding>) {
+    let worker = health.worker;
+    if let Some(why) = &health.trouble {
+        findings.push(Finding::WorkerFailing { worker, why: why.clone() });
+    }
+    if let Some(until) = health.paused_until {
+        findings.push(Finding::WorkerPaused { worker, until });
+    }
+    if health.late {
+        findings.push(Finding::WorkerLate { worker, volumes: health.volumes.clone() });
     }
 }

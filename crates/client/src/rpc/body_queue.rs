@@ -147,7 +147,9 @@ impl BodyQueue {
             state.attempt += 1;
             state.is_server_ready = false;
             state.sends_early = false;
-            if std::mem::take(&mut state.early_pieces) > 0 {
+            if state.early_pieces > 0 {
+                // These pieces are sent and counted again. Buffers that are still in flight keep the old counter.
+                state.early_pieces = 0;
                 state.bytes_sent = Arc::default();
             }
             attempt = state.attempt;

@@ -42,32 +42,61 @@ impl IamAccess<'_> {
         target: &Reference,
         change: &Change,
     ) -> Result<Identity> {
-        let before = match change {
-            Change::Create(_) => Identity::new(self.name(target.kind, &target.name)),
-            _ => self.target(action, target).await?,
-        };
-        let mut after = before.clone();
         match change {
-            Change::Create(edits) => return self.create(action, after, edits).await,
-            _ if render::is_built_in(&before) => {
-                return Err(denied("a built-in policy cannot be changed"));
+            Change::Create(edits) => {
+                let identity = Identity::new(self.name(target.kind, &target.name));
+                self.create(action, identity, edits).await
             }
-            Change::Update(edits) => self.edit(action, &mut after, edits)?,
+            Change::Update(edits) => {
+                let before = self.changeable(action, target).await?;
+                let mut after = before.clone();
+                self.edit(action, &mut after, edits)?;
+                self.authorize_effects(&before, &after)?;
+                self.put(&before, after).await
+            }
             Change::Attach(policy) => {
-                after.policies.insert(self.existing(policy).await?.name.name);
+                let before = self.changeable(action, target).await?;
+                let name = self.existing(policy).await?.name.name;
+                let mut after = before.clone();
+                after.policies.insert(name);
+                self.put(&before, after).await
             }
             Change::Detach(policy) => {
+                let before = self.changeable(action, target).await?;
                 let name = self.existing(policy).await?.name.name;
+                let mut after = before.clone();
                 after.policies.take(&name).ok_or_else(|| no_such("attached policy", &name))?;
+                self.put(&before, after).await
             }
-            Change::Delete => self.delete(&before).await?,
-            Change::AddUser(user) => return self.set_member(before.name.name, user, true).await,
+            Change::Delete => {
+                let identity = self.changeable(action, target).await?;
+                self.delete(&identity).await?;
+                Ok(identity)
+            }
+            Change::AddUser(user) => {
+                let group = self.changeable(action, target).await?;
+                self.set_member(group.name.name, user, true).await
+            }
             Change::RemoveUser(user) => {
-                return self.set_member(before.name.name, user, false).await;
+                let group = self.changeable(action, target).await?;
+                self.set_member(group.name.name, user, false).await
             }
         }
+    }
+
+    /// Reads the target and authorizes the action on it. Rejects a built-in policy.
+    async fn changeable(&self, action: &str, target: &Reference) -> Result<Identity> {
+        let identity = self.target(action, target).await?;
+        if render::is_built_in(&identity) {
+            return Err(denied("a built-in policy cannot be changed"));
+        }
+        Ok(identity)
+    }
+
+    /// Authorizes the effects of edits that need more than the call's own action.
+    fn authorize_effects(&self, before: &Identity, after: &Identity) -> Result<()> {
         if before.versions.keys().any(|number| !after.versions.contains_key(number)) {
-            self.authorize("DeletePolicyVersion", Some(&before))?;
+            self.authorize("DeletePolicyVersion", Some(before))?;
         }
         // The trust policy decides who gets the base role.
         let is_trust_kept = after.trust_policy == before.trust_policy
@@ -77,7 +106,7 @@ impl IamAccess<'_> {
                 "this role has a base role, so only an operator can change who assumes it, and for how long",
             ));
         }
-        self.put(&before, after).await
+        Ok(())
     }
 
     /// Changes a group's members. Their own records list their groups.
@@ -124,25 +153,28 @@ impl IamAccess<'_> {
     }
 
     async fn delete(&self, identity: &Identity) -> Result<()> {
-        let (mut base_role, mut has_keys) = (identity.base_role, false);
-        if let Some(user) = identity.name.user_name() {
-            base_role = Some(self.client.users().show(&user).await.map_err(store_error)?.role);
-            has_keys =
-                !self.client.access_keys().list(Some(&user)).await.map_err(store_error)?.is_empty();
-        }
+        let (base_role, has_keys) = match identity.name.user_name() {
+            Some(user) => {
+                let role = self.client.users().show(&user).await.map_err(store_error)?.role;
+                let keys =
+                    self.client.access_keys().list(Some(&user)).await.map_err(store_error)?;
+                (Some(role), !keys.is_empty())
+            }
+            None => (identity.base_role, false),
+        };
         // Otherwise the caller could create the same name again, without those settings.
         if (has_base_role(base_role) || !identity.limits.is_empty()) && !self.is_operator() {
             return Err(denied(
                 "only an operator can delete a user or role that has a base role or limits",
             ));
         }
-        let remains = [
+        let prior_steps = [
             (has_keys, "delete its access keys"),
             (identity.login_profile.is_some(), "delete its login profile"),
             (!identity.policies.is_empty(), "detach its policies"),
             (!identity.inline_policies.is_empty(), "delete its inline policies"),
         ];
-        if let Some((_, step)) = remains.iter().find(|(remains, _)| *remains) {
+        if let Some((_, step)) = prior_steps.iter().find(|(is_needed, _)| *is_needed) {
             let IdentityName { kind, name, .. } = &identity.name;
             return Err(Code::DeleteConflict
                 .because(format!("The {kind} {name} cannot be deleted: first {step}."))
@@ -163,25 +195,27 @@ impl IamAccess<'_> {
     }
 
     /// Whether an operator has set limits for the caller: for its user or role, its key, or the user of that key.
+    /// If one of them no longer exists, the caller counts as limited.
     pub(super) async fn has_limits(&self) -> Result<bool> {
         let caller = self.context.caller;
-        let Some(user) = caller.user().filter(|_| !self.is_operator()) else { return Ok(false) };
-        let mut names = vec![
-            caller
-                .session()
-                .map_or_else(|| IdentityName::of_user(user), |session| session.principal.clone()),
-        ];
-        let key = caller.session().map_or(caller.key(), |session| session.parent_key.as_ref());
-        if let Some(key) = key {
-            let Some(key) = self.gateway.access_key(key).await? else { return Ok(true) };
+        let Some(user) = caller.user() else { return Ok(false) };
+        if self.is_operator() {
+            return Ok(false);
+        }
+        let (own_name, key_id) = match caller.session() {
+            Some(session) => (session.principal.clone(), session.parent_key.as_ref()),
+            None => (IdentityName::of_user(user), caller.key()),
+        };
+        let mut names = vec![own_name];
+        if let Some(id) = key_id {
+            let Some(key) = self.gateway.access_key(id).await? else { return Ok(true) };
             names.push(IdentityName::of_user(&key.details.key.user));
         }
         for name in names {
             let Some(principal) = self.gateway.principal(&name).await? else { return Ok(true) };
-            let of_key = key.and_then(|key| principal.identity.key_limits.get(key));
-            if !principal.identity.limits.is_empty()
-                || of_key.is_some_and(|limits| !limits.is_empty())
-            {
+            let key_limits = key_id.and_then(|id| principal.identity.key_limits.get(id));
+            let is_key_limited = key_limits.is_some_and(|limits| !limits.is_empty());
+            if is_key_limited || !principal.identity.limits.is_empty() {
                 return Ok(true);
             }
         }

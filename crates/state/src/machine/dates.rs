@@ -32,14 +32,15 @@ impl ApplyContext<'_> {
 
     /// The date of this entry, in microseconds since 1970. Unlike log time, it can go back.
     pub(crate) fn date(&self) -> u64 {
-        if self.has_dates() { clock::date(self.now(), self.clock) } else { self.now() }
+        let log_time = self.partition.log_time;
+        if self.has_dates() { clock::date(log_time, self.clock) } else { log_time }
     }
 
     /// The date of this entry if a recent setback of the clock was a mistake. It dates a container's last change, which
     /// must not be too early, because a rewind skips everything later.
     pub(crate) fn latest_date(&self, container: &ContainerRecord) -> u64 {
         let setback = self.doubted_setback(container).map_or(0, |setback| setback.micros);
-        self.date().saturating_add(setback).min(self.now())
+        self.date().saturating_add(setback).min(self.partition.log_time)
     }
 
     /// When a default retention begins: at the latest possible date, so that it never ends early. After a large setback
@@ -79,8 +80,9 @@ impl ApplyContext<'_> {
 
     /// The log time at which a pause ends. Log time runs at half speed while it is ahead.
     pub(crate) fn after_pause(&self, micros: u64) -> u64 {
-        let is_ahead = self.date() < self.now();
-        self.now().saturating_add(if is_ahead { micros / 2 } else { micros })
+        let log_time = self.partition.log_time;
+        let is_ahead = self.date() < log_time;
+        log_time.saturating_add(if is_ahead { micros / 2 } else { micros })
     }
 
     /// Takes note of this entry's clock. `previous` is the log time before the entry.

@@ -55,14 +55,14 @@ fn reencode(
     rating: Rating,
 ) -> Result<(), ApplyError> {
     let old = read_old_extent(cx, command)?;
-    let Some((at, before)) = &old.version else { return Err(extent_changed(command)) };
-    if transition::requested(&cx.txn, at)? != command.request {
+    let Some((key, old_record)) = &old.version else { return Err(extent_changed(command)) };
+    if transition::requested(&cx.txn, key)? != command.request {
         return Err(extent_changed(command));
     }
     check_segment(cx, &old, command)?;
     let new = &command.extent;
     let weakens = rating.weakens(&old.extent.blob, old.extent.method, new.method);
-    lock::permit_conversion(cx, &at.object, at.version, before, &new.policy, weakens)?;
+    lock::permit_conversion(cx, &key.object, key.version, old_record, &new.policy, weakens)?;
     let segment = [CommitExtent::from(new.clone())];
     let added = extents::check_within(cx, &old.owner.container, &segment, METACHUNKS_PER_PAGE)?;
     // A segment replaces readable data only if it needs no repair.
@@ -73,18 +73,15 @@ fn reencode(
 
     // Without a tombstone the old chunks would count as orphans, and could trip the garbage circuit breaker.
     blob::renew_tombstone(cx, &old.extent.blob)?;
-    if let Some(id) = old.owner.part {
-        replace_in_part(cx, id, &old, &added, command)?;
-    }
-    let target = VersionRef::from(at);
-    let mut record = before.clone();
-    update_version(cx, target, &mut record, &old.owner, &added, command)?;
+    let target = VersionRef::from(key);
+    let mut record = old_record.clone();
+    replace_in_version(cx, target, &mut record, &old, &added, command)?;
     // A step towards a redundancy goal has no request, so no `FinishTransition` will set the version's policy.
     let serves_goal = command.request.is_none();
     if serves_goal && record.policy == old.extent.policy {
         record.policy = new.policy.clone();
     }
-    if record != *before {
+    if record != *old_record {
         extents::write_version(cx, target, &record)?;
     }
     Ok(())
@@ -101,17 +98,19 @@ fn adopt(cx: &mut ApplyContext, command: &ReplaceExtent) -> Result<(), ApplyErro
     let added = extents::check_adopted(cx, &segment, &new.metachunks)?;
 
     blob::renew_tombstone(cx, &old.extent.blob)?;
-    if let Some(id) = old.owner.part {
-        replace_in_part(cx, id, &old, &added, command)?;
-    }
     // The backup may hold an open upload that was completed and re-encoded later. Its parts have no version.
-    let Some((at, before)) = &old.version else { return Ok(()) };
-    let target = VersionRef::from(at);
-    let mut record = before.clone();
-    update_version(cx, target, &mut record, &old.owner, &added, command)?;
+    let Some((key, old_record)) = &old.version else {
+        if let Some(id) = old.owner.part {
+            replace_in_part(cx, id, &old, &added, command)?;
+        }
+        return Ok(());
+    };
+    let target = VersionRef::from(key);
+    let mut record = old_record.clone();
+    replace_in_version(cx, target, &mut record, &old, &added, command)?;
     // If the segment has another policy, a transition brings the rest of the version to that policy too.
     transitions::unify(cx, target, &new.policy, [&record.policy])?;
-    if record != *before {
+    if record != *old_record {
         extents::write_version(cx, target, &record)?;
     }
     Ok(())
@@ -180,27 +179,33 @@ fn replace_in_part(
     Ok(kv::put(&mut cx.txn, part::key(id), &part)?)
 }
 
-/// Updates a version record for the segment. The caller writes the record.
-fn update_version(
+/// Puts the segment into the part that has the old extent, or else into the version's own extents. The caller writes
+/// the record.
+fn replace_in_version(
     cx: &mut ApplyContext,
     target: VersionRef,
     record: &mut VersionRecord,
-    owner: &BlobOwner,
+    old: &OwnedExtent,
     added: &CheckedExtents,
     command: &ReplaceExtent,
 ) -> Result<(), ApplyError> {
-    if let Some(id) = owner.part
-        && let VersionBody::Parts { method, .. } = &mut record.body
-    {
+    if let Some(id) = old.owner.part {
+        replace_in_part(cx, id, old, added, command)?;
         // The record of a multipart version holds no extents, only the code of its first nonempty part.
-        let layout = layout::referenced(&cx.txn, &id.upload)?;
-        let first_nonempty = layout.sizes().find(|(_, size)| *size > 0);
-        if first_nonempty.is_some_and(|(number, _)| number == id.number) {
-            *method = Some(command.extent.method);
+        if let VersionBody::Parts { method, .. } = &mut record.body {
+            if is_first_nonempty_part(cx, id)? {
+                *method = Some(command.extent.method);
+            }
+            return Ok(());
         }
-        return Ok(());
     }
     replace_in_extents(cx, target, record, added, command)
+}
+
+fn is_first_nonempty_part(cx: &ApplyContext, id: PartId) -> Result<bool, ApplyError> {
+    let layout = layout::referenced(&cx.txn, &id.upload)?;
+    let first_nonempty = layout.sizes().find(|(_, size)| *size > 0);
+    Ok(first_nonempty.is_some_and(|(number, _)| number == id.number))
 }
 
 /// Shortens or removes the old extent of a version, and inserts the segment in the gap.

@@ -32,12 +32,14 @@ impl LinkObject {
         let id = self.handle.with_autocreate(self.autocreate, create).await?;
         let target = UploadHandle::new(self.handle.clone(), &self.object, id);
         let outcome = self.copy_parts_and_complete(source, entry, checksum, &target).await;
-        // Abort this attempt's upload unless it became the version: the link failed, or the response is that of an
-        // earlier attempt with another upload. The abort is safe, because it never affects a completed upload.
-        if !outcome.as_ref().is_ok_and(|(response, _)| response.blob == id.0)
-            && let Err(error) = target.abort().await
-        {
-            tracing::debug!(%error, upload = %id, "cannot abort the multipart upload of a link");
+        // A successful response may be that of an earlier attempt, with another upload.
+        let upload_became_version = matches!(&outcome, Ok((response, _)) if response.blob == id.0);
+        if !upload_became_version {
+            // This is safe even if the outcome is unknown, because an abort never affects a completed upload.
+            let aborted = target.abort().await;
+            if let Err(error) = aborted {
+                tracing::debug!(%error, upload = %id, "cannot abort the multipart upload of a link");
+            }
         }
         let (response, failures) = outcome?;
         Ok((CommitOutcome::from_response(response)?, failures))
