@@ -356,7 +356,7 @@ fn containers_can_be_purged_snapshotted_frozen_and_emptied() {
     assert_eq!(json("account show default")["objects"], 4);
     let refreshed = json("container refresh c");
     assert_eq!(refreshed["exists"], false);
-    store.cli(&["container", "touch", "c"]).assert_error(5, &["container c"]);
+    store.cli(&["container", "touch", "c"]).assert_error(5, &["no such bucket: c"]);
 }
 
 #[test]
