@@ -27,6 +27,11 @@ const SAMPLES: usize = 3;
 const MIN_SLOW_ROUND_TRIP: Duration = Duration::from_millis(15);
 const SLOW_FACTOR: u32 = 5;
 
+/// A probe that seems slow is repeated at once, up to this often and for this long, and the fastest counts. A slow link
+/// delays every probe; a busy processor delays only some.
+const MAX_REPEATS: usize = 8;
+const MAX_REPEAT_TIME: Duration = Duration::from_millis(400);
+
 /// A fault is confirmed after this many failed probes in a row. One can fail because this process was paused.
 const CONFIRMING_FAILURES: u32 = 2;
 
@@ -140,7 +145,10 @@ impl LinkTracker {
     }
 
     async fn run_probe(self: Arc<Self>, address: String, started: Instant) {
-        let outcome = self.exchange(&address, ProbeSize::Full).await;
+        let outcome = match self.exchange(&address, ProbeSize::Full).await {
+            Ok(round_trip) => Ok(self.repeat_if_newly_slow(&address, round_trip).await),
+            Err(fault) => Err(fault),
+        };
         self.record(&address, started, outcome);
         if outcome == Err(LinkFault::Silent) {
             let small = timeout(PROBE_TIMEOUT / 4, self.exchange(&address, ProbeSize::Small)).await;
@@ -151,6 +159,23 @@ impl LinkTracker {
             self.update(&address, |link| link.fault = Some((fault, started)));
         }
         self.update(&address, |link| link.is_probing = false);
+    }
+
+    /// Returns the shortest round trip.
+    async fn repeat_if_newly_slow(&self, address: &str, first: Duration) -> Duration {
+        let fastest = self.links.lock().values().filter_map(Link::best_round_trip).min();
+        let Some(bound) = fastest.map(slow_bound) else { return first };
+        let started = Instant::now();
+        let mut shortest = first;
+        for _ in 0..MAX_REPEATS {
+            let has_time = started.elapsed() + shortest < MAX_REPEAT_TIME;
+            if shortest <= bound || !has_time || self.is_slow(address) {
+                break;
+            }
+            let Ok(round_trip) = self.exchange(address, ProbeSize::Full).await else { break };
+            shortest = shortest.min(round_trip);
+        }
+        shortest
     }
 
     /// Returns the time until the response.
