@@ -114,7 +114,13 @@ impl Node {
 
     /// Passes a partition that this node leads to a voter, and waits until that leads.
     pub(crate) async fn hand_over_to(&self, partition: &Partition, successor: u64) {
-        tracing::info!(partition = %partition.id(), successor, "handing over the leadership of a partition");
+        tracing::info!(
+            partition = %partition.id(),
+            successor,
+            link_penalty = self.link_penalty(self.id.0),
+            is_yielding = partition.is_yielding(),
+            "handing over the leadership of a partition"
+        );
         partition.note_handover();
         let raft = partition.raft();
         let handover = async {

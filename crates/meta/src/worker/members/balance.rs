@@ -3,7 +3,10 @@
 //! A node that leads more than its share plus one hands partitions over, idle ones first. The directory stays, because
 //! its leader keeps the cluster's time and decides which volumes are down.
 
-use crate::{consensus::partition::Partition, node::Node};
+use crate::{
+    consensus::partition::Partition,
+    node::{Node, links::BROKEN_LINK_PENALTY},
+};
 use model::{PartitionId, level};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
@@ -61,7 +64,7 @@ impl Balancer {
         let Some(idlest) = led.first() else { return };
         let successors = node.successors(idlest);
         for id in idlest.peer_set().voters() {
-            if !successors.contains(&id) || node.link_penalty(id) > 0 {
+            if !successors.contains(&id) || node.link_penalty(id) >= BROKEN_LINK_PENALTY {
                 self.unwell_at.insert(id, Instant::now());
             }
         }
@@ -86,6 +89,7 @@ impl Balancer {
             None => is_new || self.since.elapsed() >= WELL_FOR,
         };
         let candidates = node.successors(partition).into_iter().filter(is_well);
+        let candidates = candidates.filter(|id| node.link_penalty(*id) == 0);
         let target = candidates.min_by_key(|id| groups_led_by(node, *id))?;
         (groups_led_by(node, target) + 1 < groups_led_by(node, node.id().0)).then_some(target)
     }
