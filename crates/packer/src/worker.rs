@@ -38,13 +38,23 @@ pub(crate) struct PackWorker {
     review_marker: Option<BlobId>,
     /// The Raft log timestamp of the next review.
     review_at: u64,
+    has_warned_of_copy: bool,
 }
 
 impl PackWorker {
     pub(crate) fn new(blobs: BlobAccess, config: Config, permits: Arc<Semaphore>) -> Self {
         let (backlog, compaction) = Default::default();
         let review_at = after(blobs.partition.now(), config.review_every);
-        Self { blobs, config, permits, backlog, compaction, review_marker: None, review_at }
+        Self {
+            blobs,
+            config,
+            permits,
+            backlog,
+            compaction,
+            review_marker: None,
+            review_at,
+            has_warned_of_copy: false,
+        }
     }
 
     /// Discards the worker's state, all of which can be reloaded from the metadata.
@@ -177,8 +187,15 @@ impl PackWorker {
             let is_full = partition.lacks_space(&pack.extent.policy, pack.extent.method);
             // After a rollback, objects that nobody has changed are looked up in their old packs.
             let is_needed_by_rollback = rollback_time.is_some_and(|time| pack.created <= time);
-            if is_full || !is_needed_by_rollback {
+            if !is_needed_by_rollback {
                 self.compaction.track(&self.config, pack, now, is_full);
+            } else if is_full && !self.has_warned_of_copy {
+                self.has_warned_of_copy = true;
+                tracing::warn!(
+                    "the volumes are full, but a rollback needs the packs of deleted small objects: \
+                     if you will not roll back, delete meta-before-{} in the data directory",
+                    model::level::HIGHEST
+                );
             }
         }
         self.review_marker = last;

@@ -137,12 +137,14 @@ impl PartitionHandle {
         self.node.volumes_are_full() || self.node.lacks_space_for(policy, method)
     }
 
-    /// The time to which the operator can still roll this server back, if any.
+    /// The log time to which the operator can still roll this server back, if any.
     pub fn rollback_time(&self) -> Option<u64> {
         if !self.node.is_single() {
             return None;
         }
-        crate::storage::pre_upgrade_copy::copy_time(&self.node.config.data_dir)
+        let time = crate::storage::pre_upgrade_copy::copy_time(&self.node.config.data_dir)?;
+        let is_upgraded = self.partition.feature_level() >= level::HIGHEST;
+        Some(if is_upgraded { time } else { u64::MAX })
     }
 
     /// The redundancy of a pack's weakest metachunk.

@@ -13,6 +13,7 @@ use std::{
     fs::{self, File},
     io,
     path::{Path, PathBuf},
+    time::{Duration, UNIX_EPOCH},
 };
 
 /// Name prefix of a copy; the feature level follows.
@@ -27,11 +28,28 @@ pub fn copy_before_upgrade(config: &Config) -> Result<Option<PathBuf>, Error> {
     copy_if_below(level::HIGHEST, &config.data_dir, config.reserve_bytes)
 }
 
-/// When the copy of the metadata directory `dir` was made, in microseconds since 1970. `None` if there is no copy.
+/// The modification time of the copy of the metadata directory `dir`, in microseconds since 1970. `None` if there is no
+/// copy. Once a partition is upgraded, the copy has no later log time of that partition.
 pub(crate) fn copy_time(dir: &Path) -> Option<u64> {
-    let copy = dir.with_file_name(format!("{PREFIX}{}", level::HIGHEST));
-    let modified = fs::metadata(copy).ok()?.modified().ok()?;
-    Some(modified.duration_since(std::time::UNIX_EPOCH).ok()?.as_micros() as u64)
+    let modified = fs::metadata(copy_of(dir)).ok()?.modified().ok()?;
+    Some(modified.duration_since(UNIX_EPOCH).ok()?.as_micros() as u64)
+}
+
+/// Raises [`copy_time`] to a partition's log time, which is ahead of the clock if that was ever wrong.
+pub(crate) fn raise_copy_time(dir: &Path, log_time: u64) -> io::Result<()> {
+    static ONE_AT_A_TIME: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+    let _guard = ONE_AT_A_TIME.lock();
+    if copy_time(dir).is_none_or(|time| time >= log_time) {
+        return Ok(());
+    }
+    let copy = File::open(copy_of(dir))?;
+    // Some file systems store only seconds.
+    copy.set_modified(UNIX_EPOCH + Duration::from_secs(log_time.div_ceil(1_000_000)))?;
+    copy.sync_all()
+}
+
+fn copy_of(dir: &Path) -> PathBuf {
+    dir.with_file_name(format!("{PREFIX}{}", level::HIGHEST))
 }
 
 pub(crate) fn copy_if_below(
@@ -135,5 +153,24 @@ fn remove(dir: &Path) -> io::Result<()> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_of_a_copy_rises_to_a_log_time_ahead_and_never_falls() {
+        let data = tempfile::tempdir().unwrap();
+        let dir = data.path().join("meta");
+        raise_copy_time(&dir, 1).unwrap();
+        assert_eq!(copy_time(&dir), None);
+
+        fs::create_dir(copy_of(&dir)).unwrap();
+        let next_week = copy_time(&dir).unwrap() + 7 * 86_400_000_000;
+        raise_copy_time(&dir, next_week).unwrap();
+        raise_copy_time(&dir, 1).unwrap();
+        assert!(copy_time(&dir).unwrap() >= next_week);
     }
 }
