@@ -44,7 +44,7 @@ section! {
         #[arg(long, value_name = "TIME", variable = "CAIRN_VOLUME_GRACE",
               help_default = default(|config| TimeSpan(config.volume_grace)))]
         volume_grace: Option<TimeSpan>,
-        /// Maximum concurrent repairs of this node; if unset, it grows with the cluster, and eight small ones count as one
+        /// Maximum concurrent repairs of this node; the default grows in larger clusters, and counts eight small repairs as one
         #[arg(long, value_name = "NUMBER", variable = "CAIRN_REPAIRS_AT_ONCE",
               help_default = default(|config| config.repairs_at_once))]
         repairs_at_once: Option<usize>,
