@@ -7,6 +7,7 @@ use super::{
 };
 use crate::objects::gateway::Gateway;
 use model::sites::{AccountMirror, MirrorRole, account_remote};
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The pause after a pass lasts this many times as long as the pass, up to the longest pause after an error.
@@ -28,11 +29,12 @@ pub async fn run(gateway: Gateway, mirror: AccountMirror) {
             last_full = started;
         }
         let outcome = Box::pin(step(&mut job, &mut passes)).await;
-        let rests = job.mirror.role != MirrorRole::Source && outcome.is_ok();
-        if job.mirror.order != order || rests {
+        let is_complete = outcome.is_ok();
+        // Only a source has more work after a complete step.
+        let is_done = is_complete && job.mirror.role != MirrorRole::Source;
+        if is_done || job.mirror.order != order {
             return;
         }
-        let is_complete = outcome.is_ok();
         let problems = match outcome {
             Ok(()) => passes.problems(),
             Err(Problem(message)) => {
@@ -42,7 +44,9 @@ pub async fn run(gateway: Gateway, mirror: AccountMirror) {
             }
         };
         let problems = AccountMirror::bounded(problems);
-        if let Some(problem) = problems.first().filter(|it| !job.mirror.problems.contains(it)) {
+        if let Some(problem) = problems.first()
+            && !job.mirror.problems.contains(problem)
+        {
             tracing::warn!(problem, "the account is not mirrored whole");
         }
         let notes = AccountMirror::bounded(passes.notes());
@@ -55,22 +59,32 @@ pub async fn run(gateway: Gateway, mirror: AccountMirror) {
         };
         let _ = job.update(report).await;
         let pause = (started.elapsed() * PAUSE_FACTOR).clamp(tuning.poll, tuning.max_retry);
-        let until =
-            Instant::now() + if job.mirror.role.is_switching() { tuning.poll } else { pause };
-        while Instant::now() < until && job.mirror.requested == requested {
-            sleep(tuning.poll).await;
-            let _ = job.update(|_| {}).await;
-        }
+        let pause = if job.mirror.role.is_switching() { tuning.poll } else { pause };
+        wait_for_next_pass(&mut job, pause, requested).await;
+    }
+}
+
+/// Waits until `pause` is over, or until the mirror has a request other than `served`.
+async fn wait_for_next_pass(job: &mut AccountJob, pause: Duration, served: u64) {
+    let poll = job.gateway.config.s3.replication.poll;
+    let until = Instant::now() + pause;
+    while Instant::now() < until && job.mirror.requested == served {
+        sleep(poll).await;
+        // An empty update reads the mirror again.
+        let _ = job.update(|_| {}).await;
     }
 }
 
 async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
     match job.mirror.role {
-        MirrorRole::Source => return serve_as_source(job, passes).await,
-        MirrorRole::Preparing => return switch::prepare(job).await,
-        MirrorRole::Draining => return switch::drain(job).await,
-        MirrorRole::HandingOver => return switch::hand_over(job).await,
-        MirrorRole::Replica => job.buckets().rejoin_all().await?,
+        MirrorRole::Source => serve_as_source(job, passes).await,
+        MirrorRole::Preparing => switch::prepare(job).await,
+        MirrorRole::Draining => switch::drain(job).await,
+        MirrorRole::HandingOver => switch::hand_over(job).await,
+        MirrorRole::Replica => {
+            job.buckets().rejoin_all().await?;
+            mark_settled(job).await
+        }
         MirrorRole::Fenced => {
             job.buckets().fence_all().await?;
             // The account may not list its newest buckets yet.
@@ -78,9 +92,16 @@ async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
             job.buckets().fence_all().await?;
             let notes = unsent_settings(job).await?;
             job.update(|mirror| mirror.notes.clone_from(&notes)).await?;
+            mark_settled(job).await
         }
-        MirrorRole::Drill => job.buckets().promote_all(true).await?,
+        MirrorRole::Drill => {
+            job.buckets().promote_all(true).await?;
+            mark_settled(job).await
+        }
     }
+}
+
+async fn mark_settled(job: &mut AccountJob) -> Result<()> {
     job.update(|mirror| {
         // A replica that already knows its source has ended a drill, and gives up nothing more.
         if !mirror.is_settled && mirror.peer.is_some() {
