@@ -28,12 +28,7 @@ pub fn failed_read_condition(
     etag: &str,
     modified: u64,
 ) -> Option<(StatusCode, String)> {
-    let known = [IF_MATCH, IF_NONE_MATCH, IF_MODIFIED_SINCE, IF_UNMODIFIED_SINCE];
-    let sent = call.headers.iter().filter_map(|(name, value)| {
-        let name = name.as_str().strip_prefix(prefix)?;
-        Some((known.iter().find(|known| known.as_str() == name)?.clone(), value.clone()))
-    });
-    let mut sent: HeaderMap = sent.filter(|(_, value)| !value.is_empty()).collect();
+    let mut sent = read_condition_headers(call, prefix);
     if sent.contains_key(IF_MATCH) {
         sent.remove(IF_UNMODIFIED_SINCE);
     }
@@ -46,6 +41,20 @@ pub fn failed_read_condition(
         _ => "If-Unmodified-Since",
     };
     Some((status, format!("{prefix}{name}")))
+}
+
+/// The non-empty preconditions whose header names begin with `prefix`, under their names without the prefix.
+fn read_condition_headers(call: &S3Call, prefix: &str) -> HeaderMap {
+    let known = [IF_MATCH, IF_NONE_MATCH, IF_MODIFIED_SINCE, IF_UNMODIFIED_SINCE];
+    let mut sent = HeaderMap::new();
+    for (name, value) in call.headers.iter() {
+        let Some(name) = name.as_str().strip_prefix(prefix) else { continue };
+        let Some(header) = known.iter().find(|header| header.as_str() == name) else { continue };
+        if !value.is_empty() {
+            sent.append(header.clone(), value.clone());
+        }
+    }
+    sent
 }
 
 /// Whether a PUT may leave its precondition to the commit. A small body that is sent anyway costs less than the round
@@ -82,30 +91,28 @@ pub async fn check_early(
     }
     let current = access.reader.head_if_exists(address).await?;
     // Below feature level 13, only the gateway knows the ETag of an object without an MD5, so a retry is checked too.
-    if is_retry && current.as_ref().is_none_or(|object| object.entry.md5.is_some()) {
+    let lacks_md5 = current.as_ref().is_some_and(|object| object.entry.md5.is_none());
+    if is_retry && !lacks_md5 {
         return Ok(());
     }
     let etag = current.map(|object| response::etag(&object.entry));
     for condition in &context.conditions {
-        let holds = match (condition, etag.as_deref().map(stored_etag)) {
-            (Condition::Present | Condition::Etag(_), None) => return Err(S3Error::no_key()),
-            (Condition::Absent, Some(_)) => false,
-            (Condition::Etag(expected), Some(current_etag)) => {
-                current_etag.eq_ignore_ascii_case(expected)
-            }
-            (Condition::NotEtag(excluded), Some(current_etag)) => {
-                !current_etag.eq_ignore_ascii_case(excluded)
-            }
-            _ => true,
-        };
-        if !holds {
-            let is_match = matches!(condition, Condition::Etag(_));
-            return Err(S3Error::precondition_of(if is_match {
-                "If-Match"
-            } else {
-                "If-None-Match"
-            }));
-        }
+        check_write_condition(condition, etag.as_deref().map(stored_etag))?;
     }
     Ok(())
+}
+
+/// `current_etag` is `None` if the object does not exist.
+fn check_write_condition(condition: &Condition, current_etag: Option<&str>) -> Result<()> {
+    match (condition, current_etag) {
+        (Condition::Present | Condition::Etag(_), None) => Err(S3Error::no_key()),
+        (Condition::Absent, Some(_)) => Err(S3Error::precondition_of("If-None-Match")),
+        (Condition::Etag(expected), Some(etag)) if !etag.eq_ignore_ascii_case(expected) => {
+            Err(S3Error::precondition_of("If-Match"))
+        }
+        (Condition::NotEtag(excluded), Some(etag)) if etag.eq_ignore_ascii_case(excluded) => {
+            Err(S3Error::precondition_of("If-None-Match"))
+        }
+        _ => Ok(()),
+    }
 }
