@@ -61,44 +61,66 @@ impl Users {
         let usable = self.keys.iter().filter(|key| key.is_enabled()).map(|key| &key.id);
         let mut disabled = target.disable_keys_except(&usable.collect()).await?;
         let stored_keys = client.access_keys().list_details(None).await?;
-        let stored_keys = BTreeMap::from_iter(stored_keys.iter().map(|it| (&it.key.id, it)));
-        for identity in &self.identities {
-            let IdentityName { kind, name, .. } = &identity.name;
-            let mut outcome = tally.check_complete(identity);
-            if outcome.is_ok() {
-                outcome =
-                    as_difference(target.store(identity, self.root.as_ref() == Some(name)).await)?;
-            }
-            let is_rules = *kind == IdentityKind::Policy && *name == self.rules;
-            if !is_rules || outcome.is_err() {
-                tally.count(&identity.name, outcome);
-            }
-        }
-        let mut imported = BTreeSet::new();
-        for key in &self.keys {
-            let stored = stored_keys.get(&key.id).copied();
-            let is_root = self.root.as_deref() == Some(key.id.as_str());
-            let mut outcome = tally.require(IdentityKind::User, &key.user);
-            if outcome.is_ok() {
-                let notes = &mut tally.report.notes;
-                outcome = as_difference(match is_root {
-                    true => target.store_root_key(key, stored, &self.rules, notes).await,
-                    false => target.store_key(key, stored).await,
-                })?;
-            }
-            let was_disabled = stored.is_some_and(|stored| !stored.key.enabled);
-            if outcome.is_ok() && was_disabled && key.is_enabled() && !is_root {
-                tally.report.notes.push(format!("enabled access key {}", key.id));
-            }
-            imported.extend(outcome.is_ok().then_some(&key.id));
-            tally.count_key(key.id.as_str(), outcome);
-        }
+        self.store_identities(&target, &mut tally).await?;
+        let imported = self.store_keys(&target, &stored_keys, &mut tally).await?;
         disabled.extend(target.disable_keys_except(&imported).await?);
         for id in disabled.iter().filter(|id| !imported.contains(id)) {
             let note = format!("disabled access key {id}, which is not among the imported keys");
             tally.report.notes.push(note);
         }
         Ok(tally.report)
+    }
+
+    async fn store_identities(&self, target: &Target<'_>, tally: &mut Tally) -> Result<(), Error> {
+        for identity in &self.identities {
+            if let Err(difference) = tally.check_complete(identity) {
+                tally.count(&identity.name, Err(difference));
+                continue;
+            }
+            let IdentityName { kind, name, .. } = &identity.name;
+            let is_root = self.root.as_ref() == Some(name);
+            let outcome = as_difference(target.store(identity, is_root).await)?;
+            // The policy that every user gets appears in the report only if it is rejected.
+            let is_common_policy = *kind == IdentityKind::Policy && *name == self.rules;
+            if !is_common_policy || outcome.is_err() {
+                tally.count(&identity.name, outcome);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the ids of the keys that were not rejected.
+    async fn store_keys(
+        &self,
+        target: &Target<'_>,
+        stored_keys: &[AccessKeyDetails],
+        tally: &mut Tally,
+    ) -> Result<BTreeSet<&AccessKeyId>, Error> {
+        let stored_keys = BTreeMap::from_iter(stored_keys.iter().map(|it| (&it.key.id, it)));
+        let mut imported = BTreeSet::new();
+        for key in &self.keys {
+            if let Err(difference) = tally.require(IdentityKind::User, &key.user) {
+                tally.count_key(key.id.as_str(), Err(difference));
+                continue;
+            }
+            let stored = stored_keys.get(&key.id).copied();
+            let is_root = self.root.as_deref() == Some(key.id.as_str());
+            let result = if is_root {
+                target.store_root_key(key, stored, &self.rules, &mut tally.report.notes).await
+            } else {
+                target.store_key(key, stored).await
+            };
+            let outcome = as_difference(result)?;
+            if outcome.is_ok() {
+                imported.insert(&key.id);
+                let was_disabled = stored.is_some_and(|stored| !stored.key.enabled);
+                if was_disabled && key.is_enabled() && !is_root {
+                    tally.report.notes.push(format!("enabled access key {}", key.id));
+                }
+            }
+            tally.count_key(key.id.as_str(), outcome);
+        }
+        Ok(imported)
     }
 }
 
@@ -146,19 +168,23 @@ impl<'a> Target<'a> {
 
     async fn store(&self, wanted: &Identity, is_root: bool) -> Result<(), Error> {
         let name = IdentityName { account: Some(self.account.clone()), ..wanted.name.clone() };
-        let (iam, users) = (self.client.iam(), self.client.users());
-        let (stored, user) = (iam.get(&name).await?, name.user_name());
-        if let Some(stored) = stored.as_ref().filter(|it| it.description != self.description) {
-            let is_same = match &user {
+        let iam = self.client.iam();
+        let users = self.client.users();
+        let stored = iam.get(&name).await?;
+        let user = name.user_name();
+        if let Some(stored) = &stored
+            && stored.description != self.description
+        {
+            // An identity from elsewhere is never changed. An admin can serve as root, and an equal policy as the policy.
+            let can_reuse = match &user {
                 Some(user) => is_root && users.show(user).await?.role == Role::Admin,
                 None => wanted.document().is_some() && wanted.document() == stored.document(),
             };
+            if can_reuse {
+                return Ok(());
+            }
             let advice = "was not imported from this source: delete it, or use another account";
-            return if is_same {
-                Ok(())
-            } else {
-                Err(taken(format!("{name} exists, and {advice}")))
-            };
+            return Err(taken(format!("{name} exists, and {advice}")));
         }
         let mut identity = stored.clone().unwrap_or_else(|| Identity::new(name));
         identity.description.clone_from(&self.description);
