@@ -107,6 +107,13 @@ fn is_user_data(blob: &Remains) -> bool {
     blob.extent.blob.is_pack() || blob.label.account.as_str() != SYSTEM_ACCOUNT
 }
 
+fn require_complete(blob: &Remains) -> Result<(), Error> {
+    match blob.written() {
+        Some(_) => Ok(()),
+        None => Err(Error::unavailable("too few of its chunks are on volumes that respond")),
+    }
+}
+
 impl PartitionLeader {
     /// Processes the next blobs, and returns the blob at which to continue.
     async fn recover_next_blobs(
@@ -140,29 +147,52 @@ impl PartitionLeader {
         pass.volumes.retain(|id| copies.volumes.contains(id));
         copies.adopt().await?;
         for (remains, chunks) in unclaimed {
-            let is_covered = copies.is_covered(&remains)?;
-            if is_covered == Some(true) || !is_user_data(&remains) {
-                continue;
-            }
-            if is_covered == Some(false) {
-                let Label { account, container, object, .. } = &remains.label;
-                tracing::warn!(
-                    blob = %remains.extent.blob, %account, %container, %object,
-                    "an object of the backup is unreadable, and its re-encoded data cannot be adopted"
-                );
+            self.count_and_salvage(&remains, chunks, &copies, recovery, pass).await?;
+        }
+        self.note_last_copies(&reconciled.strays)?;
+        pass.missing += self.confirm_damage(&reconciled.unlisted).await?.lost.len() as u64;
+        Ok(reconciled.next)
+    }
+
+    /// Counts an unclaimed blob in `pass` and salvages its small objects, if the blob holds users' data which the
+    /// metadata cannot read.
+    async fn count_and_salvage(
+        &self,
+        remains: &Remains,
+        chunks: u64,
+        copies: &ReencodedCopies<'_>,
+        recovery: &Recovery,
+        pass: &mut RecoveryPass,
+    ) -> Result<(), Error> {
+        let coverage = copies.is_covered(remains)?;
+        let is_readable = coverage == Some(true);
+        let is_copy_of_unreadable_extent = coverage == Some(false);
+        if is_readable || !is_user_data(remains) {
+            return Ok(());
+        }
+        if is_copy_of_unreadable_extent {
+            let Label { account, container, object, .. } = &remains.label;
+            tracing::warn!(
+                blob = %remains.extent.blob, %account, %container, %object,
+                "an object of the backup is unreadable, and its re-encoded data cannot be adopted"
+            );
+            pass.unread_packs += 1;
+        }
+        pass.unclaimed += chunks;
+        match self.salvage_blob(remains, recovery).await {
+            Ok(containers) if self.is_any_locked(&containers)? => pass.locked += chunks,
+            Ok(_) => {}
+            Err(error) => {
+                tracing::warn!(blob = %remains.extent.blob, %error, "cannot search an unclaimed blob");
                 pass.unread_packs += 1;
             }
-            pass.unclaimed += chunks;
-            match self.salvage_blob(&remains, recovery).await {
-                Ok(containers) if self.is_any_locked(&containers)? => pass.locked += chunks,
-                Ok(_) => {}
-                Err(error) => {
-                    tracing::warn!(blob = %remains.extent.blob, %error, "cannot search an unclaimed blob");
-                    pass.unread_packs += 1;
-                }
-            }
         }
-        for StrayChunk { chunk, volume, .. } in &reconciled.strays {
+        Ok(())
+    }
+
+    /// Remembers the unreferenced chunks of known blobs, which may be the last copies of their positions.
+    fn note_last_copies(&self, strays: &[StrayChunk]) -> Result<(), Error> {
+        for StrayChunk { chunk, volume, .. } in strays {
             let view = self.partition.local_view();
             if read::blob_owner(&*view, &chunk.blob).map_err(internal_error)?.is_some()
                 && read::find_chunk(&*view, chunk).map_err(internal_error)? != Some(*volume)
@@ -170,8 +200,7 @@ impl PartitionLeader {
                 self.node.repairs.last_copies.add(*chunk, *volume);
             }
         }
-        pass.missing += self.confirm_damage(&reconciled.unlisted).await?.lost.len() as u64;
-        Ok(reconciled.next)
+        Ok(())
     }
 
     /// The blobs of a page that hold users' data which the metadata cannot read.
@@ -206,23 +235,35 @@ impl PartitionLeader {
         let view = self.partition.local_view();
         let strays: Vec<_> = strays.iter().map(|stray| (stray.chunk, stray.volume)).collect();
         let blobs: Vec<_> = strays.chunk_by(|a, b| a.0.blob == b.0.blob).collect();
-        let mut unclaimed = Vec::new();
+        let mut reads = Vec::new();
         for chunks in blobs {
-            let is_old = chunks.iter().any(|(chunk, _)| chunk.write.millis() < cutoff_millis);
-            if read::is_unclaimed(&*view, &chunks[0].0.blob, recovery).map_err(internal_error)? {
-                unclaimed.push(async move {
-                    let remains = Remains::gather(chunks, |chunk, volume| {
-                        self.read_label(map, chunk, volume)
-                    })
-                    .await?;
-                    let remains = remains.filter(|remains| is_old || remains.written().is_some());
-                    Ok::<_, Error>(remains.map(|remains| (remains, chunks.len() as u64)))
-                });
+            let (first_chunk, _) = chunks[0];
+            if read::is_unclaimed(&*view, &first_chunk.blob, recovery).map_err(internal_error)? {
+                reads.push(self.gather_blob(map, chunks, cutoff_millis));
             }
         }
         let gathered: Vec<_> =
-            stream::iter(unclaimed).buffered(MAX_CONCURRENT_FOOTERS).try_collect().await?;
+            stream::iter(reads).buffered(MAX_CONCURRENT_FOOTERS).try_collect().await?;
         Ok(gathered.into_iter().flatten().collect())
+    }
+
+    /// Assembles one blob from its footers, and counts its chunks. Returns `None` if no footer is readable, or if the
+    /// blob may be an upload in progress.
+    async fn gather_blob(
+        &self,
+        map: &ClusterMap,
+        chunks: &[(ChunkName, VolumeId)],
+        cutoff_millis: u64,
+    ) -> Result<Option<(Remains, u64)>, Error> {
+        let gathered =
+            Remains::gather(chunks, |chunk, volume| self.read_label(map, chunk, volume)).await?;
+        let Some(remains) = gathered else { return Ok(None) };
+        let is_old = chunks.iter().any(|(chunk, _)| chunk.write.millis() < cutoff_millis);
+        let is_complete = remains.written().is_some();
+        if !is_old && !is_complete {
+            return Ok(None);
+        }
+        Ok(Some((remains, chunks.len() as u64)))
     }
 
     async fn read_label(
@@ -253,11 +294,11 @@ impl PartitionLeader {
         recovery: &Recovery,
     ) -> Result<BTreeSet<ContainerId>, Error> {
         let Remains { label, extent } = blob;
-        let recover =
-            |only| self.node.recover_pack(&self.partition, extent.clone(), only, recovery.began);
-        let incomplete = || Error::unavailable("too few of its chunks are on volumes that respond");
+        let recover = |only_object| {
+            self.node.recover_pack(&self.partition, extent.clone(), only_object, recovery.began)
+        };
         if extent.blob.is_pack() {
-            blob.written().ok_or_else(incomplete)?;
+            require_complete(blob)?;
             return recover(None).await;
         }
         // A small object may have been moved to its own chunks since the backup: for an append, for an old client,
@@ -272,10 +313,10 @@ impl PartitionLeader {
         .ok()
         .flatten();
         if small.is_some() && label.reencoded_version().is_some() {
-            blob.written().ok_or_else(incomplete)?;
+            require_complete(blob)?;
         }
-        if let Some(small_object) =
-            small.filter(|small_object| small_object.size == extent.length())
+        if let Some(small_object) = small
+            && small_object.size == extent.length()
         {
             recover(Some(small_object)).await?;
         }
