@@ -1,4 +1,4 @@
-//! The store of the first release, whose log is whole.
+//! The stores of the earlier releases, whose logs are whole.
 
 use super::harness::test_seams;
 use crate::{
@@ -12,17 +12,23 @@ use std::{process::Command, sync::Arc};
 use tokio::sync::watch;
 use wal::Wal;
 
-const ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/9e4b56e.tar.xz");
+const ARCHIVES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released");
 
 /// While a cluster is upgraded, replicas of both releases apply the same log.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_of_the_first_release_makes_the_state_that_it_made_then() {
+async fn the_log_of_each_release_makes_the_state_that_it_made_then() {
+    for store in ["9e4b56e", "ba7f173", "ba7f173-s3", "f114170", "f114170-s3", "f114170-rights"] {
+        assert_same_state_after_replay(&format!("{ARCHIVES}/{store}.tar.xz")).await;
+    }
+}
+
+async fn assert_same_state_after_replay(archive: &str) {
     let dir = tempfile::tempdir().unwrap();
-    let unpack = ["-m", "tarfile", "-e", ARCHIVE];
+    let unpack = ["-m", "tarfile", "-e", archive];
     assert!(Command::new("python3").args(unpack).arg(dir.path()).status().unwrap().success());
     let meta = dir.path().join("store/meta");
     let seams = test_seams();
-    let node = NodeIdentity::load(&*seams.disk, &meta, 16).unwrap().unwrap().id;
+    let node = NodeIdentity::read(&*seams.disk, &meta).unwrap().unwrap().id;
     let wal = Wal::open(seams.disk.clone(), meta.join("log"), wal::Config::default());
     let wal = wal.await.unwrap();
     let stores = seams.stores.open(&meta.join("state")).unwrap();
@@ -40,7 +46,7 @@ async fn the_log_of_the_first_release_makes_the_state_that_it_made_then() {
         let then = stores.partition(&format!("p{partition}")).unwrap();
         let [then, now] =
             [then.snapshot(), store.snapshot()].map(|view| read::state_hash(&*view).unwrap());
-        assert_eq!(now, then, "partition {partition}");
+        assert_eq!(now, then, "partition {partition} of {archive}");
     }
     wal.close().await.unwrap();
 }
