@@ -68,6 +68,34 @@ fn all_nodes_are_destroyed_under_load_and_restored_after_a_full_drain() {
 }
 
 #[test]
+fn trash_from_after_the_backup_is_purged() {
+    let scene = Scene::new();
+    let (mut cluster, mut operator) = start_cluster(&scene, 1, &[3]);
+    let objects = NumberedObject::store(&scene, &cluster.store.client(TIMEOUT), 0..4);
+    cluster.store.wait_until_packed();
+    operator.run(BACKUP).ok();
+    destroy(&mut cluster, &[DaemonId::Meta(0)]);
+    cluster.kill(DaemonId::Chunk(0));
+
+    let volume = cluster.volumes(0).remove(0);
+    let file = chunk_files(&volume).remove(0);
+    let name: client::ChunkName = file.file_name().unwrap().to_str().unwrap().parse().unwrap();
+    let replaced = client::ChunkName { write: client::WriteId::new(1, 0), ..name };
+    let trashed = volume.join("trash").join(replaced.to_string());
+    std::fs::create_dir_all(volume.join("trash")).unwrap();
+    std::fs::copy(&file, &trashed).unwrap();
+
+    let address = cluster.address(DaemonId::Meta(0)).to_owned();
+    operator.restore(&mut cluster, &address);
+    cluster.restart(&[DaemonId::Chunk(0)]);
+    operator.wait_for_search();
+    operator.run("cairn recovery finish").ok();
+    operator.run("cairn worker set comparison --period 1s").ok();
+    eventually("the trash is purged", TIMEOUT, || (!trashed.exists()).then_some(()));
+    NumberedObject::check(&scene, &cluster.store.client(TIMEOUT), &objects);
+}
+
+#[test]
 fn nothing_is_deleted_before_the_recovery_is_finished() {
     let scene = Scene::new();
     let (mut cluster, mut operator) = start_cluster(&scene, 1, &[3, 1]);

@@ -156,6 +156,11 @@ impl ReconcileWorker {
         self.leader.propose(Command::RaiseFence { millis }).await?;
         (self.breaker, self.checked) =
             (GarbageBreaker::default(), (Instant::now(), BTreeSet::new()));
+        // A backup knows nothing of the chunks that were trashed between it and the restore.
+        let recovery = read::recovery(&*self.leader.partition.local_view());
+        if let Some(recovery) = recovery.map_err(internal_error)? {
+            passes.trashed_at = passes.trashed_at.max(recovery.began);
+        }
         let stage = if passes.trashed_at == 0 { Stage::Walk } else { Stage::Review };
         let mut pass = WorkerPass::new(map.epoch, now, stage);
         // A tripped circuit breaker stays tripped until an operator resets it.
