@@ -35,15 +35,19 @@ async fn assert_same_state_after_replay(archive: &str) {
     for group in wal.groups() {
         let partition = PartitionId(group);
         let dir = meta.join(format!("snapshots/p{partition}"));
-        let snapshots = SnapshotDir::open(seams.disk.clone(), dir).unwrap();
-        let log = LogStore::new(node.0, group, wal.clone());
-        let (store, (changed, _)) = (Arc::new(MemoryStore::default()), watch::channel(0));
-        let (disk, reached) = (seams.disk.clone(), Arc::default());
-        let replica = store.clone();
-        let machine =
-            StateMachine::open(partition, disk, replica, snapshots, log, changed, reached);
-        machine.unwrap().catch_up_to_snapshot().await.unwrap();
         let then = stores.partition(&format!("p{partition}")).unwrap();
+        let store: Arc<dyn Store> = Arc::new(MemoryStore::default());
+        // Some of these servers were killed, so their state lacks the end of the log too.
+        for replica in [then.clone(), store.clone()] {
+            let snapshots = SnapshotDir::open(seams.disk.clone(), dir.clone()).unwrap();
+            let log = LogStore::new(node.0, group, wal.clone());
+            let (changed, _) = watch::channel(0);
+            let (disk, reached) = (seams.disk.clone(), Arc::default());
+            let mut machine =
+                StateMachine::open(partition, disk, replica, snapshots, log, changed, reached)
+                    .unwrap();
+            machine.catch_up_to_snapshot().await.unwrap();
+        }
         let [then, now] =
             [then.snapshot(), store.snapshot()].map(|view| read::state_hash(&*view).unwrap());
         assert_eq!(now, then, "partition {partition} of {archive}");
