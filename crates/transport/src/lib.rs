@@ -8,6 +8,7 @@
 //! The crate implements no service itself; daemons pass theirs in as an [`App`].
 #![forbid(unsafe_code)]
 
+pub mod activity;
 mod app;
 mod authenticator;
 mod budget;
