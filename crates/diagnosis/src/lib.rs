@@ -18,6 +18,7 @@
 //! - `goal`: the plan for a redundancy goal, and whether a goal is met.
 //! - `replication`: the state of a bucket's copy at another site.
 //! - [`declarations`]: the reports of daemons that could not apply all their declarations.
+//! - `space`: when the store is full at the recent rate.
 //! - `explain`: the loss tolerance of one object.
 //! - `advice`: renders these values as text. [`SafetyReport`] is the answer to "is my data safe?" that the command line
 //!   and the console show.
@@ -42,6 +43,7 @@ mod problem;
 mod rebuild;
 mod replication;
 mod rules;
+mod space;
 mod status;
 mod stop;
 mod survey;
@@ -69,6 +71,7 @@ pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
+pub use space::{SpaceSample, forecast, forecast_text, space_notes};
 pub use status::{
     DiskStatus, Leaders, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
     leaders,

@@ -113,6 +113,9 @@ pub const BUCKET_NAMES: u32 = 13;
 /// The feature level of the first release whose metadata nodes answer `cairn iam check`. They do so at any level.
 pub const ACCESS_CHECKS: u32 = 13;
 
+/// The feature level of the first release whose metadata nodes answer `cairn usage`. They do so at any level.
+pub const USAGE: u32 = 13;
+
 /// The feature level of the first release whose gateways mark their calls, so that they differ from an application's.
 pub const MARKED_GATEWAYS: u32 = 13;
 

@@ -95,6 +95,10 @@ pub use maintenance::passes::{PassCounts, Passes, Stage, WorkerPass};
 pub use maintenance::recovery::{
     BACKUPS_CONTAINER, EncryptionMark, Label, Recovery, RecoveryPass, Remains, SYSTEM_ACCOUNT,
 };
+pub use maintenance::space::{
+    AccountUsage, BucketUsage, MAX_USAGE_ROWS, Sizes, SpaceForecast, SpaceMeasurement, SpaceReport,
+    SpaceTerm, UsageReport,
+};
 pub use maintenance::stored::{
     DataKind, ExtentUse, GoalCount, HostMargins, LockedData, StoredData,
 };

@@ -3,5 +3,6 @@
 pub(crate) mod census;
 pub(crate) mod passes;
 pub(crate) mod recovery;
+pub(crate) mod space;
 pub(crate) mod stored;
 pub(crate) mod worker;
