@@ -218,6 +218,7 @@ pub use api::{
     rewind::{RewindContainer, RewindFailure, RewindReport},
     snapshot::{Snapshot, SnapshotContainer},
     truncate::{TruncateObject, Truncated},
+    usage::{FolderSize, FolderSizes},
 };
 pub use cipher::{DataKey, KeyId, WrappingKey};
 pub use client::{Client, ClientBuilder};
@@ -272,6 +273,10 @@ pub use model::{
     UploadsPage, UploadsQuery, User, UserDetails, UserKey, UserName, Version, VersionId,
     Versioning, Via, Volume, VolumeId, Which, Worker, WorkerChange, WorkerId, WorkerSetting,
     WriteId, iam,
+};
+pub use model::{
+    AccountUsage, BucketUsage, MAX_USAGE_ROWS, Sizes, SpaceForecast, SpaceMeasurement, SpaceReport,
+    SpaceTerm, UsageReport,
 };
 pub use multimd5::Hashers;
 pub use transport::{

@@ -30,6 +30,7 @@ mod replica;
 mod replication;
 mod revision;
 mod small;
+mod space;
 #[cfg(test)]
 mod tests;
 mod upload;

@@ -15,6 +15,7 @@ pub(crate) mod members;
 pub(crate) mod recovery;
 pub(crate) mod replication;
 pub(crate) mod sites;
+mod space;
 pub(crate) mod survey;
 mod suspension;
 pub(crate) mod user;

@@ -27,3 +27,4 @@ pub(crate) mod revision;
 pub(crate) mod rewind;
 pub(crate) mod snapshot;
 pub(crate) mod truncate;
+pub(crate) mod usage;

@@ -7,6 +7,7 @@ mod containers;
 mod maintenance;
 mod objects;
 mod replication;
+mod space;
 
 use super::*;
 use model::{

@@ -33,7 +33,7 @@ macro_rules! sent_unchanged {
         }
     )*};
 }
-sent_unchanged!(bool, i32, u32, u64, String, Vec<u8>);
+sent_unchanged!(bool, i32, i64, u32, u64, String, Vec<u8>);
 
 macro_rules! sent_as_text {
     ($($model:ty),*) => {$(

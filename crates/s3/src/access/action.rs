@@ -67,7 +67,8 @@ const CAIRN_BUCKET_ACTIONS: &str = "EventsDone GetDocument ListEvents RefreshCon
 const CAIRN_OTHER_ACTIONS: &str = "Backup ChangeMembers CheckAccess CheckSecretKey ClaimBucket \
     ClaimRecovered ConfirmClock CreateAccount CreateToken DeleteAccount DeleteIdentity DeleteKmsKey \
     DeleteUser DueJobs FindContainers FinishRecovery FlushAccount GetIdentity GetKmsKey \
-    GetMasterKey GetMembers GetRecovery GetStatus GetUpkeep ListAccounts ListGarbage ListHolders \
+    GetMasterKey GetMembers GetRecovery GetSpace GetStatus GetUpkeep GetUsage ListAccounts \
+    ListGarbage ListHolders MeasureSpace \
     ListIdentities ListIdentityNames ListJobs ListKmsKeys ListLostObjects ListNumberedAccounts \
     ListReplications ListSuspendedAccounts ListUsers MarkVolume PutIdentity PutKmsKey \
     PutMasterKey PutUser RaiseLevel RecordJob RefreshAccount ReleaseBucket ResolvePrincipal \
