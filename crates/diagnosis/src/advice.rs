@@ -6,6 +6,7 @@ mod hosts;
 mod plans;
 pub(crate) mod replication;
 mod safety;
+mod speed;
 mod states;
 mod stop;
 mod warnings;
@@ -23,6 +24,7 @@ use std::collections::BTreeSet;
 
 pub use hosts::problem_lines;
 pub use safety::{PolicyRow, SafetyReport, note_heading};
+pub use speed::SpeedReport;
 pub use states::{pass_counts, volume_state};
 
 const SCAN_RUNNING: &str = "a redundancy scan is running (--wait waits for it)";

@@ -24,6 +24,8 @@
 //!   and the console show.
 //! - [`words`]: formats sizes, counts and durations.
 //!
+//! [`SpeedReport`] (`speed`) answers "why is it slow?", from the recent requests and the same reports.
+//!
 //! A [`Problem`] is a fault of a daemon or volume that makes the cluster unhealthy. A [`Finding`] is any condition that
 //! needs attention, including the problems. A [`Warning`] concerns the layout, a goal, access or replication.
 #![forbid(unsafe_code)]
@@ -44,6 +46,7 @@ mod rebuild;
 mod replication;
 mod rules;
 mod space;
+mod speed;
 mod status;
 mod stop;
 mod survey;
@@ -57,8 +60,8 @@ mod workers;
 mod tests;
 
 pub use advice::{
-    Advice, Note, PolicyRow, SafetyReport, Topic, advice, note_heading, pass_counts, problem_lines,
-    volume_state,
+    Advice, Note, PolicyRow, SafetyReport, SpeedReport, Topic, advice, note_heading, pass_counts,
+    problem_lines, volume_state,
 };
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{Finding, VolumeName};
@@ -72,6 +75,7 @@ pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
 pub use space::{SpaceSample, forecast, forecast_text, space_notes};
+pub use speed::SpeedCause;
 pub use status::{
     DiskStatus, Leaders, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
     leaders,

@@ -5,6 +5,7 @@ mod health;
 mod hosts;
 mod links;
 mod space;
+mod speed;
 
 use super::*;
 use Kind::*;
