@@ -88,8 +88,7 @@ class Cluster(Servers):
         for server in self.servers.values():
             server.ready()
         self.wait_until_healthy()
-        most = math.ceil(len(self.terms()) / len(network.hosts)) + 1
-        wait_until("the leaders are spread", lambda: max(self.partitions_led().values()) <= most or None)
+        self.wait_until_leaders_are_spread()
         assert self.put(1, "", b"").status == 200
         # Each of the 16 partitions has the ids with one first digit.
         self.bucket_partition = 1 + int(json.loads(self.cairn(f"bucket show {BUCKET} --json").stdout)["id"][0], 16)
@@ -106,7 +105,11 @@ class Cluster(Servers):
             f"--peers {peers} --s3-listen {address(host)}:9000 --cluster-tls required --volume {volumes}"
         )
         keys = f"CAIRN_S3_ACCESS_KEY={ACCESS_KEY}", f"CAIRN_S3_SECRET_KEY={SECRET_KEY}"
-        return Daemon("env", name, *keys, *on_host(host), *line.split())
+        return Daemon("env", name, *keys, *self.variables(host), *on_host(host), *line.split())
+
+    def variables(self, host: int) -> list[str]:
+        """Further environment variables of a host's server, each as NAME=VALUE."""
+        return []
 
     def process(self, host: int) -> subprocess.Popen[bytes]:
         return self.servers[host].process
@@ -119,6 +122,10 @@ class Cluster(Servers):
     def wait_until_healthy(self) -> None:
         done = self.cairn("cluster status --wait 2m")
         assert done.returncode == 0, done.stdout + done.stderr
+
+    def wait_until_leaders_are_spread(self) -> None:
+        most = math.ceil(len(self.terms()) / len(self.network.hosts)) + 1
+        wait_until("the leaders are spread", lambda: max(self.partitions_led().values()) <= most or None)
 
     def cairn(self, line: str) -> subprocess.CompletedProcess[str]:
         environment = {"CAIRN_CREDENTIALS": f"{self.scratch}/node1/credentials.toml"}
