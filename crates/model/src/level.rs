@@ -119,6 +119,9 @@ pub const USAGE: u32 = 13;
 /// The feature level of the first release whose gateways mark their calls, so that they differ from an application's.
 pub const MARKED_GATEWAYS: u32 = 13;
 
+/// The feature level of the first release whose metadata nodes count and trace requests. They do so at any level.
+pub const ACTIVITY: u32 = 13;
+
 /// The feature level from which lost data comes back from another site, and comparisons can read data.
 pub const HEALING: u32 = 13;
 

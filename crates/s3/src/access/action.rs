@@ -74,7 +74,7 @@ const CAIRN_OTHER_ACTIONS: &str = "Backup ChangeMembers CheckAccess CheckSecretK
     PutMasterKey PutUser RaiseLevel RecordJob RefreshAccount ReleaseBucket ResolvePrincipal \
     SetAccountQuota SetGoal SetMinParity SetPoliciesBind SetPolicy SetPolicyClass SetSecretKey \
     SetSuspended SetVolume SetWorker ShowClaim ShowUser UpdateAccount \
-    ListSites SetAccountMirror SetRemote Unfence";
+    GetActivity GetTrace ListSites SetAccountMirror SetRemote Unfence";
 
 /// Whether an action is one of Cairn's own. Only a base role grants such an action, and a policy can only deny it.
 pub fn is_cairn_action(action: &str) -> bool {
