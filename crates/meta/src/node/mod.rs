@@ -3,6 +3,7 @@
 //! `open` and `replica` start it. `registry` has the cluster map, `chunk_rpc` calls chunk servers, and `packer` calls
 //! the packer. The other modules each hold one part of the shared state.
 
+mod activity;
 pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
 pub(crate) mod downloads;
@@ -114,6 +115,7 @@ pub struct NodeState {
     pub(crate) ledgers: QuotaLedgers,
     pub(crate) vaults: vaults::VaultReports,
     pub(crate) links: links::LinkReports,
+    activity: activity::NodeActivity,
     pub(crate) remotes: remotes::RemoteReports,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,

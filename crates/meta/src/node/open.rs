@@ -110,6 +110,7 @@ impl Node {
                 ledgers: Default::default(),
                 vaults: Default::default(),
                 links: Default::default(),
+                activity: Default::default(),
                 remotes: super::remotes::RemoteReports::new(),
                 process_id: u64::from_le_bytes(seams.random_bytes()),
                 received_peer_set: Mutex::default(),

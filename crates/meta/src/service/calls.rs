@@ -271,6 +271,9 @@ calls! {
     report_remotes: ReportRemotesRequest => Empty;
     report_links: LinkReport => Empty;
     report_workers: ReportWorkersRequest => ReportWorkersResponse;
+    report_activity: ReportActivityRequest => ActivityResponse;
+    get_activity: GetActivityRequest => ActivityResponse;
+    get_trace: GetTraceRequest => ActivityResponse;
     set_worker: SetWorkerRequest => SetWorkerResponse;
     set_goal: SetGoalRequest => Empty;
     set_min_parity: SetMinParityRequest => Empty;

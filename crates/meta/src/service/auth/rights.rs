@@ -58,6 +58,8 @@ extra_checks! {
     CreateUploadRequest needs Cluster if |m| m.initiator.is_some() || m.protection.iter().any(grants_rights),
     StoreObjectRequest needs Cluster if |m| m.cause.is_some() || m.protection.iter().any(grants_rights),
     DescribeObjectRequest needs Cluster if |m| m.grants.is_some(),
+    GetActivityRequest needs Cluster if |m| m.account.is_empty(),
+    GetTraceRequest needs Cluster if |m| m.account.is_empty(),
     RemoveObjectRequest needs Cluster if |m| m.cause.is_some(),
     RemoveObjectsRequest needs Cluster if |m| m.cause.is_some(),
 }
@@ -242,6 +244,27 @@ mod tests {
             callers.map(|caller| admit(request(caller, Right::Read, list())).is_ok()),
             [false, true, true]
         );
+    }
+
+    #[test]
+    fn only_operators_see_the_activity_of_the_cluster() {
+        for (caller, expected) in [
+            (user("acme:u", Role::Admin), [true, false, false, false]),
+            (user("root", Role::Reseller), [true, true, false, false]),
+            (user("root", Role::Operator), [true; 4]),
+        ] {
+            for (account, is_allowed) in
+                ["acme", "other", SYSTEM_ACCOUNT, ""].into_iter().zip(expected)
+            {
+                let top = v1::GetActivityRequest { account: account.into(), ..Default::default() };
+                assert_eq!(admit(request(caller.clone(), Right::Manage, top)).is_ok(), is_allowed);
+                let trace = v1::GetTraceRequest { account: account.into(), ..Default::default() };
+                assert_eq!(
+                    admit(request(caller.clone(), Right::Manage, trace)).is_ok(),
+                    is_allowed
+                );
+            }
+        }
     }
 
     #[test]

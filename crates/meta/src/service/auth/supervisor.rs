@@ -88,6 +88,10 @@ impl NodeSupervisor {
             return Ok(());
         }
         let resolved = self.cache.resolve(&self.node, claims, call.origin.session.as_ref())?;
+        // The gate lets an ended session pass, and an account's activity names objects.
+        if resolved.is_none() && call.rpc.right.is_of_account() {
+            return Err(transport::revoked());
+        }
         // The gate has rejected a revoked token. This replica may not know a new user yet.
         let Some(resolved) = resolved else { return Ok(()) };
         let user =

@@ -1,5 +1,6 @@
 //! Handlers for the cluster itself: the map, goals, membership, peer calls, workers, lost objects and recovery.
 
+mod activity;
 pub(crate) mod directory;
 mod former_accounts;
 mod goal;

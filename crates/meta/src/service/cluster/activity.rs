@@ -1,0 +1,68 @@
+//! The calls that report, show and trace requests.
+
+use crate::{consensus::partition::RequestError, service::Services};
+use model::{
+    AccountName, Error,
+    activity::{TraceBatch, TraceFilter, Watch},
+};
+use proto::v1;
+use serde::Serialize;
+
+const MAX_FILTER_BYTES: usize = 8 << 10;
+
+impl Services {
+    pub(crate) async fn report_activity(
+        &self,
+        message: v1::ReportActivityRequest,
+    ) -> Result<v1::ActivityResponse, RequestError> {
+        let report = serde_json::from_slice(&message.json).map_err(|error| {
+            Error::invalid(format!("the activity report is malformed: {error}"))
+        })?;
+        respond(&self.node.record_activity(report))
+    }
+
+    pub(crate) async fn get_activity(
+        &self,
+        message: v1::GetActivityRequest,
+    ) -> Result<v1::ActivityResponse, RequestError> {
+        check_account_name(&message.account)?;
+        respond(&self.node.recent_activity(&message.account, message.seconds, message.history))
+    }
+
+    pub(crate) async fn get_trace(
+        &self,
+        message: v1::GetTraceRequest,
+    ) -> Result<v1::ActivityResponse, RequestError> {
+        check_account_name(&message.account)?;
+        if message.json.len() > MAX_FILTER_BYTES {
+            let text = format!("the filter of a trace can have at most {MAX_FILTER_BYTES} bytes");
+            return Err(Error::invalid(text).into());
+        }
+        let mut filter: TraceFilter = serde_json::from_slice(&message.json)
+            .map_err(|error| Error::invalid(format!("the trace's filter is malformed: {error}")))?;
+        // Only the request's account has been authorized.
+        filter.account = message.account;
+        let batch = match self.node.poll_watch(Watch { id: message.id, filter })? {
+            Some(batch) => batch,
+            None if message.continues => TraceBatch {
+                missing_nodes: vec![self.node.config.address.clone()],
+                ..Default::default()
+            },
+            None => TraceBatch::default(),
+        };
+        respond(&batch)
+    }
+}
+
+fn check_account_name(account: &str) -> Result<(), Error> {
+    if !account.is_empty() {
+        account.parse::<AccountName>()?;
+    }
+    Ok(())
+}
+
+fn respond(value: &impl Serialize) -> Result<v1::ActivityResponse, RequestError> {
+    let json = serde_json::to_vec(value)
+        .map_err(|error| Error::internal(format!("cannot encode the activity: {error}")))?;
+    Ok(v1::ActivityResponse { json })
+}
