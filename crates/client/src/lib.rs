@@ -183,6 +183,8 @@ mod write;
 pub use admin::{
     access_check::{AccessAnswer, AccessQuestion},
     access_key::AccessKeys,
+    activity::RequestTrace,
+    activity_reporter::ActivityReporter,
     cluster::{Cluster, LostObject, NodeReport, problems},
     gateway_workers::WorkerLimits,
     iam::{Iam, NamePage},

@@ -2,6 +2,8 @@
 
 pub(crate) mod access_check;
 pub(crate) mod access_key;
+pub(crate) mod activity;
+pub(crate) mod activity_reporter;
 mod clock;
 pub(crate) mod cluster;
 pub(crate) mod gateway_workers;
@@ -16,6 +18,7 @@ pub(crate) mod recovery;
 pub(crate) mod replication;
 pub(crate) mod sites;
 mod space;
+mod speed;
 pub(crate) mod survey;
 mod suspension;
 pub(crate) mod user;
