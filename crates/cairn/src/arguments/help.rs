@@ -13,6 +13,8 @@ pub(super) const GROUPS: [(&str, &[&str]); 6] = [
         "Operate",
         &[
             "cluster",
+            "top",
+            "trace",
             "redundancy",
             "volume",
             "host",

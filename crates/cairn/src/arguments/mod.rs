@@ -1,5 +1,6 @@
 //! The grammar of the command line. `command` and `daemon` implement the commands.
 
+mod activity;
 mod admin;
 mod apply;
 mod bare_numbers;
@@ -23,6 +24,7 @@ mod server_summary;
 mod transfer;
 mod user;
 
+pub use activity::{ActivityScope, SortOrder, StatusRange, TopCommand, TraceCommand};
 pub use admin::{
     ClusterAction, ClusterCommand, ClusterSettings, PolicyAction, PolicyCommand, SecretAction,
     SecretCommand, SecretFile, VolumeAction, VolumeCommand,
@@ -150,6 +152,10 @@ pub enum Command {
     Remote(RemoteCommand),
     /// Show cluster status and data health; finish an upgrade
     Cluster(ClusterCommand),
+    /// Show who uses the store, and why it is slow
+    Top(TopCommand),
+    /// Print requests as they finish
+    Trace(Box<TraceCommand>),
     /// Set the failures that objects must survive
     Redundancy(RedundancyCommand),
     /// List, drain, rebuild and remove volumes (disks)

@@ -3,6 +3,7 @@
 //!
 //! `data`, `auth`, `admin` and `recovery` hold the commands, and `common` the helpers that they share.
 
+mod activity;
 mod admin;
 mod apply;
 mod auth;
@@ -43,6 +44,8 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Rebalance(command) => return moves::rebalance(command, output).await,
         Command::Worker(command) => return worker::run(command, output).await,
         Command::Iam(command) => return Box::pin(iam::run(command, output)).await,
+        Command::Top(command) => Box::pin(activity::top::run(command, output)).await?,
+        Command::Trace(command) => Box::pin(activity::trace::run(*command, output)).await?,
         Command::Kms(command) => kms::run(command, output).await?,
         Command::Ready(command) => ready::run(command, output).await?,
         Command::Apply(command) => Box::pin(apply::run(command, output)).await?,

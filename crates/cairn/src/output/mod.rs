@@ -4,6 +4,7 @@
 
 mod advice;
 mod progress;
+mod screen;
 mod table;
 pub mod time;
 mod transfers;
@@ -12,6 +13,7 @@ pub use advice::Advised;
 pub use diagnosis::words;
 pub use logging::{printable, printable_json, printable_lines};
 pub use progress::TransferProgress;
+pub use screen::Screen;
 pub use table::Table;
 pub use transfers::{BatchProgress, FileProgress};
 
@@ -55,6 +57,25 @@ impl Output {
             false => printable_lines(&to_text(entries)).into_owned(),
         };
         write(io::stdout().lock(), text.as_bytes())
+    }
+
+    /// Prints a line for each entry of an endless listing. Unlike [`Self::list`], fails if the reader has closed the
+    /// pipe, and can be interrupted while the reader stalls.
+    pub async fn stream<T: Serialize>(
+        self,
+        entries: &[T],
+        to_line: fn(&T) -> String,
+    ) -> io::Result<()> {
+        let mut text = String::new();
+        for entry in entries {
+            let line = if self.json {
+                json_line(entry)?
+            } else {
+                format!("{}\n", printable(&to_line(entry)))
+            };
+            text.push_str(&line);
+        }
+        tokio::task::spawn_blocking(move || io::stdout().write_all(text.as_bytes())).await?
     }
 
     /// Prints a JSON result on standard error, for commands whose standard output carries object data.
