@@ -6,6 +6,8 @@
 #![allow(clippy::unwrap_used, clippy::print_stderr, reason = "allowed in tests")]
 #![forbid(unsafe_code)]
 
+mod activity;
+mod activity_totals;
 mod apply;
 mod cli;
 mod cluster_status;
@@ -27,6 +29,7 @@ mod monitoring;
 mod objects;
 mod packages;
 mod power_cuts;
+mod prometheus;
 mod released;
 mod remote_volumes;
 mod repair;

@@ -18,6 +18,7 @@ const PERIODIC_CALLS: &[&str] = &[
     "is_account_suspended",
     "list_replications",
     "list_sites",
+    "report_activity",
     "report_links",
     "report_remotes",
     "report_vault",
