@@ -14,6 +14,15 @@ pub fn timestamp_seconds(seconds: u64) -> String {
     timestamp(seconds.saturating_mul(1_000_000))
 }
 
+/// Formats the duration of a request, as in `2.5 ms` or `1.2 s`.
+pub fn format_latency(micros: u64) -> String {
+    match micros {
+        0..10_000 => format!("{:.1} ms", micros as f64 / 1e3),
+        10_000..1_000_000 => format!("{} ms", micros / 1000),
+        _ => format!("{:.1} s", micros as f64 / 1e6),
+    }
+}
+
 /// The used share of a capacity, in per cent.
 pub fn used_percent(capacity: u64, free: u64) -> u64 {
     (u128::from(capacity.saturating_sub(free)) * 100 / u128::from(capacity.max(1))) as u64

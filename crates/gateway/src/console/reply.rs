@@ -39,6 +39,7 @@ impl Reply {
 pub enum Section {
     Health,
     Files,
+    Activity,
     Volumes,
     Redundancy,
     Work,
@@ -77,8 +78,9 @@ impl PageContent {
         use Section::*;
         let sections: &[Section] = match user {
             Some((_, Role::Operator)) => {
-                &[Health, Files, Volumes, Redundancy, Work, Access, Cluster]
+                &[Health, Files, Activity, Volumes, Redundancy, Work, Access, Cluster]
             }
+            Some((_, Role::Reseller | Role::Admin)) => &[Files, Activity, Access],
             Some(_) => &[Files, Access],
             _ => &[],
         };

@@ -2,8 +2,8 @@
 
 use crate::console::{
     pages::{
-        access, cluster, delete, files, folder, health, host, iam, login, object, redundancy,
-        rewind, settings, share, sign_on, user, volume, volumes, work,
+        access, activity, cluster, delete, files, folder, health, host, iam, login, object,
+        redundancy, rewind, settings, share, sign_on, user, volume, volumes, work,
     },
     reply::HandlerResult,
     request::{ConsoleRequest, UserRequest},
@@ -68,6 +68,8 @@ routes! {
     POST "upload" Stream form::upload,
     GET "download" User download::download,
     POST "tar" User tar::download,
+
+    GET "activity" User activity::show,
 
     GET "health" User health::show,
     GET "state" User health::state,
