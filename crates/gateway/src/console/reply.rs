@@ -40,6 +40,7 @@ pub enum Section {
     Health,
     Files,
     Activity,
+    Space,
     Volumes,
     Redundancy,
     Work,
@@ -78,9 +79,9 @@ impl PageContent {
         use Section::*;
         let sections: &[Section] = match user {
             Some((_, Role::Operator)) => {
-                &[Health, Files, Activity, Volumes, Redundancy, Work, Access, Cluster]
+                &[Health, Files, Activity, Space, Volumes, Redundancy, Work, Access, Cluster]
             }
-            Some((_, Role::Reseller | Role::Admin)) => &[Files, Activity, Access],
+            Some((_, Role::Reseller | Role::Admin)) => &[Files, Activity, Space, Access],
             Some(_) => &[Files, Access],
             _ => &[],
         };

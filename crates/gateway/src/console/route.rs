@@ -3,7 +3,7 @@
 use crate::console::{
     pages::{
         access, activity, cluster, delete, files, folder, health, host, iam, login, object,
-        redundancy, rewind, settings, share, sign_on, user, volume, volumes, work,
+        redundancy, rewind, settings, share, sign_on, space, user, volume, volumes, work,
     },
     reply::HandlerResult,
     request::{ConsoleRequest, UserRequest},
@@ -70,6 +70,8 @@ routes! {
     POST "tar" User tar::download,
 
     GET "activity" User activity::show,
+    GET "space" User space::show,
+    POST "space" User space::measure,
 
     GET "health" User health::show,
     GET "state" User health::state,

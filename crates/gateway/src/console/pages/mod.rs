@@ -21,6 +21,7 @@ pub mod scope;
 pub mod settings;
 pub mod share;
 pub mod sign_on;
+pub mod space;
 pub mod table;
 pub mod user;
 pub mod volume;
