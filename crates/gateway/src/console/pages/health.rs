@@ -62,7 +62,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         notes.into_iter().partition(|note| safety.is_setup_note(note));
 
     let volumes = survey.map.volumes.iter().filter(|volume| volume.exists());
-    let (capacity, free) = volumes.clone().fold((0u64, 0u64), |sum, volume| {
+    let in_service = volumes.clone().filter(|volume| volume.administrative != Administrative::Out);
+    let (capacity, free) = in_service.fold((0u64, 0u64), |sum, volume| {
         (sum.0.saturating_add(volume.capacity), sum.1.saturating_add(volume.free))
     });
     let mut facts = FactList::default();
