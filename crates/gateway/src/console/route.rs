@@ -51,6 +51,7 @@ routes! {
     POST "files" User files::create,
     GET "folder" User folder::show,
     POST "folder" User folder::filter,
+    POST "new-folder" User folder::create,
     GET "object" User object::show,
     POST "object" User object::change,
     GET "share" User share::show,

@@ -1,25 +1,28 @@
-//! One page of a folder's listing. It offers no sorting or search, because both would read the whole container.
+//! One page of a folder's listing.
 
-use crate::{
-    console::{
-        bucket::{PUT_OBJECT, Scope, UserBucket},
-        failure::Result,
-        format::{format_bytes, format_count, timestamp},
-        links::Folder,
-        markup::{Markup, name, plain_name},
-        pages::{
-            components::{UploadForm, crumbs},
-            files::PAGE_SIZE,
-        },
-        reply::{self, HandlerResult, Section},
-        request::UserRequest,
-        selection::SelectedEntry,
-    },
-    objects::resolve,
+mod listing;
+mod view;
+
+use crate::console::{
+    bucket::{PUT_OBJECT, Scope, UserBucket},
+    failure::{ConsoleError, Result},
+    format::{format_bytes, format_count, timestamp},
+    links::Folder,
+    markup::{Markup, name, plain_name, prose},
+    pages::components::{UploadForm, crumbs},
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
+    selection::SelectedEntry,
+    transfer::upload,
 };
 use askama::Template;
-use client::{Error, ListedName, ObjectEntry, Upload, UploadsQuery};
+use client::{Error, ErrorKind, FolderSizes, ListedName, ObjectName, Source, Upload, UploadsQuery};
 use http::StatusCode;
+use listing::{Entry, FolderListing};
+use view::{FolderView, Order};
+
+/// The maximum number of versions that are read for the sizes of folders.
+const MAX_MEASURED_VERSIONS: u64 = 100_000;
 
 /// The maximum number of incomplete multipart uploads listed.
 const MAX_INCOMPLETE_UPLOADS: u32 = 20;
@@ -38,13 +41,21 @@ struct FolderPage<'a> {
     may_delete: bool,
     uploads: Option<Markup>,
     incomplete: Vec<IncompleteUpload>,
-    begin: &'a str,
+    view: FolderView<'a>,
+    orders: Vec<OrderOption>,
     keeps_versions: bool,
-    with_deleted: bool,
+    /// The folder's totals, if the user has asked for sizes.
+    sizes: Option<Markup>,
     rows: Vec<EntryRow>,
-    next: Option<String>,
+    listing: FolderListing,
     /// The form value that selects the whole folder.
     all: String,
+}
+
+struct OrderOption {
+    value: &'static str,
+    label: &'static str,
+    is_selected: bool,
 }
 
 struct EntryRow {
@@ -66,19 +77,20 @@ struct IncompleteUpload {
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
-    let (folder, name_prefix, with_deleted) =
-        (request.folder()?, request.text("begin"), request.query.has("deleted"));
-    let list = request.client().list_objects(&folder.account, &folder.container);
-    let list = list
-        .prefix([&folder.prefix, name_prefix].concat())
-        .delimiter("/")
-        .with_deleted(with_deleted);
+    let folder = request.folder()?;
+    let view = FolderView::of(request)?;
     let container = UserBucket::open(request, &folder).await?;
-    let list = list.marker(request.text("after")).limit(PAGE_SIZE);
-    let (items, next, is_unlisted) = match list.await {
-        Err(Error::Denied(_)) => (Vec::new(), None, true),
-        page => page.map(|page| (page.items, page.next, false))?,
-    };
+    let client = request.client();
+    let mut sizes = None;
+    if view.with_sizes {
+        let limit = Some(MAX_MEASURED_VERSIONS);
+        sizes = Some(
+            client.folder_sizes(&folder.account, &folder.container, &folder.prefix, limit).await?,
+        );
+    }
+    let listed = Box::pin(listing::read(client, &folder, &view, sizes.as_ref())).await;
+    let is_unlisted = matches!(listed, Err(Error::Denied(_)));
+    let listing = if is_unlisted { FolderListing::default() } else { listed? };
     let (may_upload, mut incomplete) = (container.may(PUT_OBJECT, Scope::Any), Vec::new());
     if may_upload && container.may("s3:ListBucketMultipartUploads", Scope::Listing(&folder.prefix))
     {
@@ -86,8 +98,12 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     }
     let mut parents = folder.breadcrumbs();
     let title = parents.pop().unwrap_or_default().0;
-    let deleted = if with_deleted { "on" } else { "" };
-    let listing = FolderPage {
+    let option = |order: Order| OrderOption {
+        value: order.value(),
+        label: order.label(),
+        is_selected: order == view.order,
+    };
+    let page = FolderPage {
         folder: &folder,
         crumbs: crumbs(parents),
         title: name(title),
@@ -103,48 +119,64 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         may_delete: container.may("s3:DeleteObject", Scope::Any),
         uploads: may_upload.then(|| UploadForm::for_folder(&folder, false)),
         incomplete,
-        begin: name_prefix,
+        view,
+        orders: Order::ALL.map(option).into(),
         keeps_versions: container.versioning.has_ids(),
-        with_deleted,
-        rows: items.iter().map(|item| row(&folder, item)).collect(),
-        next: next.map(|(after, _)| {
-            folder
-                .link("folder", &[("begin", name_prefix), ("deleted", deleted), ("after", &after)])
-        }),
+        sizes: sizes.as_ref().map(describe_sizes),
+        rows: listing.entries.iter().map(|entry| row(&folder, entry, sizes.as_ref())).collect(),
+        listing,
         all: SelectedEntry::Folder(folder.prefix.clone()).form_value(),
     };
     let status = if is_unlisted { StatusCode::FORBIDDEN } else { StatusCode::OK };
-    Ok(reply::page(Section::Files, title, &listing)?.with_status(status))
+    Ok(reply::page(Section::Files, title, &page)?.with_status(status))
 }
 
-fn row(folder: &Folder, item: &ListedName<ObjectEntry>) -> EntryRow {
-    let (selected, link, size, changed) = match item {
-        ListedName::Prefix(prefix) => (
-            SelectedEntry::Folder(prefix.clone()),
-            folder.with_prefix(prefix).link("folder", &[]),
-            "folder".to_owned(),
-            String::new(),
-        ),
-        ListedName::Entry(entry) => {
-            let size = if entry.marker {
-                "deleted".to_owned()
-            } else {
-                format_bytes(resolve::logical_entry(entry).0.size)
-            };
-            let link = folder.with_prefix("").link("object", &[("name", entry.name.as_str())]);
-            (SelectedEntry::Object(entry.name.to_string()), link, size, timestamp(entry.modified))
-        }
+fn describe_sizes(sizes: &FolderSizes) -> Markup {
+    let total = &sizes.total;
+    let bound = if sizes.is_complete { "" } else { "at least " };
+    let objects = format_count(total.current_objects, "current object");
+    let mut text =
+        format!("This folder has {bound}{} in {objects}", format_bytes(total.current_bytes));
+    if total.old_versions > 0 {
+        let versions = format_count(total.old_versions, "old version");
+        text += &format!(", and {bound}{} in {versions}", format_bytes(total.old_bytes));
+    }
+    text += ". The list has the sizes of current objects.";
+    if !sizes.is_complete {
+        let limit = format_count(MAX_MEASURED_VERSIONS, "version");
+        text += &format!(" The count stopped after {limit}; `cairn bucket du` counts all.");
+    }
+    if sizes.folder_count > sizes.folders.len() as u64 {
+        text += " Only the largest subfolders have a size.";
+    }
+    prose(&text)
+}
+
+fn row(folder: &Folder, entry: &Entry, sizes: Option<&FolderSizes>) -> EntryRow {
+    let (selected, link) = if entry.is_folder {
+        let with_sizes = if sizes.is_some() { "on" } else { "" };
+        let link = folder.with_prefix(&entry.name).link("folder", &[("sizes", with_sizes)]);
+        (SelectedEntry::Folder(entry.name.clone()), link)
+    } else {
+        let link = folder.with_prefix("").link("object", &[("name", entry.name.as_str())]);
+        (SelectedEntry::Object(entry.name.clone()), link)
     };
-    let relative_name = selected.name().strip_prefix(&folder.prefix).unwrap_or(selected.name());
-    let is_folder = matches!(selected, SelectedEntry::Folder(_));
+    let is_lower_bound = entry.is_folder && sizes.is_some_and(|sizes| !sizes.is_complete);
+    let size = match entry.size {
+        Some(bytes) if is_lower_bound => format!("at least {}", format_bytes(bytes)),
+        Some(bytes) => format_bytes(bytes),
+        None if entry.is_folder => "folder".to_owned(),
+        None => "deleted".to_owned(),
+    };
+    let relative_name = entry.name.strip_prefix(&folder.prefix).unwrap_or(&entry.name);
     EntryRow {
         name: name(relative_name),
         label: plain_name(relative_name),
         value: selected.form_value(),
         link,
-        is_folder,
+        is_folder: entry.is_folder,
         size,
-        changed,
+        changed: entry.modified.map(timestamp).unwrap_or_default(),
     }
 }
 
@@ -173,10 +205,22 @@ pub async fn filter(request: &UserRequest) -> HandlerResult {
     if let Some(subfolder) = request.query.non_empty("subfolder") {
         folder.prefix.extend([subfolder.trim_matches('/'), "/"]);
     }
-    reply::redirect(
-        &folder.link(
-            "folder",
-            &[("begin", request.text("begin")), ("deleted", request.text("deleted"))],
-        ),
-    )
+    reply::redirect(&FolderView::of(request)?.link(&folder))
+}
+
+/// Creates a subfolder, and opens it. As in other S3 tools, an empty object whose name ends with a slash stands for it.
+pub async fn create(request: &UserRequest) -> HandlerResult {
+    let mut folder = request.folder()?;
+    let subfolder = request.text("subfolder").trim().trim_matches('/');
+    if subfolder.split('/').any(|segment| ["", ".", ".."].contains(&segment)) {
+        return Err(ConsoleError::invalid("a folder needs a name other than `.` or `..`"));
+    }
+    folder.prefix.extend([subfolder, "/"]);
+    let object: ObjectName = folder.prefix.parse()?;
+    let bucket = UserBucket::open(request, &folder).await?;
+    let empty = (Source::from(""), Some(0));
+    match Box::pin(upload::store(request, &bucket, &object, empty, false)).await {
+        Err(error) if error.kind != ErrorKind::AlreadyExists => Err(error),
+        _ => reply::redirect(&folder.link("folder", &[])),
+    }
 }
