@@ -5,6 +5,7 @@ use crate::{
         assets,
         failure::Result,
         markup::{self, Markup},
+        request::DEFAULT_ACCOUNT,
     },
     http::headers,
 };
@@ -87,11 +88,17 @@ impl PageContent {
         };
         let entry = |section: &Section| (format!("{section:?}"), *section == self.section);
         let [style, script, icon] = assets::ASSETS.each_ref().map(|asset| asset.link.as_str());
+        // The key in `CAIRN_S3_ACCESS_KEY` is such an admin. Admins of other accounts do not run the server.
+        let is_default_admin = user.is_some_and(|(name, role)| {
+            role == Role::Admin
+                && name.account().is_some_and(|account| account.as_str() == DEFAULT_ACCOUNT)
+        });
         let layout = PageLayout {
             page: &self,
             entries: sections.iter().map(entry).collect(),
             user: user.map(|(name, _)| markup::name(&name.to_string())),
             state: verdict.as_deref().map(markup::prose),
+            is_default_admin,
             style,
             script,
             icon,
@@ -107,6 +114,7 @@ struct PageLayout<'a> {
     entries: Vec<(String, bool)>,
     user: Option<Markup>,
     state: Option<Markup>,
+    is_default_admin: bool,
     style: &'a str,
     script: &'a str,
     icon: &'a str,

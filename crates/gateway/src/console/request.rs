@@ -30,7 +30,7 @@ use transport::{Claims, Delegation};
 const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
 
 /// The account of users who have no account of their own, as on the command line.
-const DEFAULT_ACCOUNT: &str = "default";
+pub const DEFAULT_ACCOUNT: &str = "default";
 
 /// The calls behind the cluster's report.
 const REPORT_ACTIONS: [&str; 2] = ["cairn:GetStatus", "cairn:GetUpkeep"];
