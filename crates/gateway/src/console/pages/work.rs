@@ -23,6 +23,7 @@ struct WorkPage {
 
 struct WorkerRow {
     worker: WorkerId,
+    purpose: &'static str,
     state: String,
     is_paused: bool,
     has_passes: bool,
@@ -59,6 +60,7 @@ fn row(worker: WorkerId, health: &WorkerHealth, now: u64) -> WorkerRow {
     ];
     WorkerRow {
         worker,
+        purpose: purpose(worker),
         state: health.state(now),
         is_paused: health.paused_until.is_some(),
         // A pass of the `Moves` worker is a rebalance, which is started from its plan instead.
@@ -67,6 +69,32 @@ fn row(worker: WorkerId, health: &WorkerHealth, now: u64) -> WorkerRow {
         detail: details.into_iter().flatten().collect::<Vec<_>>().join("; "),
         error: health.trouble.as_deref().map(prose),
         unit: worker.unit_name().map(|unit| format!("{}/s", unit.replace("bytes", "MiB"))),
+    }
+}
+
+fn purpose(worker: WorkerId) -> &'static str {
+    match worker {
+        WorkerId::Repair => "Rebuilds lost chunks.",
+        WorkerId::Moves => "Moves chunks to drain or rebalance volumes.",
+        WorkerId::Census => "Counts how many failures the objects survive.",
+        WorkerId::Comparison => "Compares disks and metadata, to find missing chunks and garbage.",
+        WorkerId::Scrub => "Reads every chunk and verifies its checksums.",
+        WorkerId::Removal => "Removes volumes that are empty and have long been down.",
+        WorkerId::Deletions => "Deletes the chunks of deleted objects.",
+        WorkerId::Expiry => "Deletes versions whose expiry time has passed.",
+        WorkerId::Parts => "Removes the parts of uploads that no object uses.",
+        WorkerId::Packs => "Moves small objects from the metadata into packs on the volumes.",
+        WorkerId::Outbox => "Sends the buckets' usage counters to their accounts.",
+        WorkerId::Liveness => "Records which volumes respond.",
+        WorkerId::Keeper => "Takes snapshots of the metadata and truncates its log.",
+        WorkerId::Members => "Adds and removes metadata nodes, and balances their leadership.",
+        WorkerId::Backup => "Stores a backup of the metadata in the cluster.",
+        WorkerId::Recovery => "After a restore, finds the chunks that have moved.",
+        WorkerId::Reencode => "Rewrites objects for a redundancy goal or another storage policy.",
+        WorkerId::Lifecycle => "Applies the lifecycle rules of buckets.",
+        WorkerId::Notifications => "Delivers the events of buckets to webhooks.",
+        WorkerId::Replication => "Sends the changes of buckets to other sites.",
+        _ => "",
     }
 }
 
@@ -94,4 +122,16 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
 fn rate(request: &UserRequest, worker: WorkerId) -> Result<Option<u64>> {
     let unit = if worker.unit() == Some(Unit::Bytes) { MIB } else { 1 };
     Ok(request.query.non_empty("rate").map(|text| model::units::rate(text, unit)).transpose()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_worker_is_explained() {
+        for worker in WorkerId::ALL {
+            assert!(!purpose(*worker).is_empty(), "{worker}");
+        }
+    }
 }
