@@ -41,10 +41,11 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let (map, goals) = (&snapshot.survey.map, snapshot.survey.goal_statuses());
     let (members, levels) =
         tokio::join!(Box::pin(cluster.members()), Box::pin(cluster.levels(&[])));
+    let data_partitions = map.partitions.len();
+    let partitions =
+        format!("{}: {data_partitions} for buckets, and the directory", data_partitions + 1);
     let mut facts = FactList::default();
-    facts
-        .add_name("ID", &map.cluster.to_string())
-        .add_text("partitions", &map.partitions.len().to_string());
+    facts.add_name("ID", &map.cluster.to_string()).add_text("partitions", &partitions);
     facts.add_text(
         "feature level",
         &match levels {
