@@ -80,6 +80,19 @@ impl Survey {
         volumes_being_checked(&self.map, &leaders(&self.nodes)).next().is_some()
     }
 
+    /// The volumes that have lost chunks which are not rebuilt yet, or that are being checked after a loss.
+    pub fn damaged_volumes(&self) -> BTreeSet<VolumeId> {
+        let mut damaged: BTreeSet<_> = volumes_being_checked(&self.map, &leaders(&self.nodes))
+            .map(|volume| volume.id)
+            .collect();
+        for report in self.partitions.values().filter(|report| report.queued.is_some()) {
+            if let Some(census) = &report.census {
+                damaged.extend(census.damaged.iter().copied());
+            }
+        }
+        damaged
+    }
+
     /// The volumes that a partition's census counted as available, and that are offline now.
     pub(crate) fn newly_offline<'a>(
         &'a self,

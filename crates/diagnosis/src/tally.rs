@@ -20,13 +20,22 @@ pub struct CensusBuilder {
     volumes: BTreeMap<VolumeId, Load>,
     lost: BTreeSet<(BlobId, u32)>,
     stored: Vec<StoredData>,
+    damaged: BTreeSet<VolumeId>,
 }
 
 impl CensusBuilder {
     /// Starts a census that treats the chunks on the volumes in `off` as unusable.
     pub fn new(volumes: &[Volume], off: BTreeSet<VolumeId>) -> Self {
-        let (policies, loads, lost, stored) = Default::default();
-        Self { domains: FailureDomains::new(volumes), off, policies, volumes: loads, lost, stored }
+        let (policies, loads, lost, stored, damaged) = Default::default();
+        Self {
+            domains: FailureDomains::new(volumes),
+            off,
+            policies,
+            volumes: loads,
+            lost,
+            stored,
+            damaged,
+        }
     }
 
     /// As [`Self::add_extent`], for a plain object without a goal.
@@ -115,7 +124,9 @@ impl CensusBuilder {
                 let Some(volume) = *volume else { continue };
                 let load = Load { chunks: 1, bytes: method.chunk_bytes(metachunk.length) };
                 *self.volumes.entry(volume).or_default() += load;
-                if lost_positions >> position & 1 == 0 && !self.off.contains(&volume) {
+                if lost_positions >> position & 1 == 1 {
+                    self.damaged.insert(volume);
+                } else if !self.off.contains(&volume) {
                     usable += 1;
                     domains.extend(self.domains.domains_of(volume));
                 }
@@ -161,6 +172,7 @@ impl CensusBuilder {
         for (volume, load) in other.volumes {
             *self.volumes.entry(volume).or_default() += load;
         }
+        self.damaged.extend(other.damaged);
         let room = MAX_LISTED_LOST - self.lost.len();
         self.lost.extend(other.lost.into_iter().take(room));
         for data in other.stored {
@@ -208,6 +220,7 @@ impl CensusBuilder {
                 volumes: self.volumes,
                 epoch: 0,
                 stored: self.stored,
+                damaged: self.damaged,
             },
             self.lost,
         )

@@ -8,14 +8,15 @@ use crate::console::{
 use askama::Template;
 use client::{Administrative, Finding, Liveness, Survey, Verdict, Volume, VolumeId, Warning};
 use diagnosis::SafetyReport;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// With more volumes than this, each host is one bar, and only volumes in an abnormal state are drawn.
 const MAX_CELLS: usize = 300;
 
 /// The CSS class of each abnormal volume state, and its meaning.
-const LEGEND: [(&str, &str); 5] = [
+const LEGEND: [(&str, &str); 6] = [
     ("down", "down: not responding"),
+    ("damaged", "has lost chunks that are not rebuilt yet"),
     ("slow", "slow"),
     ("drain", "draining: its chunks are moving to other volumes"),
     ("locked", "locked: accepts no new chunks"),
@@ -112,9 +113,14 @@ pub struct VolumeCell {
 impl VolumeCell {
     /// Draws a volume.
     pub fn of(volume: &Volume) -> Self {
+        Self::with_damage(volume, &BTreeSet::new())
+    }
+
+    fn with_damage(volume: &Volume, damaged: &BTreeSet<VolumeId>) -> Self {
         let (kind, state) = match volume.administrative {
             Administrative::Out => ("out", "out"),
             _ if volume.liveness == Liveness::Down => ("down", "down"),
+            _ if damaged.contains(&volume.id) => ("damaged", "has lost chunks"),
             Administrative::Draining => ("drain", "draining"),
             _ if volume.vitals.slow => ("slow", "slow"),
             Administrative::Locked => ("locked", "locked"),
@@ -128,7 +134,11 @@ impl VolumeCell {
 
 impl TopologyDiagram {
     /// Draws all volumes that are not removed.
-    pub fn new(volumes: &[Volume], impact: &dyn Fn(&str) -> FailureImpact) -> Self {
+    pub fn new(
+        volumes: &[Volume],
+        damaged: &BTreeSet<VolumeId>,
+        impact: &dyn Fn(&str) -> FailureImpact,
+    ) -> Self {
         let volumes = volumes.iter().filter(|volume| volume.exists());
         let is_dense = volumes.clone().count() > MAX_CELLS;
         let mut racks = BTreeMap::<Option<&str>, BTreeMap<&str, Vec<&Volume>>>::new();
@@ -141,7 +151,7 @@ impl TopologyDiagram {
             let sum = |bytes: fn(&Volume) -> u64| {
                 volumes.iter().fold(0, |sum, volume| bytes(volume).saturating_add(sum))
             };
-            let cells = volumes.iter().map(|volume| VolumeCell::of(volume));
+            let cells = volumes.iter().map(|volume| VolumeCell::with_damage(volume, damaged));
             HostRow {
                 name: name(full_name.rsplit('.').next().unwrap_or(full_name)),
                 link: link("host", &[("host", full_name)]),
@@ -191,18 +201,23 @@ mod tests {
         let impact = |domain: &str| {
             if domain == "paris.r1" { FailureImpact::Critical } else { FailureImpact::Harmless }
         };
-        let TopologyDiagram { racks, .. } = TopologyDiagram::new(&volumes(30), &impact);
+        let TopologyDiagram { racks, .. } = TopologyDiagram::new(
+            &volumes(30),
+            &BTreeSet::from([VolumeId(2), VolumeId(3)]),
+            &impact,
+        );
         let shape = racks.iter().map(|rack| (rack.impact, rack.hosts.len()));
         assert!(shape.eq([(FailureImpact::Harmless, 2), (FailureImpact::Critical, 1)]));
         let host = &racks[0].hosts[0];
         assert_eq!((&*host.link, host.fill, host.cells.len()), ("host?host=paris.r0.h0", 40, 10));
+        assert_eq!(host.cells[2].label, "Volume 2: has lost chunks, 40 % full");
         assert_eq!(host.cells[3].label, "Volume 3: down, 40 % full");
     }
 
     #[test]
     fn large_cluster_shows_only_abnormal_volumes() {
         let TopologyDiagram { racks, is_dense, legend } =
-            TopologyDiagram::new(&volumes(301), &|_| FailureImpact::Harmless);
+            TopologyDiagram::new(&volumes(301), &BTreeSet::new(), &|_| FailureImpact::Harmless);
         let cells = racks.iter().flat_map(|rack| &rack.hosts).flat_map(|host| &host.cells);
         assert!(is_dense && cells.map(|cell| cell.id).eq([VolumeId(3)]));
         assert_eq!(legend, [LEGEND[0]]);

@@ -51,6 +51,8 @@ pub struct Census {
     pub epoch: u64,
     /// The objects and their bytes, grouped by how they are stored.
     pub stored: Vec<StoredData>,
+    /// Volumes with a lost chunk that waits for repair; empty from an older release.
+    pub damaged: BTreeSet<VolumeId>,
 }
 
 /// Census results for the metachunks of one policy and method.

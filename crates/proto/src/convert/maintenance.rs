@@ -90,7 +90,7 @@ fn loads_to(loads: BTreeMap<VolumeId, Load>) -> Vec<census::Load> {
 }
 
 convert!(Census <=> v1::Census {
-    began, took, off, policies, epoch, stored,
+    began, took, off, policies, epoch, stored, damaged,
     volumes: (loads_from, loads_to),
 });
 

@@ -90,7 +90,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             format_count(volumes.count() as u64, "volume"),
             used_percent(capacity, free)
         ),
-        topology: TopologyDiagram::new(&survey.map.volumes, &|domain| {
+        topology: TopologyDiagram::new(&survey.map.volumes, &survey.damaged_volumes(), &|domain| {
             FailureImpact::of(survey, safety, domain)
         }),
         tasks: tasks.into_iter().map(|note| note_item(survey, note)).collect(),

@@ -50,6 +50,7 @@ fn census() -> v1::Census {
         policies: vec![policy],
         volumes: vec![census::Load { volume: 31, chunks: 32, bytes: 33 }],
         epoch: 34,
+        damaged: vec![35],
         stored: (0..=4).map(stored).collect(),
     }
 }
