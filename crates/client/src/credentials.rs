@@ -23,10 +23,11 @@ pub struct Credentials {
     account: Option<AccountName>,
     s3_key: Option<(AccessKeyId, SecretKey)>,
     public_key: Option<PublicKey>,
+    console_url: Option<String>,
 }
 
-/// The file format. The S3 access key and the cluster's public key are stored in comments, because release 0.1
-/// rejects unknown fields.
+/// The file format. The S3 access key, the cluster's public key and the console's URL are stored in comments, because
+/// release 0.1 rejects unknown fields.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CredentialsFile {
@@ -88,7 +89,15 @@ impl Credentials {
     /// Creates credentials for a user of the cluster with metadata nodes at these addresses.
     pub fn new(addresses: &[String], user: &UserName, key: &UserKey) -> Self {
         let (addresses, user, key) = (addresses.to_vec(), user.clone(), key.clone());
-        Self { addresses, user, key, account: None, s3_key: None, public_key: None }
+        Self {
+            addresses,
+            user,
+            key,
+            account: None,
+            s3_key: None,
+            public_key: None,
+            console_url: None,
+        }
     }
 
     /// Returns a copy with other addresses.
@@ -109,6 +118,16 @@ impl Credentials {
     /// The public key of the cluster's daemons, if clients use TLS.
     pub fn public_key(&self) -> Option<PublicKey> {
         self.public_key
+    }
+
+    /// Returns a copy with this URL of the web console.
+    pub fn with_console_url(&self, console_url: Option<String>) -> Self {
+        Self { console_url, ..self.clone() }
+    }
+
+    /// The URL of the web console, if the file has one. The library does not use it.
+    pub fn console_url(&self) -> Option<&str> {
+        self.console_url.as_deref()
     }
 
     /// Reads a credentials file.
@@ -176,7 +195,16 @@ impl Credentials {
                 "its line `# public_key = \"...\"` does not hold 64 hexadecimal digits".to_owned()
             );
         }
-        Ok(Self { addresses, user: file.user, key, account: file.account, s3_key, public_key })
+        let console_url = comment_value(text, "console_url");
+        Ok(Self {
+            addresses,
+            user: file.user,
+            key,
+            account: file.account,
+            s3_key,
+            public_key,
+            console_url,
+        })
     }
 
     /// Returns the text of the file, including the key. Write it only to a file that no other user can read.
@@ -192,6 +220,9 @@ impl Credentials {
         if let Some(key) = self.public_key {
             text +=
                 &format!("\n# For TLS. Keep this line as a comment.\n# public_key = \"{key}\"\n");
+        }
+        if let Some(url) = self.console_url().map(toml::Value::from) {
+            text += &format!("\n# Keep this line as a comment.\n# console_url = {url}\n");
         }
         let Some((id, secret)) = &self.s3_key else { return text };
         let [id, secret] = [id.as_str(), secret.reveal()].map(toml::Value::from);
@@ -267,6 +298,7 @@ mod tests {
         let (user, key) = ("acme:alice".parse().unwrap(), UserKey::generate([3; 32]));
         let one = Credentials::new(&["127.0.0.1:1".to_owned()], &user, &key);
         let s3 = one.with_s3_key(&"a#b".parse().unwrap(), &"it's \"odd\" \\".parse().unwrap());
+        let s3 = s3.with_console_url(Some("https://console.example".to_owned()));
         for credentials in [one.clone(), s3, one.at(&["a:1".to_owned(), "b:2".to_owned()])] {
             transport::write_private(&path, &credentials.reveal()).unwrap();
             assert_eq!(Credentials::read(&path).unwrap(), credentials);

@@ -169,7 +169,8 @@ in with a name and key.
 
 Example: cairn console --url https://console.example")]
 pub struct ConsoleCommand {
-    /// URL at which the browser reaches the console [default: http://127.0.0.1:9001]
+    /// URL at which the browser reaches the console [default: the URL in the credentials, else
+    /// http://127.0.0.1:9001]
     #[arg(long, value_name = "URL", env = "CAIRN_CONSOLE_URL", hide_env_values = true)]
     pub url: Option<String>,
     /// User to log in as [default: the user in the credentials]

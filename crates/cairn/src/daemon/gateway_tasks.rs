@@ -91,6 +91,19 @@ impl GatewayTasks {
         Ok(Some(public_url.unwrap_or_else(|| format!("{scheme}://{address}"))))
     }
 
+    /// The console's URL for login links. A wildcard listener gets the loopback address, because a browser cannot
+    /// resolve the host name of a container.
+    pub fn console_link_url(&self) -> Option<String> {
+        let (_, listener) =
+            self.listeners.iter().find(|(api, _)| matches!(api, ListenerKind::Console))?;
+        let bound = listener.local_addr().ok()?;
+        if self.console_url.is_some() || !bound.ip().is_unspecified() {
+            return self.endpoints.console.clone();
+        }
+        let scheme = if self.settings.tls.is_some() { "https" } else { "http" };
+        Some(format!("{scheme}://127.0.0.1:{}", bound.port()))
+    }
+
     /// Whether every API is turned off.
     pub fn is_disabled(&self) -> bool {
         self.listeners.is_empty()

@@ -1,6 +1,6 @@
 //! The initial operator of `cairn server`, and its credentials file.
 
-use crate::{credentials, failure::chain};
+use crate::{config::DEFAULT_CONSOLE, credentials, failure::chain};
 use anyhow::Context;
 use client::{Client, Credentials, Error, PublicKey, Role, UserKey, UserName};
 use meta::Node;
@@ -134,6 +134,19 @@ pub async fn ensure_s3_key(client: &Client, file: &Path) -> bool {
     }
     let added = credentials::add_s3_key(client, existing.user(), file).await;
     added.inspect_err(|error| tracing::warn!("{}", chain(error))).is_ok()
+}
+
+/// Records the console's URL in the credentials file for `cairn console`, unless the URL is the default.
+pub fn save_console_url(url: Option<String>, file: &Path) {
+    let Ok(existing) = Credentials::read(file) else { return };
+    let default_url = format!("http://{DEFAULT_CONSOLE}");
+    let url = url.filter(|url| *url != default_url);
+    if let Err(error) = credentials::update(&existing.with_console_url(url), file) {
+        tracing::warn!(
+            error = chain(&error),
+            "cannot add the console's URL to the credentials file"
+        );
+    }
 }
 
 /// Creates a console login URL for the file's user. A failure is only logged.

@@ -199,6 +199,7 @@ pub async fn run(
         } else {
             operator::ensure_exists(&client, &address, public_key, &file).await?
         };
+        operator::save_console_url(gateway_tasks.console_link_url(), &file);
         let apply = async |is_new| declared.apply(&client, &keys, &config.gateway, is_new).await;
         Box::pin(apply_declarations(&data, is_new_store, apply)).await?;
         // Fetch the map after the upgrade: the gateway's client takes the inline size limit from it.

@@ -11,12 +11,15 @@ use serde_json::json;
 
 pub async fn run(command: ConsoleCommand, output: Output) -> anyhow::Result<()> {
     let ConsoleCommand { url, user, lifetime, access } = command;
-    let url = base_url(&url.unwrap_or_else(|| format!("http://{DEFAULT_CONSOLE}")))?;
+    let url = url.as_deref().map(base_url).transpose()?;
     let client = session::open(&access, output).await?;
-    let user = match user {
-        Some(user) => user,
-        None => session::credentials(&access)?.user().clone(),
+    let credentials = session::credentials(&access)?;
+    let url = match (url, credentials.console_url()) {
+        (Some(url), _) => url,
+        (None, Some(saved)) => base_url(saved)?,
+        (None, None) => format!("http://{DEFAULT_CONSOLE}"),
     };
+    let user = user.unwrap_or_else(|| credentials.user().clone());
     let valid_for = lifetime.map_or(LOGIN_URL_LIFETIME, |span| span.0);
     let link = console_login_url(&client, &url, &user, valid_for).await?;
     output.show(&json!({ "link": link, "user": user, "seconds": valid_for.as_secs() }), |_| {
