@@ -3,6 +3,7 @@
 pub mod acl;
 mod action;
 pub mod arn;
+mod bucket_key;
 mod caller;
 mod decide;
 mod policy;
@@ -11,6 +12,7 @@ pub mod swift;
 mod web_trust;
 
 pub use action::{is_cairn_action, is_cairn_action_in_bucket, is_on_object, known_action};
+pub use bucket_key::{BucketAccess, bucket_key_policy};
 pub use caller::parsed_principal::{
     MAX_PARSED_POLICY_BYTES, ParsedPrincipal, PolicyParser, TOO_MANY_POLICIES,
 };
