@@ -107,6 +107,9 @@ pub const SUSPENSIONS: u32 = 13;
 /// The feature level from which access keys can expire, and the IDs of deleted keys stay reserved.
 pub const KEY_EXPIRY: u32 = 13;
 
+/// The feature level from which the last use of an access key is recorded.
+pub const KEY_USE: u32 = 13;
+
 /// The feature level from which a container that any API creates holds its S3 bucket name.
 pub const BUCKET_NAMES: u32 = 13;
 

@@ -29,7 +29,7 @@ mod trace;
 pub mod units;
 
 pub use auth::access_key::{
-    AccessKey, AccessKeyDetails, AccessKeyId, MAX_ACCESS_KEYS, Sealed, SecretKey,
+    AccessKey, AccessKeyDetails, AccessKeyId, MAX_ACCESS_KEYS, MAX_REPORTED_KEYS, Sealed, SecretKey,
 };
 pub use auth::kms_key::{KmsKey, KmsKeyRef};
 pub use auth::suspension::{AccountDetails, Suspension, UserDetails};

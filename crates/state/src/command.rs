@@ -23,8 +23,8 @@ mod snapshot;
 mod upload;
 
 use model::{
-    AccountName, Administrative, BlobId, ChunkName, Claim, ContainerId, ContainerName, EventId,
-    IdentityName, KmsKey, Liveness, NodeId, PartitionId, PoliciesBind, Policy, PolicyName,
+    AccessKeyId, AccountName, Administrative, BlobId, ChunkName, Claim, ContainerId, ContainerName,
+    EventId, IdentityName, KmsKey, Liveness, NodeId, PartitionId, PoliciesBind, Policy, PolicyName,
     Properties, Rules, UserName, Versioning, VolumeId,
 };
 use serde::{Deserialize, Serialize};
@@ -425,6 +425,8 @@ pub enum Command {
         /// Its time of modification when those bytes were located.
         modified: u64,
     },
+    /// Records the entry's date as the last use of these access keys, at most hourly for each. Returns `Done`.
+    RecordKeyUses(Vec<AccessKeyId>),
 }
 
 impl From<Conversion> for Command {

@@ -194,6 +194,8 @@ kinds! {
     SharedMark = 0x96,
     /// What a container keeps about the other site.
     BucketSite = 0x97,
+    /// The last recorded use of an access key.
+    AccessKeyUse = 0x98,
 }
 
 /// A type that is stored as the value of a key.

@@ -7,6 +7,12 @@ use std::{fmt, str::FromStr, sync::Arc};
 /// Maximum number of access keys per user.
 pub const MAX_ACCESS_KEYS: usize = 100;
 
+/// Maximum number of access keys in one report of their use.
+pub const MAX_REPORTED_KEYS: usize = 1000;
+
+/// The least time between two recorded uses of a key. Each record is a write to the directory.
+const USE_INTERVAL_SECONDS: u64 = 3600;
+
 /// An S3 access key ID.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
@@ -35,7 +41,7 @@ pub struct AccessKey {
     pub policy: Option<String>,
 }
 
-/// An access key with its expiry and its origin.
+/// An access key with its expiry, its origin and its last use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AccessKeyDetails {
@@ -45,12 +51,21 @@ pub struct AccessKeyDetails {
     pub expires: Option<u64>,
     /// Whether the key's user created it, and so chose its ID. False for keys from before feature level 13.
     pub is_created_by_user: bool,
+    /// The last recorded use, in seconds since 1970. The true last use may be an hour later. `None` does not prove that
+    /// the key is unused: earlier releases record nothing.
+    pub last_used: Option<u64>,
 }
 
 impl AccessKeyDetails {
     /// The details of an operator's key that never expires.
     pub fn new(key: AccessKey) -> Self {
-        Self { key, expires: None, is_created_by_user: false }
+        Self { key, expires: None, is_created_by_user: false, last_used: None }
+    }
+
+    /// Whether a use at `now`, in seconds since 1970, should be recorded. A date from a fast clock is replaced too.
+    #[doc(hidden)]
+    pub fn is_use_due(&self, now: u64) -> bool {
+        self.last_used.is_none_or(|at| at.abs_diff(now) >= USE_INTERVAL_SECONDS)
     }
 
     /// Whether the key has expired at `now`, in seconds since 1970.

@@ -41,6 +41,7 @@ impl Command {
                 | Self::PutMasterKey(_)
                 | Self::PutAccessKey(_)
                 | Self::PutExpiringKey(_)
+                | Self::RecordKeyUses(_)
                 | Self::SetSuspended(_)
                 | Self::SuspendUnusedGrants(_)
                 | Self::DeleteAccessKey(_)

@@ -32,6 +32,8 @@ pub fn find_access_key(
     });
     details.expires = record.expiry.map(|expiry| expiry.at);
     details.is_created_by_user = record.is_created_by_user;
+    let last_use = kv::get::<access_key::KeyUse>(view, access_key::use_key(id).as_bytes())?;
+    details.last_used = last_use.map(|last_use| last_use.seconds);
     Ok(Some((details, record.secret)))
 }
 

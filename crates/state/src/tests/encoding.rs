@@ -85,7 +85,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..110).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..111).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -316,6 +316,7 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::replication::replica::ReplicaRecord>(key, value);
     let _ = kv::decode::<kv::admin::suspension::SuspensionRecord>(key, value);
     let _ = kv::decode::<kv::admin::access_key::DeletedKey>(key, value);
+    let _ = kv::decode::<kv::admin::access_key::KeyUse>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<IndexEntry>(key, value);
 }

@@ -178,3 +178,47 @@ fn an_account_that_has_lost_its_users_before_the_upgrade_counts_as_deleted() {
         |name: &str| read::are_grants_suspended(&partition.memory, &name.parse().unwrap()).unwrap();
     assert_eq!(["gone", "stays", "new"].map(is_marked), [true, false, false]);
 }
+
+fn record_use(partition: &mut TestPartition) {
+    partition.apply_ok(Command::RecordKeyUses(vec!["KEY".parse().unwrap()]));
+}
+
+fn last_used(partition: &TestPartition) -> Option<u64> {
+    let found = read::find_access_key(&partition.memory, &"KEY".parse().unwrap()).unwrap();
+    found.unwrap().0.last_used
+}
+
+#[test]
+fn the_use_of_a_key_is_recorded_at_most_hourly() {
+    let mut partition = new_partition();
+    partition.apply_ok(new_key("KEY", "a:u"));
+    let start = partition.time / 1_000_000 + 1;
+    for (elapsed, recorded) in [(0, 0), (3599, 0), (3600, 3600)] {
+        partition.time = (start + elapsed) * 1_000_000;
+        record_use(&mut partition);
+        assert_eq!(last_used(&partition), Some(start + recorded));
+    }
+}
+
+#[test]
+fn a_use_changes_no_record_of_a_key_or_user() {
+    let mut partition = new_partition();
+    partition.apply_ok(new_key("KEY", "a:u"));
+    let mut before = partition.memory.0.clone();
+    before.retain(|key, _| key[0] > crate::kv::RecordKind::Digest as u8);
+    record_use(&mut partition);
+    assert!(before.iter().all(|(key, value)| partition.memory.0.get(key) == Some(value)));
+}
+
+#[test]
+fn a_new_key_does_not_inherit_the_use_of_a_deleted_one() {
+    for deletion in [Command::DeleteAccessKey(key_ref("KEY", None)), delete_user("a:u")] {
+        let mut partition = new_partition();
+        partition.apply_ok(new_key("KEY", "a:u"));
+        record_use(&mut partition);
+        partition.apply_ok(deletion);
+        record_use(&mut partition);
+        partition.apply_ok(new_key("KEY", "b:u"));
+        assert_eq!(last_used(&partition), None);
+    }
+}

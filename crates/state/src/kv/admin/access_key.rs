@@ -37,6 +37,14 @@ pub(crate) struct KeyExpiry {
 /// The end of format 3.
 type KeyExtension = (UserRestrictions, Option<KeyExpiry>, bool, Option<Reserved>);
 
+/// The last recorded use of a key. A record of its own, so that a use changes nothing that mirrors compare.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeyUse {
+    /// Since 1970.
+    pub(crate) seconds: u64,
+    pub(crate) reserved: Option<Reserved>,
+}
+
 /// Keeps the ID of a deleted key from users.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DeletedKey {
@@ -96,6 +104,7 @@ impl Record for AccessKeyRecord {
 }
 
 impl Record for MasterKey {}
+impl Record for KeyUse {}
 impl Record for DeletedKey {}
 impl Record for AccessKeyId {}
 
@@ -109,6 +118,10 @@ pub(crate) fn key(id: &AccessKeyId) -> RecordKey {
 
 pub(crate) fn read(view: &dyn Read, id: &AccessKeyId) -> Result<Option<AccessKeyRecord>, Fatal> {
     get(view, key(id).as_bytes())
+}
+
+pub(crate) fn use_key(id: &AccessKeyId) -> RecordKey {
+    RecordKey::new(RecordKind::AccessKeyUse).name(id.as_str())
 }
 
 pub(crate) fn index() -> RecordKey {

@@ -13,7 +13,9 @@ use crate::{
     error::ApplyError,
     kv::{
         self, IndexEntry,
-        admin::access_key::{self, AccessKeyRecord, KeyExpiry, MasterKey, UserRestrictions},
+        admin::access_key::{
+            self, AccessKeyRecord, KeyExpiry, KeyUse, MasterKey, UserRestrictions,
+        },
     },
     machine::ApplyContext,
     read,
@@ -216,6 +218,21 @@ fn set_expiry(
     Ok(kv::put(&mut cx.txn, access_key::key(id), &record)?)
 }
 
+/// Skips the keys that were deleted meanwhile, or that another gateway has just reported.
+pub(crate) fn record_uses(
+    cx: &mut ApplyContext,
+    ids: &[AccessKeyId],
+) -> Result<CommandResponse, ApplyError> {
+    let seconds = cx.date() / 1_000_000;
+    for id in ids {
+        let found = read::find_access_key(&cx.txn, id)?;
+        if found.is_some_and(|(details, _secret)| details.is_use_due(seconds)) {
+            kv::put(&mut cx.txn, access_key::use_key(id), &KeyUse { seconds, reserved: None })?;
+        }
+    }
+    Ok(CommandResponse::Done)
+}
+
 fn check_new(cx: &ApplyContext, id: &AccessKeyId, user: &UserName) -> Result<(), ApplyError> {
     if read::find_user(&cx.txn, user)?.is_none() {
         return Err(Reason::NoSuchUser { user: user.clone() }.into());
@@ -261,6 +278,10 @@ fn remove(cx: &mut ApplyContext, user: &UserName, id: &AccessKeyId) -> Result<()
     let bytes = stored_bytes(cx, id)?;
     cx.txn.delete(access_key::key(id).into_bytes());
     cx.txn.delete(access_key::index_key(user, id).into_bytes());
+    let use_key = access_key::use_key(id);
+    if cx.has(use_key.as_bytes())? {
+        cx.txn.delete(use_key.into_bytes());
+    }
     iam_usage::release(cx, user.account(), bytes)
 }
 

@@ -1,4 +1,4 @@
-//! The commands of feature level 13 for suspensions and expiring access keys.
+//! The commands of feature level 13 for suspensions, and for the expiry and the use of access keys.
 
 use crate::{
     Command,
@@ -16,6 +16,7 @@ pub(super) fn commands() -> Vec<Command> {
         suspend_account("a", true),
         create_key("EXPIRING", "a:t", Some(7)),
         set_expiry("EXPIRING", None, None),
+        Command::RecordKeyUses(vec!["EXPIRING".parse().unwrap()]),
     ]
 }
 
