@@ -316,6 +316,18 @@ impl AccessKeys {
         Ok(Some(details).zip(secret))
     }
 
+    /// Reports that up to [`model::MAX_REPORTED_KEYS`] keys were just used. Only for daemons.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn report_uses(&self, ids: &[AccessKeyId]) -> Result<(), Error> {
+        let request =
+            v1::ReportKeyUsesRequest { ids: ids.iter().map(ToString::to_string).collect() };
+        // The call is idempotent, so it can be repeated like a read.
+        call!(self.metadata, DIRECTORY, Read, KeysClient::report_key_uses, request, level::KEY_USE)
+            .await?;
+        Ok(())
+    }
+
     /// Returns the master key, decrypted with the sealing key that derives from the cluster secret.
     ///
     /// # Errors

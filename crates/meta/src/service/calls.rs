@@ -226,6 +226,7 @@ calls! {
     check_secret_key: CheckSecretKeyRequest => CheckSecretKeyResponse;
     set_secret_key: SetSecretKeyRequest => Empty;
     find_access_key: FindAccessKeyRequest => FindAccessKeyResponse;
+    report_key_uses: ReportKeyUsesRequest => Empty;
     get_master_key: Empty => MasterKey;
     put_master_key: PutMasterKeyRequest => Empty;
 }

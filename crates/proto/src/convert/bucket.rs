@@ -36,6 +36,7 @@ convert!(AccessKey <=> v1::AccessKey {
 } message_only {
     expires: None,
     is_created_by_user: false,
+    last_used: None,
 });
 
 impl TryFrom<v1::AccessKey> for AccessKeyDetails {
@@ -45,6 +46,7 @@ impl TryFrom<v1::AccessKey> for AccessKeyDetails {
         let v1::AccessKey {
             expires,
             is_created_by_user,
+            last_used,
             id: _,
             user: _,
             created: _,
@@ -55,12 +57,15 @@ impl TryFrom<v1::AccessKey> for AccessKeyDetails {
         let mut details = Self::new(key);
         details.expires = expires;
         details.is_created_by_user = is_created_by_user;
+        details.last_used = last_used;
         Ok(details)
     }
 }
 
 impl From<AccessKeyDetails> for v1::AccessKey {
-    fn from(AccessKeyDetails { key, expires, is_created_by_user, .. }: AccessKeyDetails) -> Self {
-        Self { expires, is_created_by_user, ..key.into() }
+    fn from(
+        AccessKeyDetails { key, expires, is_created_by_user, last_used, .. }: AccessKeyDetails,
+    ) -> Self {
+        Self { expires, is_created_by_user, last_used, ..key.into() }
     }
 }

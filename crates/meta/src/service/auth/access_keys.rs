@@ -8,7 +8,7 @@ use crate::{
         read_failed, unexpected_result,
     },
 };
-use model::{AccessKey, Error, Right, UserName, level};
+use model::{AccessKey, AccessKeyId, Error, MAX_REPORTED_KEYS, Right, UserName, level};
 use proto::v1;
 use state::{AccessKeyRef, Command, CommandResponse, PutAccessKey, PutExpiringKey, read};
 use tonic::Request;
@@ -71,6 +71,7 @@ impl Services {
                     policy,
                     expires,
                     is_created_by_user,
+                    last_used: None,
                 })
             }
             other => Err(unexpected_result(other)),
@@ -174,6 +175,37 @@ impl Services {
         // Gateways of earlier releases know no expiry.
         details.key.enabled &= !details.has_expired(self.node.time() / 1_000_000);
         Ok(v1::FindAccessKeyResponse { key: Some(details.into()), sealed_secret: secret.0 })
+    }
+
+    pub(crate) async fn report_key_uses(
+        &self,
+        message: v1::ReportKeyUsesRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        if message.ids.len() > MAX_REPORTED_KEYS {
+            let text = format!("a report can name at most {MAX_REPORTED_KEYS} access keys");
+            return Err(Error::invalid(text).into());
+        }
+        // Every entry of the directory invalidates the cached principals, so none is proposed in vain.
+        let due = self.keys_with_use_due(&message.ids).await?;
+        let directory = self.node.directory();
+        if !due.is_empty() && directory.feature_level() >= level::KEY_USE {
+            directory.propose(self.node.now(), None, Command::RecordKeyUses(due)).await?;
+        }
+        Ok(v1::Empty {})
+    }
+
+    async fn keys_with_use_due(&self, ids: &[String]) -> Result<Vec<AccessKeyId>, RequestError> {
+        let view = self.node.directory().linearizable_view().await?;
+        let now = self.node.time() / 1_000_000;
+        let mut due = Vec::new();
+        for id in ids {
+            let id: AccessKeyId = id.parse()?;
+            let found = read::find_access_key(&*view, &id).map_err(read_failed)?;
+            if found.is_some_and(|(details, _secret)| details.is_use_due(now)) {
+                due.push(id);
+            }
+        }
+        Ok(due)
     }
 }
 

@@ -59,9 +59,15 @@ fn access_keys_round_trip() {
         policy: Some("policy".into()),
         expires: Some(2),
         is_created_by_user: true,
+        last_used: Some(3),
     };
     round_trip::<AccessKeyDetails, _>(key.clone());
-    round_trip::<AccessKey, _>(v1::AccessKey { expires: None, is_created_by_user: false, ..key });
+    round_trip::<AccessKey, _>(v1::AccessKey {
+        expires: None,
+        is_created_by_user: false,
+        last_used: None,
+        ..key
+    });
 }
 
 #[test]
