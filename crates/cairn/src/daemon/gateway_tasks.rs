@@ -8,11 +8,15 @@ use crate::{
 use anyhow::Context;
 use client::Client;
 use gateway::{Config, Gateway, GatewayEnv, ListenerKind};
+use std::time::Duration;
 use tokio::{
     net::TcpListener,
     task::{JoinHandle, JoinSet},
 };
 use transport::Keys;
+
+/// How long the last report of used access keys may delay a shutdown.
+const KEY_USES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A gateway's bound listeners and settings, before it serves.
 pub struct GatewayTasks {
@@ -142,6 +146,7 @@ impl GatewayTasks {
         let mut tasks = JoinSet::new();
         let name = self.name();
         if !self.is_disabled() {
+            tasks.spawn(report_key_uses(gateway.clone(), stop.wait()));
             let name = name.clone();
             let gateway = gateway.clone();
             let stopped = stop.wait();
@@ -177,4 +182,12 @@ impl GatewayTasks {
         }
         tokio::spawn(async move { while tasks.join_next().await.is_some() {} })
     }
+}
+
+async fn report_key_uses(gateway: Gateway, stopped: impl Future<Output = ()>) {
+    tokio::select! {
+        () = gateway.report_key_uses() => {}
+        () = stopped => {}
+    }
+    let _ = tokio::time::timeout(KEY_USES_TIMEOUT, gateway.flush_key_uses()).await;
 }

@@ -6,6 +6,7 @@ use crate::{
     objects::shared::{
         caches::{LookupCaches, Md5Cache},
         caller_limits::UsageMeters,
+        key_uses::KeyUses,
         level::{self, FeatureLevelCheck, NotReadyError},
         oidc::OidcProvider,
         rate_limiter::WriteRateLimiter,
@@ -56,6 +57,8 @@ pub struct GatewayState {
     pub(super) meters: UsageMeters,
     /// The Vaults that wrap KMS keys.
     pub(super) vaults: Vaults,
+    /// The access keys whose use is not reported yet.
+    pub(super) key_uses: KeyUses,
     /// The state and the limits of the workers.
     pub(crate) workers: GatewayWorkers,
     pub(crate) providers: Vec<OidcProvider>,
@@ -82,6 +85,7 @@ impl Gateway {
             tokens,
             caches: LookupCaches::default(),
             md5s: Md5Cache::default(),
+            key_uses: KeyUses::default(),
             rate_limiter: WriteRateLimiter::default(),
             meters: UsageMeters::default(),
             iam_level: FeatureLevelCheck::new(model::level::IAM),
@@ -119,6 +123,18 @@ impl Gateway {
     #[boxed::boxed]
     pub async fn watch_vaults(&self, name: &str) {
         self.vaults.watch(&self.client, &self.env, name).await;
+    }
+
+    /// Tells the cluster periodically which access keys were used. Runs until it is dropped.
+    #[boxed::boxed]
+    pub async fn report_key_uses(&self) {
+        self.key_uses.report_periodically(&self.client).await;
+    }
+
+    /// Tells the cluster now which access keys were used.
+    #[boxed::boxed]
+    pub async fn flush_key_uses(&self) {
+        self.key_uses.flush(&self.client).await;
     }
 
     /// Checks that the cluster's feature level suffices for Swift.

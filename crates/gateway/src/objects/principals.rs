@@ -105,6 +105,7 @@ impl Gateway {
         key: &CachedAccessKey,
     ) -> Result<Option<S3Caller>, Error> {
         let Some(user) = self.user_of_key(key).await? else { return Ok(None) };
+        self.key_uses.note(&key.details, self.env.now_seconds());
         self.set_signer(user, Some(&key.details.key), None, None).map(Some)
     }
 
@@ -150,6 +151,7 @@ impl Gateway {
         if user.identity.session_generation > session.parent_generation {
             return Ok(None);
         }
+        self.key_uses.note(&key.details, self.env.now_seconds());
         let requester = (session.principal.kind == IdentityKind::Role).then_some(user);
         self.set_signer(principal, Some(&key.details.key), Some(session), requester).map(Some)
     }

@@ -4,6 +4,7 @@
 pub mod access_key;
 pub mod caches;
 pub mod caller_limits;
+pub mod key_uses;
 pub mod level;
 pub mod oidc;
 pub mod rate_limiter;
