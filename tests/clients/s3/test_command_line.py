@@ -68,9 +68,13 @@ def test_a_key_pair_can_be_imported(store, main, other, bucket):
     ("delete missing", 5),
 ])
 def test_bad_input_changes_no_key(store, main, line, code):
-    before = store.rows("key", "list")
+    def keys():
+        # The gateway may report the uses of earlier tests at any time.
+        return [key | {"last_used": None} for key in store.rows("key", "list")]
+
+    before = keys()
     store.cairn("key", *line.split(), code=code, input=READ_ONLY.replace("Action", "Actoin").encode())
-    assert store.rows("key", "list") == before
+    assert keys() == before
 
 
 def test_the_first_operator_of_a_cluster_gets_a_key(store, main, tmp_path):

@@ -77,6 +77,9 @@ impl IamAccess<'_> {
                 let identity = self.target(action, target).await?;
                 return Box::pin(self.list_of(identity, listing, page, xml)).await.map(|()| None);
             }
+            IamOperation::KeyLastUsed(id) => {
+                return Box::pin(self.key_last_used(action, id, xml)).await.map(|()| None);
+            }
             _ => {
                 self.authorize(action, None)?;
                 return Box::pin(self.list_account(target.kind, operation, xml))
@@ -90,6 +93,27 @@ impl IamAccess<'_> {
         };
         entity.write(view, xml)?;
         Ok(None)
+    }
+
+    /// A key of another account looks missing. So does another user's key to a caller who may not ask about the whole
+    /// account, because a denial would name that user.
+    async fn key_last_used(
+        &self,
+        action: &str,
+        id: &AccessKeyId,
+        xml: &mut XmlWriter,
+    ) -> Result<()> {
+        if let Some(key) = self.gateway.access_key(id).await?
+            && key.details.key.user.account() == Some(self.account)
+            && let Some(user) = self.get(User, key.details.key.user.user()).await?
+            && (self.allows(action, Some(&user)) || self.allows(action, None))
+        {
+            self.authorize(action, Some(&user))?;
+            render::key_last_used(xml, &key.details);
+            return Ok(());
+        }
+        self.authorize(action, None)?;
+        Err(no_such("access key", id).into())
     }
 
     async fn list_account(

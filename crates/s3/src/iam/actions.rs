@@ -27,7 +27,7 @@ pub(super) const ACTIONS: [(IdentityKind, &str); 5] = [
          DetachUserPolicy ListAttachedUserPolicies ListGroupsForUser CreateAccessKey ListAccessKeys \
          UpdateAccessKey DeleteAccessKey CreateLoginProfile GetLoginProfile UpdateLoginProfile \
          DeleteLoginProfile GetAccountSummary ListMFADevices ListVirtualMFADevices ListSSHPublicKeys \
-         ListSigningCertificates ListServiceSpecificCredentials",
+         ListSigningCertificates ListServiceSpecificCredentials GetAccessKeyLastUsed",
     ),
     (
         Group,
@@ -162,6 +162,7 @@ impl Parameters {
                 IamOperation::ListDevices
             }
             "GetAccountSummary" => IamOperation::Summarize,
+            "GetAccessKeyLastUsed" => IamOperation::KeyLastUsed(self.access_key()?),
             _ => return Ok(None),
         }))
     }

@@ -46,6 +46,8 @@ pub enum IamOperation {
     ListDevices,
     /// Counts the account's identities.
     Summarize,
+    /// Shows the user and the last use of an access key. The action is authorized on that user.
+    KeyLastUsed(AccessKeyId),
     /// Shows the target or a part of it.
     Get(View),
     /// Lists something of the target.

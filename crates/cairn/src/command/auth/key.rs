@@ -36,6 +36,8 @@ struct AccessKeyView<'a> {
     /// In seconds since 1970.
     expires: Option<u64>,
     expired: bool,
+    /// In seconds since 1970. The true last use may be an hour later.
+    last_used: Option<u64>,
 }
 
 impl<'a> AccessKeyView<'a> {
@@ -50,6 +52,7 @@ impl<'a> AccessKeyView<'a> {
             policy: key.policy.as_deref(),
             expires: details.expires,
             expired: details.has_expired(now),
+            last_used: details.last_used,
         }
     }
 
@@ -211,7 +214,8 @@ fn report(verb: &str, id: &AccessKeyId, output: Output) -> io::Result<()> {
 }
 
 fn table(views: &[AccessKeyView<'_>]) -> String {
-    let mut table = Table::new(&["ACCESS KEY", "USER", "STATE", "POLICY", "CREATED", "EXPIRES"]);
+    let mut table =
+        Table::new(&["ACCESS KEY", "USER", "STATE", "POLICY", "CREATED", "EXPIRES", "LAST USED"]);
     for view in views {
         table.row([
             view.access_key.to_string(),
@@ -220,6 +224,7 @@ fn table(views: &[AccessKeyView<'_>]) -> String {
             if view.policy.is_some() { "yes" } else { "-" }.to_owned(),
             time::rfc3339(view.created),
             view.expires.map_or_else(|| "-".to_owned(), time::rfc3339_from_seconds),
+            view.last_used.map_or_else(|| "not recorded".to_owned(), time::rfc3339_from_seconds),
         ]);
     }
     table.render()
