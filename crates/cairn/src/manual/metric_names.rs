@@ -26,6 +26,8 @@ fn the_page_of_metrics_is_complete() {
         for (offset, _) in source.match_indices("\"cairn_") {
             let name = source[offset + 1..].split('"').next().unwrap();
             if let Some(kind) = type_of(&source, &source[..offset]) {
+                let has_buckets = kind == "summary" && name.ends_with("_duration_seconds");
+                let kind = if has_buckets { "histogram" } else { kind };
                 recorded.insert(format!("{name} ({kind})"));
             }
         }

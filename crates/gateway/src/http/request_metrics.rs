@@ -30,19 +30,24 @@ impl RequestLabels {
         if let Some(operation) = self.operation {
             labels.extend([Label::new("protocol", "s3"), Label::new("operation", operation)]);
         }
-        let seconds = metrics::histogram!("cairn_gateway_request_seconds", labels.clone());
+        let summary = metrics::histogram!("cairn_gateway_request_seconds", labels.clone());
+        let histogram =
+            metrics::histogram!("cairn_gateway_request_duration_seconds", labels.clone());
         labels.push(Label::new("status", self.status.as_str().to_owned()));
         let requests = metrics::counter!("cairn_gateway_requests_total", labels);
         let sent = metrics::counter!("cairn_gateway_sent_bytes_total");
-        MetricHandles { labels: self, seconds, requests, sent }
+        let received = metrics::counter!("cairn_gateway_received_bytes_total");
+        MetricHandles { labels: self, summary, histogram, requests, sent, received }
     }
 }
 
 struct MetricHandles {
     labels: RequestLabels,
-    seconds: Histogram,
+    summary: Histogram,
+    histogram: Histogram,
     requests: Counter,
     sent: Counter,
+    received: Counter,
 }
 
 /// A connection's cache of metric handles: a look-up by labels costs more than the update. Cheap to clone.
@@ -50,16 +55,19 @@ struct MetricHandles {
 pub struct RequestMetrics(Arc<Mutex<VecDeque<MetricHandles>>>);
 
 impl RequestMetrics {
-    /// Records a request's duration and response size.
-    pub fn record(&self, labels: RequestLabels, duration: Duration, bytes: u64) {
+    /// Records a request's duration, and the bytes of both bodies.
+    pub fn record(&self, labels: RequestLabels, duration: Duration, sent: u64, received: u64) {
         let mut cache = self.0.lock();
         let index = cache.iter().position(|series| series.labels == labels).unwrap_or_else(|| {
             cache.truncate(MAX_LABEL_SETS - 1);
             cache.push_front(labels.look_up());
             0
         });
-        cache[index].seconds.record(duration);
-        cache[index].requests.increment(1);
-        cache[index].sent.increment(bytes);
+        let handles = &cache[index];
+        handles.summary.record(duration);
+        handles.histogram.record(duration);
+        handles.requests.increment(1);
+        handles.sent.increment(sent);
+        handles.received.increment(received);
     }
 }
