@@ -58,6 +58,9 @@ pub type Health = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 /// Returns the problems that need an operator although the daemon is ready, one sentence each.
 pub type Warnings = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
 
+/// Returns metrics in Prometheus's text format.
+type MetricsText = Arc<dyn Fn() -> String + Send + Sync>;
+
 /// The server of a process: everything that it serves on one listener. Cheap to clone.
 #[derive(Clone)]
 pub struct App(Arc<AppState>);
@@ -69,6 +72,7 @@ struct AppState {
     health: Health,
     warnings: Option<Warnings>,
     metrics: Option<PrometheusHandle>,
+    metrics_texts: Vec<MetricsText>,
     tls: Option<TlsAcceptor>,
     requires_tls: bool,
 }
@@ -113,6 +117,7 @@ impl App {
             health,
             warnings,
             metrics,
+            metrics_texts: Vec::new(),
             tls: None,
             requires_tls: false,
         }))
@@ -134,6 +139,15 @@ impl App {
     pub fn with_warnings(mut self, warnings: Warnings) -> Self {
         if let Some(inner) = Arc::get_mut(&mut self.0) {
             inner.warnings = Some(warnings);
+        }
+        self
+    }
+
+    /// Appends a text to `/metrics`, for series that can disappear: the recorder never forgets one. Call this before the
+    /// app is cloned.
+    pub fn with_metrics_text(mut self, text: MetricsText) -> Self {
+        if let Some(inner) = Arc::get_mut(&mut self.0) {
+            inner.metrics_texts.push(text);
         }
         self
     }
@@ -233,7 +247,9 @@ impl App {
             }
             "/metrics" => {
                 let rendered = self.0.metrics.as_ref().map(PrometheusHandle::render);
-                return text(StatusCode::OK, rendered.unwrap_or_default());
+                let mut rendered = rendered.unwrap_or_default();
+                rendered.extend(self.0.metrics_texts.iter().map(|render| render()));
+                return text(StatusCode::OK, rendered);
             }
             _ => {}
         }

@@ -2,7 +2,7 @@
 
 use crate::config::{
     AuditFlags, ChunkFlags, ClusterFlags, GatewayFlags, HttpFlags, LimitsFlags, MetaFlags,
-    MetadataFlags, S3Flags, ServerFlags, TransferFlags,
+    MetadataFlags, MetricsFlags, S3Flags, ServerFlags, TransferFlags,
 };
 use clap::Args;
 use std::path::PathBuf;
@@ -51,6 +51,8 @@ pub struct ServerArgs {
     #[command(flatten)]
     pub metadata: MetadataFlags,
     #[command(flatten)]
+    pub metrics: MetricsFlags,
+    #[command(flatten)]
     pub audit: AuditFlags,
 }
 
@@ -76,6 +78,8 @@ pub struct GatewayArgs {
     #[command(flatten)]
     pub s3: S3Flags,
     #[command(flatten)]
+    pub metrics: MetricsFlags,
+    #[command(flatten)]
     pub audit: AuditFlags,
 }
 
@@ -95,6 +99,8 @@ pub struct MetaArgs {
     pub common: CommonArgs,
     #[command(flatten)]
     pub metadata: MetadataFlags,
+    #[command(flatten)]
+    pub metrics: MetricsFlags,
     #[command(flatten)]
     pub audit: AuditFlags,
 }

@@ -1,8 +1,8 @@
 //! The sections `[server]`, `[meta]` and `[chunk]`, and the complete settings of each daemon.
 
 use super::{
-    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, SettingsFile, TimeSpan,
-    Volume, VolumeSpec,
+    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, MetricsDetail,
+    SettingsFile, TimeSpan, Volume, VolumeSpec,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     policy::{fitting_cluster_policy, fitting_policy},
@@ -82,6 +82,7 @@ section! {
 #[derive(Debug, Clone)]
 pub struct ServerSettings {
     pub audit: Option<AuditSettings>,
+    pub metrics: MetricsDetail,
     pub tls: ClusterTls,
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
@@ -137,6 +138,7 @@ impl ServerSettings {
             shutdown_timeout: limits.shutdown_timeout(),
             data,
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
+            metrics: args.metrics.over(file.metrics).detail(),
             audit: args.audit.over(file.audit).settings("server")?,
             peers: section.peers,
             secret: section.secret,
@@ -183,6 +185,7 @@ fn check_peers(section: &ServerSection) -> anyhow::Result<()> {
 #[derive(Debug, Clone)]
 pub struct GatewaySettings {
     pub audit: Option<AuditSettings>,
+    pub metrics: MetricsDetail,
     pub tls: ClusterTls,
     pub shutdown_timeout: Duration,
     pub listeners: ListenAddresses,
@@ -208,6 +211,7 @@ impl GatewaySettings {
         Ok(Self {
             tls: args.common.cluster.over(file.cluster).tls.unwrap_or_default(),
             shutdown_timeout: limits.shutdown_timeout(),
+            metrics: args.metrics.over(file.metrics).detail(),
             audit: args.audit.over(file.audit).settings("gateway")?,
             gateway: section.config(&s3, &limits, file.oidc, file.vault)?,
             listeners: ListenAddresses::new(swift, &section, &s3)?,
@@ -253,6 +257,7 @@ section! {
 #[derive(Debug, Clone)]
 pub struct MetaSettings {
     pub audit: Option<AuditSettings>,
+    pub metrics: MetricsDetail,
     pub tls: ClusterTls,
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
@@ -275,6 +280,7 @@ impl MetaSettings {
         Ok(Self {
             tls,
             shutdown_timeout: args.common.limits.over(file.limits).shutdown_timeout(),
+            metrics: args.metrics.over(file.metrics).detail(),
             audit: args.audit.over(file.audit).settings("meta")?,
             data: section.data.ok_or_else(|| usage!("a metadata node needs --data DIR"))?,
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),

@@ -8,6 +8,7 @@ use super::{
     limits::LimitsSection,
     log::LogSection,
     metadata::MetadataSection,
+    metrics::MetricsSection,
     oidc::OidcSection,
     policy::{self, PolicySection},
     s3::S3Section,
@@ -24,6 +25,7 @@ use std::path::Path;
 pub struct SettingsFile {
     pub log: LogSection,
     pub audit: AuditSection,
+    pub metrics: MetricsSection,
     pub cluster: ClusterSection,
     pub limits: LimitsSection,
     pub server: ServerSection,
@@ -78,6 +80,7 @@ impl SettingsFile {
         vec![
             ("log", LogSection::flags()),
             ("audit", AuditSection::flags()),
+            ("metrics", MetricsSection::flags()),
             ("cluster", ClusterSection::flags()),
             ("limits", LimitsSection::flags()),
             ("server", ServerSection::flags()),

@@ -10,7 +10,10 @@ use super::{
     volumes,
     welcome::ReadyReport,
 };
-use crate::{config::ChunkSettings, output::Output};
+use crate::{
+    config::{ChunkSettings, MetricsDetail},
+    output::Output,
+};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use std::sync::Arc;
@@ -25,7 +28,7 @@ pub async fn run(
     let data = DataDir::open(&config.data)?;
     let keys = Secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
-    let metrics = process::record_metrics()?;
+    let metrics = process::record_metrics(MetricsDetail::Totals)?;
     process::watch_memory(config.memory.clone());
 
     let server = volumes::open(data.path(), &address, &config.chunk, true).await?;

@@ -39,7 +39,7 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     let keys = Secret::read(&config.secret)?.keys();
     let (admin, admin_address) = listen::bind(&config.admin, "--admin-listen").await?;
-    let metrics = process::record_metrics()?;
+    let metrics = process::record_metrics(config.metrics)?;
     let audit = DaemonAudit::open(config.audit)?;
     config.gateway.audit = audit.log.clone();
     let memory = config.gateway.memory.clone();

@@ -4,7 +4,7 @@ use super::{
     audit_log::DaemonAudit,
     auto_upgrade, backups,
     data_dir::DataDir,
-    listen,
+    exporter, listen,
     packing::PackerTask,
     process::{self, DaemonProcess},
     stop::StopSignal,
@@ -41,7 +41,7 @@ pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
         .seeds(config.metadata.join())
         .access_key(keys.daemon.clone());
     let client = client.connector(connector.clone()).build()?;
-    let metrics = process::record_metrics()?;
+    let metrics = process::record_metrics(config.metrics)?;
 
     let settings = config.metadata.config(data.path().to_path_buf(), address.clone(), peers);
     let audit = DaemonAudit::open(config.audit)?;
@@ -55,6 +55,7 @@ pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
     let routes = Services::routes(node.clone());
     let app = App::new(node.gate(), routes, None, health(&node), Some(metrics))
         .with_warnings(warnings(&node));
+    let app = exporter::with_usage(app, &node, config.metrics);
     let app = process::with_tls(app, &keys.secret, config.tls)?;
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(listener, app, stop.clone())?;

@@ -8,6 +8,7 @@ mod certificate;
 mod chunk;
 mod data_dir;
 mod declared;
+mod exporter;
 mod gateway;
 mod gateway_tasks;
 mod listen;

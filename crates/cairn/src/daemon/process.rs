@@ -1,9 +1,11 @@
 //! What all daemons share: metrics, listeners and graceful shutdown.
 
-use super::stop::{CLOSE_TIMEOUT, ShutdownSignals, StopSignal};
-use crate::config::ClusterTls;
-use anyhow::Context;
-use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
+use super::{
+    exporter,
+    stop::{CLOSE_TIMEOUT, ShutdownSignals, StopSignal},
+};
+use crate::config::{ClusterTls, MetricsDetail};
+use metrics_exporter_prometheus::PrometheusHandle;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::{future::Future, time::Duration};
 use tokio::{net::TcpListener, task::JoinHandle};
@@ -37,10 +39,8 @@ fn raise_descriptor_limit() {
 }
 
 /// Starts to record metrics; the handle renders them.
-pub fn record_metrics() -> anyhow::Result<PrometheusHandle> {
-    let handle = PrometheusBuilder::new()
-        .install_recorder()
-        .context("cannot install the metrics recorder")?;
+pub fn record_metrics(detail: MetricsDetail) -> anyhow::Result<PrometheusHandle> {
+    let handle = exporter::install(detail)?;
     let recorder = handle.clone();
     tokio::spawn(async move {
         loop {

@@ -5,6 +5,7 @@ use super::{
     auto_upgrade,
     data_dir::DataDir,
     declared::Declared,
+    exporter,
     gateway::{LatestMap, poll_map},
     gateway_tasks::GatewayTasks,
     listen, lost_metadata, meta, operator,
@@ -73,7 +74,7 @@ pub async fn run(
     }
     let keys = cluster_secret(&config, &data)?.keys();
     let key = keys.daemon.clone();
-    let metrics = process::record_metrics()?;
+    let metrics = process::record_metrics(config.metrics)?;
     let audit = DaemonAudit::open(config.audit.clone())?;
     config.gateway.audit = audit.log.clone();
     let memory = config.gateway.memory.clone();
@@ -110,8 +111,11 @@ pub async fn run(
     let latest_map = Arc::new(LatestMap::default());
     let health = health(node.cloned(), latest_map.clone(), server.clone(), started.clone());
     let app = match node {
-        Some(node) => App::new(node.gate(), routes, Some(handler), health, Some(metrics))
-            .with_warnings(meta::warnings(node)),
+        Some(node) => {
+            let app = App::new(node.gate(), routes, Some(handler), health, Some(metrics))
+                .with_warnings(meta::warnings(node));
+            exporter::with_usage(app, node, config.metrics)
+        }
         None => {
             let log = audit.log.clone();
             App::new(key.clone(), routes, Some(handler), health, Some(metrics))
