@@ -17,7 +17,7 @@ fn readers(header: &str) -> &'static [&'static str] {
         Some("server") => &["server"],
         Some("meta") => &["meta"],
         Some("chunk") => &["chunk"],
-        Some("audit") => &["gateway", "meta", "server"],
+        Some("audit" | "metrics") => &["gateway", "meta", "server"],
         Some("gateway" | "s3" | "oidc" | "vault") => &["gateway", "server"],
         Some("metadata" | "policy") => &["meta", "server"],
         _ => &DAEMONS,
