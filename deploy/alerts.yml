@@ -63,3 +63,35 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "The audit log does not reach its bucket: see the log of {{ $labels.instance }}"}
+      - alert: CairnRequestsFail
+        expr: sum(rate(cairn_requests_total{outcome="failed"}[5m])) / sum(rate(cairn_requests_total[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "More than 5% of the requests fail: run `cairn trace --status 5xx`"}
+      # The time of a HEAD depends neither on the size of the object nor on the speed of the client.
+      - alert: CairnRequestsSlow
+        expr: histogram_quantile(0.9, sum by (le) (rate(cairn_gateway_request_duration_seconds_bucket{operation=~"Head.+"}[5m]))) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "A tenth of the HEAD requests take more than a second: run `cairn top`"}
+      - alert: CairnRequestsLimited
+        expr: sum(rate(cairn_requests_total{outcome="limited"}[5m])) / sum(rate(cairn_requests_total[5m])) > 0.05
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "Limits reject more than 5% of the requests: run `cairn top`"}
+      - alert: CairnFullSoon
+        expr: max(predict_linear(cairn_free_bytes[1d], 7 * 86400) < 0 and cairn_free_bytes < 0.4 * cairn_capacity_bytes)
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "At the rate of the last day, the volumes are full within a week: run `cairn usage`"}
+      # The next two rules need --metrics-by-bucket.
+      - alert: CairnAccountNearQuota
+        expr: sum by (account) (max without (job, instance) (cairn_account_bytes)) / max by (account) (cairn_account_quota_bytes > 0) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "The account {{ $labels.account }} uses more than 90% of its quota: run `cairn usage`"}
+      - alert: CairnBucketNearQuota
+        expr: sum by (account, bucket) (max without (job, instance) (cairn_bucket_bytes)) / max by (account, bucket) (cairn_bucket_quota_bytes > 0) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "The bucket {{ $labels.bucket }} of {{ $labels.account }} uses more than 90% of its quota: run `cairn usage`"}

@@ -85,6 +85,8 @@ fn exercise(scene: &Scene, ready: &Value) {
     // Too large for a pack, so the upload writes a chunk to each volume.
     let file = scene.file("file", &seeded_bytes(1, 300_000));
     store.cli(&["container", "create", "c"]).ok();
+    store.cli(&["container", "set", "c", "--quota", "1GiB"]).ok();
+    store.cli(&["account", "set", "default", "--quota", "1GiB"]).ok();
     store.cli(&["object", "put", "c", "o", file.to_str().unwrap()]).ok();
     store.cli(&["object", "get", "c", "o", "-"]).ok();
 
@@ -116,7 +118,9 @@ fn server_exports_every_metric_that_dashboards_and_alerts_use() {
         expressions.iter().flat_map(|expression| expression_terms(expression)).collect();
 
     let scene = Scene::new();
-    let mut server = scene.daemon("server", &server_arguments(&scene, &scene.path("data")));
+    let mut arguments = server_arguments(&scene, &scene.path("data"));
+    arguments.push("--metrics-by-bucket".to_owned());
+    let mut server = scene.daemon("server", &arguments);
     let ready = server.ready();
     exercise(&scene, &ready);
 
