@@ -149,6 +149,32 @@ impl Call<'_> {
 }
 
 #[test]
+fn a_key_for_one_bucket_reaches_no_other_and_destroys_no_version() {
+    let admin = principal("main:ann", Role::Admin, "");
+    for access in [BucketAccess::Read, BucketAccess::ReadWrite] {
+        let policy = bucket_key_policy(&"b".parse().unwrap(), access).unwrap();
+        Policy::check_identity(&policy).unwrap();
+        let key = AccessKey {
+            id: "KEY".parse().unwrap(),
+            user: admin.user_name().unwrap(),
+            created: 0,
+            enabled: true,
+            policy: Some(policy),
+        };
+        let caller = S3Caller::new(&admin, Some(&key), None);
+        let may = |action, bucket, key| Call { action, bucket, key, ..READ }.passes(&caller);
+        assert!(may(GET, "b", "k") && may(LIST, "b", ""));
+        assert_eq!(may(PUT, "b", "k"), access == BucketAccess::ReadWrite);
+        assert!(!may(GET, "b2", "k"));
+        assert!(!may("s3:DeleteObjectVersion", "b", "k"));
+        assert!(!may("s3:PutBucketVersioning", "b", ""));
+    }
+    for name in ["b*", "b?", "${aws:username}"] {
+        assert!(bucket_key_policy(&name.parse().unwrap(), BucketAccess::Read).is_err());
+    }
+}
+
+#[test]
 fn the_reason_names_the_statement_the_policy_and_the_group() {
     let mut bob = principal("main:bob", Role::Admin, "Allow * *");
     let statements = policy_json(&json!([rule("Allow admin:* *"), rule("Deny s3:Get* b/*")]));
