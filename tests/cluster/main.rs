@@ -29,7 +29,6 @@ mod monitoring;
 mod objects;
 mod packages;
 mod power_cuts;
-mod prometheus;
 mod released;
 mod remote_volumes;
 mod repair;
