@@ -1,7 +1,7 @@
 //! The format of a file of declarations.
 
 use super::{
-    bucket_config, config_file,
+    bucket_config,
     declarations::{
         Declarations, DeclaredAccount, DeclaredBucket, DeclaredIdentity, DeclaredKey, DeclaredUser,
         IdentityFields,
@@ -168,7 +168,7 @@ impl FileParser<'_> {
         ];
         for (field, kind) in CONFIG_FILES {
             let config = table.removable(field, |value| {
-                self.parse_file(value, |text| config_file::parse(&bucket, kind, text))
+                self.parse_file(value, |text| bucket_config::parse(&bucket, kind, text))
             });
             configs.push((kind, config));
         }

@@ -6,7 +6,6 @@
 //! adds the rules for a daemon's start.
 
 mod bucket_config;
-mod config_file;
 mod declarations;
 mod fields;
 mod file;

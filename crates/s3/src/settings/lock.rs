@@ -6,7 +6,7 @@ use crate::{
 };
 use model::{ContainerLock, DefaultRetention, LockMode, Period};
 
-const ROOT: &str = "ObjectLockConfiguration";
+pub(super) const ROOT: &str = "ObjectLockConfiguration";
 
 /// Parses a mode's name.
 pub fn mode(name: &str) -> Option<LockMode> {

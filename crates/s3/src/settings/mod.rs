@@ -3,6 +3,7 @@
 
 mod config;
 pub mod creation;
+pub mod document;
 mod encryption;
 pub mod lock;
 pub mod mirror;
