@@ -31,8 +31,11 @@ pub fn public_apis(
         .into_iter()
         .filter_map(|name| properties::internal(&container.properties, name))
         .any(|text| ContainerAcl::parse(text).is_public());
+    // A website also serves the objects that have a public ACL of their own.
+    let by_website = settings.website.is_some() && (by_policy || honours_acl);
     let apis = [
         ("S3", by_policy || by_acl),
+        ("its website", by_website),
         ("Swift", by_swift_acl && !blocks_swift),
         ("the CDN", cdn::is_enabled(&container.properties) && !blocks_swift),
     ];
