@@ -120,7 +120,7 @@ async fn row(
     Ok(ContainerRow {
         name: name(entry.name.as_str()),
         objects: format_number(entry.live_objects),
-        size: format_bytes(entry.bytes),
+        size: format_bytes(entry.live_bytes),
         link: root_folder(account, entry.name).link("folder", &[]),
         is_public,
     })

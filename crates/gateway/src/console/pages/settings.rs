@@ -20,7 +20,7 @@ use crate::{
 };
 use askama::Template;
 use client::{Container, DocumentKind, ErrorKind, Versioning};
-use model::{Right, units};
+use model::{Right, Sizes, units};
 use s3::settings::S3BucketConfig;
 use serde_json::json;
 use std::num::NonZeroU32;
@@ -100,7 +100,11 @@ fn may_set_versions(request: &UserRequest, bucket: &UserBucket<'_>) -> bool {
     request.may(Right::Write) || bucket.may("s3:PutBucketVersioning", Scope::Bucket)
 }
 
-/// Renders the page.
+fn count_and_size(count: u64, noun: &str, bytes: u64) -> String {
+    format!("{}, {}", format_count(count, noun), format_bytes(bytes))
+}
+
+/// Renders the page, or with `show` the page of one configuration.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?.with_prefix("");
     let container = UserBucket::open(request, &folder).await?;
@@ -120,17 +124,17 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         if shows_versioning { versioning_label(container.versioning) } else { String::new() };
     let shows_lock =
         container.lock.is_some() && !container.denies("s3:GetBucketObjectLockConfiguration");
+    let sizes = Sizes::of(&container);
     let mut facts = FactList::default();
     facts
         .add_text("created", &timestamp(container.created))
         .add_text(
-            "all versions",
-            &format!(
-                "{}, {}",
-                format_count(container.objects, "object"),
-                format_bytes(container.bytes)
-            ),
+            "current objects",
+            &count_and_size(sizes.current_objects, "object", sizes.current_bytes),
         )
+        .add_text("old versions", &count_and_size(sizes.old_versions, "version", sizes.old_bytes))
+        .add_text("incomplete uploads", &format_bytes(sizes.upload_bytes))
+        .add_text("total", &format_bytes(sizes.total_bytes()))
         .add_text("versions", &versioning)
         .add_text("quota", &container.quota.map_or("none".to_owned(), format_bytes))
         .add_name(
