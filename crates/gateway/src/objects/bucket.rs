@@ -8,7 +8,7 @@ use client::{AccountName, Container, ContainerName, DocumentKind, SYSTEM_ACCOUNT
 use model::{IdentityKind, IdentityName};
 use s3::{
     Code,
-    access::{Policy, Principal},
+    access::{Policy, Principal, S3Caller},
     settings::{BucketSettings, S3BucketConfig},
 };
 
@@ -187,4 +187,24 @@ pub fn check_no_archive(container: &Container) -> s3::Result<()> {
         Some(_) => Err(Code::InvalidBucketState.because(message)),
         None => Ok(()),
     }
+}
+
+/// Rejects object lock for a container that keeps no versions.
+pub fn check_lockable(container: &Container) -> s3::Result<()> {
+    if !container.versioning.keeps_versions() {
+        let message = "Object lock requires versioning. Enable versioning on the bucket first.";
+        return Err(Code::InvalidBucketState.because(message));
+    }
+    Ok(())
+}
+
+/// Rejects an Allow for a named principal from a user who was imported from MinIO. MinIO ignores such a statement, so it
+/// must not begin to grant something here.
+pub fn check_policy_author(author: &S3Caller, policy: &Policy) -> s3::Result<()> {
+    if author.follows_minio() && policy.allows_by_name() {
+        let message = "Access Denied: a user who was imported from MinIO can allow only the principal *. \
+            Remove the other statements, or detach the policy minio-rules from the user.";
+        return Err(Code::AccessDenied.because(message));
+    }
+    Ok(())
 }

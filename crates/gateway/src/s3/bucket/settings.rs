@@ -3,7 +3,10 @@
 
 use crate::{
     http::headers,
-    objects::{bucket::check_no_archive, cluster_access::ClusterAccess},
+    objects::{
+        bucket::{check_lockable, check_no_archive, check_policy_author},
+        cluster_access::ClusterAccess,
+    },
     s3::{
         bucket::replication,
         bucket_lookup::{self, S3Bucket},
@@ -16,7 +19,6 @@ use crate::{
 use client::DocumentKind;
 use http::{HeaderMap, StatusCode};
 use s3::{
-    Code,
     access::{AccessRequest, Keys},
     describe,
     lifecycle::LifecycleConfig,
@@ -138,12 +140,7 @@ async fn put_config(
 async fn check_config(call: &S3Call, bucket: &S3Bucket, config: &S3BucketConfig) -> Result<()> {
     match config {
         S3BucketConfig::Policy(policy) => {
-            // MinIO ignores such a statement, so it must not begin to grant something here.
-            if call.caller.follows_minio() && policy.allows_by_name() {
-                let message = "Access Denied: a user who was imported from MinIO can allow only the principal *. \
-                    Remove the other statements, or detach the policy minio-rules from the user.";
-                return Err(Code::AccessDenied.because(message).into());
-            }
+            check_policy_author(&call.caller, policy)?;
             let locks_out = call.header("x-amz-confirm-remove-self-bucket-access")?;
             if locks_out.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
                 return Err(s3::Error::not_implemented("ConfirmRemoveSelfBucketAccess").into());
@@ -176,9 +173,6 @@ async fn put_versioning(
 async fn put_lock(call: &mut S3Call, access: &ClusterAccess, bucket: &S3Bucket) -> Result<()> {
     let lock = lock::from_xml(&call.read_xml().await?)?;
     call.gateway.note_change(&describe::object_lock(lock));
-    if !bucket.container.versioning.keeps_versions() {
-        let message = "Object lock requires versioning. Enable versioning on the bucket first.";
-        return Err(Code::InvalidBucketState.because(message).into());
-    }
+    check_lockable(&bucket.container)?;
     Ok(access.client().lock_container(bucket.account(), bucket.name(), lock).await?)
 }
