@@ -239,7 +239,10 @@ def test_settings_are_obeyed_or_refused(server, tab):
     tab.press("Set expiry")
     tab.says("as they age: 1 object.")
     tab.press("Set the rules")
+    tab.press("Lifecycle rules")
+    tab.page.get_by_text("Edit the document").click()
     expect(tab.page.get_by_role("textbox", name="Lifecycle")).to_contain_text("<Days>30</Days>")
+    tab.press("Settings")
     assert server.cli("container", "show", container)["quota"] == 3 << 29
     assert urllib.request.urlopen(f"{server.daemon.ready()['s3']}/{container}/o").read() == b"for all"
     tab.page.get_by_role("textbox", name="Bucket policy").fill('{"Statement": 1}')

@@ -48,7 +48,7 @@ def test_lifecycle_rules_are_counted_first(s3, bucket, browser):
         s3.get_bucket_lifecycle_configuration(Bucket=bucket)
     confirm()
     assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"][0]["Expiration"] == {"Days": 30}
-    assert browser.post("settings", {"do": "lifecycle", "text": rule("none/", OLD)}).status_code == 303
+    assert "as they age: 0 objects." in ask(browser, do="lifecycle", text=rule("none/", OLD))[0]
 
 
 def test_fewer_versions_are_counted_first(s3, bucket, browser):

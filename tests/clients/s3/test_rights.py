@@ -254,7 +254,7 @@ def actions(w):
         "make a bucket public": (w.empty, {
             "s3": lambda p, box: p.s3("PUT", f"/{box}?policy", public(box)),
             "swift": lambda p, box: p.swift("POST", box, {"X-Container-Read": ".r:*"}),
-            "console": lambda p, box: p.console("POST", "settings", box, do="public"),
+            "console": lambda p, box: p.console("POST", "settings", box, do="public", sure="yes"),
             "native": lambda p, box: p.native(f"container set {box} -p swift:x-container-read=.r:*"),
         }, lambda p, box, reply: w.shows(box, ".r:*") or "s3:GetObject" in w.admin.s3("GET", f"/{box}?policy")),
         "read the keys of temporary URLs": (lambda: w.filled({"X-Container-Meta-Temp-URL-Key": "the-key"}), {

@@ -33,6 +33,11 @@ impl ConsoleError {
         Self::new(ErrorKind::Invalid, &text)
     }
 
+    /// The error for a form that was filled in for an earlier state of a setting.
+    pub fn changed_meanwhile() -> Self {
+        Self::new(ErrorKind::Conflict, "the setting was changed since the page was loaded")
+    }
+
     /// The error for a cluster partition (partition 0) without a responsive leader.
     pub fn outage() -> Self {
         NotReadyError::Unreachable.into()

@@ -58,6 +58,11 @@ impl LifecycleConfig {
         self.minimum_size.or(default).map(MinimumSize::name)
     }
 
+    /// Takes over the minimum size of the `previous` rules, unless these have their own. XML cannot express it.
+    pub fn keep_minimum_size(&mut self, previous: &Self) {
+        self.minimum_size = self.minimum_size.or(previous.minimum_size);
+    }
+
     /// Whether a rule has transitions, even a disabled one.
     pub fn has_transitions(&self) -> bool {
         self.rules.iter().any(|rule| !rule.transitions.is_empty())

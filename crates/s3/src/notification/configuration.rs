@@ -10,7 +10,7 @@ use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
 /// The prefix of a webhook's ARN.
-const ARN: &str = "arn:cairn:sqs:::";
+pub const ARN: &str = "arn:cairn:sqs:::";
 
 const OTHER_DESTINATIONS: [&str; 3] =
     ["TopicConfiguration", "CloudFunctionConfiguration", "EventBridgeConfiguration"];

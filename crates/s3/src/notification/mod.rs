@@ -6,5 +6,5 @@ mod name;
 #[cfg(test)]
 mod tests;
 
-pub use configuration::{NotificationConfig, NotificationRule};
+pub use configuration::{ARN, NotificationConfig, NotificationRule};
 pub use message::{EventSource, signature};

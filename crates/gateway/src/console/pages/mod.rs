@@ -4,6 +4,7 @@ pub mod access;
 pub mod activity;
 pub mod cluster;
 pub mod components;
+pub mod configuration;
 pub mod confirm;
 pub mod delete;
 pub mod error;

@@ -9,6 +9,12 @@ use crate::{
         markup::{Markup, name},
         pages::{
             components::{FactList, crumbs},
+            configuration::{
+                edit,
+                kinds::{self, ConfigKind, LIFECYCLE, POLICY},
+                page as config_page,
+                stored::{self, StoredConfig},
+            },
             confirm::{self, Question},
             replication,
         },
@@ -16,34 +22,18 @@ use crate::{
         reply::{self, HandlerResult, Section},
         request::UserRequest,
     },
-    objects::{bucket::check_no_archive, cluster_access::ClusterAccess, write::quota},
+    objects::{bucket::check_no_archive, write::quota},
 };
 use askama::Template;
 use client::{Container, DocumentKind, ErrorKind, Versioning};
+use http::StatusCode;
 use model::{Right, Sizes, units};
-use s3::settings::S3BucketConfig;
+use s3::settings::kind_of;
 use serde_json::json;
 use std::num::NonZeroU32;
 
 const GIB: u64 = 1 << 30;
 const DAY_SECONDS: u64 = 24 * 3600;
-
-/// The bucket configurations that the page edits: form field, heading and kind.
-const EDITABLE_CONFIGS: [(&str, &str, DocumentKind); 3] = [
-    ("policy", "Bucket policy (JSON)", DocumentKind::Policy),
-    ("lifecycle", "Lifecycle rules (XML)", DocumentKind::Lifecycle),
-    ("cors", "CORS (XML)", DocumentKind::Cors),
-];
-
-/// The actions that read, set and remove one of the editable configurations.
-fn actions(kind: DocumentKind) -> [&'static str; 3] {
-    const PUT_LIFECYCLE: &str = "s3:PutLifecycleConfiguration";
-    match kind {
-        DocumentKind::Lifecycle => ["s3:GetLifecycleConfiguration", PUT_LIFECYCLE, PUT_LIFECYCLE],
-        DocumentKind::Cors => ["s3:GetBucketCORS", "s3:PutBucketCORS", "s3:PutBucketCORS"],
-        _ => ["s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy"],
-    }
-}
 
 #[derive(Template)]
 #[template(path = "settings.html")]
@@ -63,14 +53,31 @@ struct SettingsPage {
     versionings: Vec<(String, bool)>,
     quota: String,
     policies: Vec<(String, bool)>,
-    /// The editors of the bucket configurations that the user may read and set.
-    documents: Vec<ConfigEditor>,
+    /// The configurations with forms that the user may read and set.
+    configs: Vec<ConfigRow>,
+    offers_expiry: bool,
+    /// `None` unless the user may read and set the bucket policy.
+    policy_editor: Option<PolicyEditor>,
 }
 
-struct ConfigEditor {
-    field: &'static str,
+struct ConfigRow {
     heading: &'static str,
+    link: String,
+    summary: String,
+}
+
+struct PolicyEditor {
     text: String,
+    seen: String,
+}
+
+fn policy_editor(bucket: &UserBucket<'_>) -> PolicyEditor {
+    match StoredConfig::read(bucket, &POLICY) {
+        Ok(policy) => PolicyEditor { seen: policy.fingerprint(), text: policy.text },
+        Err(error) => {
+            PolicyEditor { seen: StoredConfig::default().fingerprint(), text: error.text }
+        }
+    }
 }
 
 fn versioning_label(versioning: Versioning) -> String {
@@ -108,6 +115,9 @@ fn count_and_size(count: u64, noun: &str, bytes: u64) -> String {
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?.with_prefix("");
     let container = UserBucket::open(request, &folder).await?;
+    if let Some(shown) = request.query.non_empty("show") {
+        return config_page::render(request, &container, ConfigKind::named(shown)?, None);
+    }
     let may = |action| container.may(action, Scope::Bucket);
     // An admin whom the bucket's policy denies everything can still replace that policy.
     if !may("s3:GetBucketPolicy") {
@@ -152,17 +162,16 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         .add_text("locks", if shows_lock { "objects can be locked" } else { "" })
         .add_text("public", &publicity);
 
-    let text = |(field, heading, kind): (_, _, DocumentKind)| {
-        let stored =
-            container.documents.get(&kind).map(|_| settings.render(kind, &container.account));
-        ConfigEditor {
-            field,
-            heading,
-            text: stored
-                .map(|text| text.unwrap_or_else(|error| error.message.into()))
-                .unwrap_or_default(),
+    let mut configs = Vec::new();
+    for kind in kinds::ALL {
+        if kind.form.is_some() && kind.is_editable(&container) {
+            configs.push(ConfigRow {
+                heading: kind.heading,
+                link: folder.link("settings", &[("show", kind.name)]),
+                summary: stored::summary(&container, kind),
+            });
         }
-    };
+    }
     let page = SettingsPage {
         crumbs: crumbs(folder.breadcrumbs()),
         title: name(folder.container.as_str()),
@@ -187,85 +196,92 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .iter()
             .map(|option| (option.name.to_string(), Some(&option.name) == policy))
             .collect(),
-        documents: EDITABLE_CONFIGS
-            .into_iter()
-            .filter(|(.., kind)| actions(*kind).into_iter().take(2).all(may))
-            .map(text)
-            .collect(),
+        configs,
+        offers_expiry: LIFECYCLE.is_editable(&container)
+            && !container.documents.contains_key(&DocumentKind::Lifecycle),
+        policy_editor: POLICY.is_editable(&container).then(|| policy_editor(&container)),
         folder,
     };
     reply::page(Section::Files, "Settings", &page)
 }
 
-/// Changes one setting, or asks first if that would delete or publish objects.
+/// Changes one setting, or asks first if that would delete, publish or lock objects.
 pub async fn change(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?;
-    let container = UserBucket::open(request, &folder).await?;
-    let update = request.client().update_container(&folder.account, &folder.container);
-    let result = async {
-        let update = match request.text("do") {
-            "versions" => {
-                check_no_archive(&container)?;
-                let chosen = versioning_options(&container)
-                    .into_iter()
-                    .find(|mode| versioning_label(*mode) == request.text("versions"));
-                let chosen = chosen.ok_or_else(changed_meanwhile)?;
-                // The metadata nodes reject a user who may not set the mode, and write the audit line.
-                if may_set_versions(request, &container)
-                    && !confirm::is_confirmed(request)
-                    && let Some(question) =
-                        confirm::for_versioning(request, &container, chosen).await?
-                {
-                    return Ok(Some(question));
-                }
-                update.versioning(chosen)
-            }
-            "quota" => update.quota(request.query.non_empty("quota").map(parse_quota).transpose()?),
-            "storage" => update.policy(request.optional("storage")?),
-            "public" if container.documents.contains_key(&DocumentKind::Policy) => {
-                return Err(changed_meanwhile());
-            }
-            "expire" if container.documents.contains_key(&DocumentKind::Lifecycle) => {
-                return Err(changed_meanwhile());
-            }
-            "public" => {
-                return put_config(
-                    request,
-                    &container,
-                    DocumentKind::Policy,
-                    &public_read_policy(&container)?,
-                )
-                .await;
-            }
-            "expire" => {
-                return put_config(
-                    request,
-                    &container,
-                    DocumentKind::Lifecycle,
-                    &expiry_rule(parse_days(request.text("days"))?),
-                )
-                .await;
-            }
-            other => {
-                let editable = EDITABLE_CONFIGS.into_iter().find(|(field, ..)| *field == other);
-                let (.., kind) = editable
-                    .ok_or_else(|| ConsoleError::invalid("the form has no valid setting"))?;
-                return put_config(request, &container, kind, request.text("text").trim()).await;
-            }
-        };
-        update.await?;
-        Ok(None)
+    let bucket = UserBucket::open(request, &folder).await?;
+    let kind = match request.text("do") {
+        "versions" | "quota" | "storage" => None,
+        "public" => Some(&POLICY),
+        "expire" => Some(&LIFECYCLE),
+        "rule" | "remove" => Some(ConfigKind::named(request.text("show"))?),
+        other => Some(ConfigKind::named(other)?),
     };
-    let result = Box::pin(result).await;
+    let result = match kind {
+        Some(kind) => Box::pin(change_config(request, &bucket, kind)).await,
+        None => Box::pin(update_container(request, &bucket)).await,
+    };
     request.gateway.invalidate_container(&folder.account, &folder.container);
-    match result? {
-        Some(question) => confirm::ask(request, &folder, question),
-        None => reply::redirect(&folder.link("settings", &[])),
+    match (result, kind) {
+        (Ok(Some(question)), _) => confirm::ask(request, &folder, question),
+        (Ok(None), _) => {
+            // Without a list of rules, the page of the form would look as it did before.
+            let has_list = kind.and_then(|kind| kind.form).is_some_and(|form| form.is_list);
+            let shown = if has_list { request.text("show") } else { "" };
+            reply::redirect(&folder.link("settings", &[("show", shown)]))
+        }
+        (Err(error), Some(kind))
+            if error.kind == ErrorKind::Invalid && kind.is_editable(&bucket) =>
+        {
+            let page = config_page::render(request, &bucket, kind, Some(&error))?;
+            Ok(page.with_status(StatusCode::BAD_REQUEST))
+        }
+        (Err(error), _) => Err(error),
     }
 }
 
-fn changed_meanwhile() -> ConsoleError {
-    ConsoleError::new(ErrorKind::Conflict, "the setting was changed since the page was loaded")
+async fn update_container(
+    request: &UserRequest,
+    bucket: &UserBucket<'_>,
+) -> Result<Option<Question>> {
+    let update = request.client().update_container(&bucket.account, &bucket.name);
+    let update = match request.text("do") {
+        "versions" => {
+            check_no_archive(bucket)?;
+            let chosen = versioning_options(bucket)
+                .into_iter()
+                .find(|mode| versioning_label(*mode) == request.text("versions"));
+            let chosen = chosen.ok_or_else(ConsoleError::changed_meanwhile)?;
+            // The metadata nodes reject a user who may not set the mode, and write the audit line.
+            if may_set_versions(request, bucket)
+                && !confirm::is_confirmed(request)
+                && let Some(question) = confirm::for_versioning(request, bucket, chosen).await?
+            {
+                return Ok(Some(question));
+            }
+            update.versioning(chosen)
+        }
+        "quota" => update.quota(request.query.non_empty("quota").map(parse_quota).transpose()?),
+        _ => update.policy(request.optional("storage")?),
+    };
+    update.await?;
+    Ok(None)
+}
+
+async fn change_config(
+    request: &UserRequest,
+    bucket: &UserBucket<'_>,
+    kind: &ConfigKind,
+) -> Result<Option<Question>> {
+    let exists = kind_of(kind.setting).is_some_and(|kind| bucket.documents.contains_key(&kind));
+    let text = match request.text("do") {
+        "rule" => return edit::set_rule(request, bucket, kind).await,
+        "remove" => return edit::remove_rule(request, bucket, kind).await.map(|()| None),
+        "public" | "expire" if exists => return Err(ConsoleError::changed_meanwhile()),
+        "public" => public_read_policy(bucket)?,
+        "expire" => expiry_rule(parse_days(request.text("days"))?),
+        _ => request.text("text").trim().to_owned(),
+    };
+    edit::set_document(request, bucket, kind, &text).await
 }
 
 /// Parses a quota. The default unit is GiB.
@@ -299,56 +315,6 @@ fn expiry_rule(days: NonZeroU32) -> String {
         "<LifecycleConfiguration><Rule><ID>expiry</ID><Filter/><Status>Enabled</Status>\
          <Expiration><Days>{days}</Days></Expiration></Rule></LifecycleConfiguration>"
     )
-}
-
-/// Stores a bucket configuration, or removes it if `text` is empty. The metadata nodes accept this only from gateways.
-/// Returns a question instead if the user has to confirm the change.
-async fn put_config(
-    request: &UserRequest,
-    bucket: &UserBucket<'_>,
-    kind: DocumentKind,
-    text: &str,
-) -> Result<Option<Question>> {
-    let [_, set, remove] = actions(kind);
-    let action = if text.is_empty() { remove } else { set };
-    bucket.require(action, Scope::Bucket)?;
-    let config = match text {
-        "" => None,
-        text => Some(S3BucketConfig::parse(kind, text.as_bytes(), &bucket.account)?),
-    };
-    if matches!(&config, Some(S3BucketConfig::Lifecycle(rules)) if rules.has_transitions()) {
-        bucket.require("cairn:ChangePolicies", Scope::All)?;
-    }
-    if !confirm::is_confirmed(request) {
-        let question = match (&config, kind) {
-            (Some(S3BucketConfig::Policy(policy)), _) => {
-                // A policy that is going to be rejected needs no question.
-                let checked = policy.check_for_bucket(&bucket.name);
-                match checked.and_then(|()| bucket.settings.check_new_policy(policy)) {
-                    Ok(()) => confirm::for_policy(request, bucket, Some(policy)),
-                    Err(_) => None,
-                }
-            }
-            (None, DocumentKind::Policy) => confirm::for_policy(request, bucket, None),
-            (Some(S3BucketConfig::Lifecycle(rules)), _) => {
-                Box::pin(confirm::for_lifecycle(request, bucket, rules)).await?
-            }
-            _ => None,
-        };
-        if question.is_some() {
-            return Ok(question);
-        }
-    }
-    let access = ClusterAccess::of_gateway(&request.gateway);
-    let result: Result<()> = match &config {
-        None => {
-            request.gateway.note_change(&s3::describe::configuration(kind, None));
-            access.client().put_document(bucket, kind, None).await.map_err(Into::into)
-        }
-        Some(config) => access.put_bucket_config(bucket, &bucket.settings, config).await,
-    };
-    bucket.audit(action, (None, None), result.as_ref().err());
-    result.map(|()| None)
 }
 
 #[cfg(test)]

@@ -41,6 +41,8 @@ pub(super) fn native_rule(protocol: Protocol, action: &'static str) -> Option<Na
         (_, "GetBucketPolicy" | "PutBucketPolicy" | "DeleteBucketPolicy") if is_console => AsInS3,
         (_, "GetLifecycleConfiguration" | "PutLifecycleConfiguration") if is_console => AsInS3,
         (_, "GetBucketCORS" | "PutBucketCORS") if is_console => AsInS3,
+        (_, "GetBucketNotification" | "PutBucketNotification") if is_console => AsInS3,
+        (_, "GetEncryptionConfiguration" | "PutEncryptionConfiguration") if is_console => AsInS3,
         (_, name) => match name {
             "GetObjectTagging" | "GetObjectAcl" | "GetObjectRetention" | "GetObjectLegalHold" => {
                 FilteredFrom("s3:GetObject")

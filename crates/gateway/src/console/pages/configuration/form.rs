@@ -1,0 +1,100 @@
+//! Converts between the XML of a rule and the fields of a form.
+
+use super::tree;
+use crate::http::query::Query;
+use s3::xml::XmlElement;
+
+/// The value and the label of each choice.
+type Choices = &'static [(&'static str, &'static str)];
+
+/// How a field is entered.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Input {
+    /// One line, in which spaces count.
+    Text,
+    Number,
+    /// Several values, with spaces or commas between them.
+    Words,
+    Checkboxes(Choices),
+    Select(Choices),
+    /// One of the webhooks that the account may use.
+    Webhook,
+}
+
+/// A field of a form. An empty field leaves its element out.
+pub struct Field {
+    /// The path of the element within the rule, and the name of the field in a request.
+    pub path: &'static str,
+    pub label: &'static str,
+    pub placeholder: &'static str,
+    pub input: Input,
+}
+
+fn is_separator(character: char) -> bool {
+    character == ',' || character.is_whitespace()
+}
+
+impl Field {
+    /// The value and the label of each choice; empty for a field in which the user types.
+    pub fn choices<'a>(&self, webhooks: &[&'a str]) -> Vec<(&'a str, &'a str)> {
+        match self.input {
+            Input::Checkboxes(choices) | Input::Select(choices) => choices.to_vec(),
+            Input::Webhook => webhooks.iter().map(|name| (*name, *name)).collect(),
+            Input::Text | Input::Number | Input::Words => Vec::new(),
+        }
+    }
+
+    /// Whether a browser would send a value back unchanged.
+    fn can_show(&self, value: &str, webhooks: &[&str]) -> bool {
+        match self.input {
+            Input::Text | Input::Number => !value.contains(char::is_control),
+            Input::Words => !value.is_empty() && !value.contains(is_separator),
+            _ => self.choices(webhooks).iter().any(|(choice, _)| *choice == value),
+        }
+    }
+}
+
+/// The form for one rule of a configuration.
+pub struct RuleForm {
+    /// The name of the document's root element.
+    pub root: &'static str,
+    /// The name of a rule's element.
+    pub rule: &'static str,
+    /// Whether a document can have more than one rule.
+    pub is_list: bool,
+    pub fields: &'static [Field],
+    /// Rearranges a rule of S3 so that the paths of the fields apply.
+    pub to_fields: fn(&mut XmlElement),
+    /// The reverse of `to_fields`.
+    pub to_rule: fn(&mut XmlElement),
+}
+
+impl RuleForm {
+    /// The values of the fields for a stored rule; `None` if the form would lose a part of the rule.
+    pub fn values_of(&self, rule: &XmlElement, webhooks: &[&str]) -> Option<XmlElement> {
+        let mut values = rule.clone();
+        (self.to_fields)(&mut values);
+        let mut shown = 0;
+        for field in self.fields {
+            let texts = tree::texts(&values, field.path);
+            shown += texts.into_iter().filter(|text| field.can_show(text, webhooks)).count();
+        }
+        (shown == tree::count_leaves(&values)).then_some(values)
+    }
+
+    /// The values of the fields in a request.
+    pub fn sent_values(&self, query: &Query) -> XmlElement {
+        let mut values = tree::element(self.rule);
+        for field in self.fields {
+            let sent = query.all(field.path);
+            let texts: Vec<&str> = match field.input {
+                Input::Words => sent.flat_map(|text| text.split(is_separator)).collect(),
+                _ => sent.collect(),
+            };
+            for text in texts.into_iter().filter(|text| !text.is_empty()) {
+                tree::insert(&mut values, field.path, text);
+            }
+        }
+        values
+    }
+}
