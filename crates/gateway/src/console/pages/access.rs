@@ -55,6 +55,7 @@ struct KeyRow {
     created: String,
     expires: Option<String>,
     has_expired: bool,
+    last_used: Option<String>,
     action: String,
 }
 
@@ -150,6 +151,7 @@ pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<M
     let row = |details: AccessKeyDetails| KeyRow {
         created: timestamp(details.key.created),
         expires: details.expires.map(timestamp_seconds),
+        last_used: details.last_used.map(timestamp_seconds),
         has_expired: details.has_expired(request.gateway.env.now_seconds()),
         action: action(details.key.id.as_str()),
         key: details.key,
