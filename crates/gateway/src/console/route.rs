@@ -92,6 +92,8 @@ routes! {
 
     GET "access" User access::show,
     POST "key" User access::change_key,
+    GET "bucket-key" User access::bucket_key::show,
+    POST "bucket-key" User access::bucket_key::create,
     POST "temporary-key" User access::temporary_key,
     GET "user" User user::show,
     POST "user" User user::change,

@@ -1,5 +1,7 @@
 //! Users and access keys. Operators see all users; every user sees their own keys.
 
+pub mod bucket_key;
+
 use crate::{
     console::{
         failure::{ConsoleError, Result},
@@ -47,6 +49,7 @@ struct UserRow {
 #[template(path = "keys.html")]
 struct KeyList {
     create: String,
+    bucket_key: String,
     keys: Vec<KeyRow>,
 }
 
@@ -67,6 +70,10 @@ struct NewAccessKeyPage<'a> {
     secret: &'a str,
     url: &'a str,
     region: &'a str,
+    /// The only bucket that the key reaches; empty if the key has all rights of its user.
+    bucket: &'a str,
+    /// What a key for one bucket may do, and until when.
+    limits: Option<Markup>,
 }
 
 #[derive(Template)]
@@ -156,7 +163,11 @@ pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<M
         action: action(details.key.id.as_str()),
         key: details.key,
     };
-    Ok(Markup::of(&KeyList { create: action(""), keys: keys.into_iter().map(row).collect() }))
+    Ok(Markup::of(&KeyList {
+        create: action(""),
+        bucket_key: link("bucket-key", &[("user", &user.to_string())]),
+        keys: keys.into_iter().map(row).collect(),
+    }))
 }
 
 /// Creates an access key.
@@ -206,6 +217,8 @@ pub async fn change_key(request: &UserRequest) -> HandlerResult {
                 secret: secret.reveal(),
                 url: &url,
                 region,
+                bucket: "",
+                limits: None,
             };
             return reply::page(Section::Access, "New access key", &key);
         }

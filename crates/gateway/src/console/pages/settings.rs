@@ -56,6 +56,7 @@ struct SettingsPage {
     /// The configurations with forms that the user may read and set.
     configs: Vec<ConfigRow>,
     offers_expiry: bool,
+    offers_key: bool,
     /// `None` unless the user may read and set the bucket policy.
     policy_editor: Option<PolicyEditor>,
 }
@@ -197,6 +198,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .map(|option| (option.name.to_string(), Some(&option.name) == policy))
             .collect(),
         configs,
+        offers_key: request.user.caller.session().is_none()
+            && folder.account == request.own_account()?,
         offers_expiry: LIFECYCLE.is_editable(&container)
             && !container.documents.contains_key(&DocumentKind::Lifecycle),
         policy_editor: POLICY.is_editable(&container).then(|| policy_editor(&container)),

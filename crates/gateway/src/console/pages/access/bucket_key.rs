@@ -1,0 +1,114 @@
+//! An access key that reaches one bucket, and expires.
+
+use super::{NewAccessKeyPage, s3_url};
+use crate::console::{
+    bucket::UserBucket,
+    failure::{ConsoleError, Result},
+    format::{sentence, timestamp_seconds},
+    links::{Folder, link},
+    markup::{Markup, name, prose},
+    reply::{self, HandlerResult, Section},
+    request::{DEFAULT_ACCOUNT, UserRequest},
+};
+use askama::Template;
+use client::{AccessKeyId, ErrorKind, SecretKey, UserName};
+use s3::access::{BucketAccess, bucket_key_policy};
+
+const DAY_SECONDS: u64 = 24 * 3600;
+const SUGGESTED_DAYS: &str = "90";
+const MAX_DAYS: u64 = 36_500;
+
+#[derive(Template)]
+#[template(path = "access/bucket_key.html")]
+struct BucketKeyPage<'a> {
+    user: Markup,
+    action: String,
+    bucket: &'a str,
+    may_write: bool,
+    days: &'a str,
+    error: Option<Markup>,
+}
+
+/// Renders the form.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    render(request, None)
+}
+
+/// Creates the key and shows its secret, or shows the form again with an error.
+pub async fn create(request: &UserRequest) -> HandlerResult {
+    match Box::pin(create_key(request)).await {
+        Err(error) if matches!(error.kind, ErrorKind::Invalid | ErrorKind::NotFound) => {
+            let (status, ..) = error.presentation();
+            Ok(render(request, Some(&error))?.with_status(status))
+        }
+        outcome => outcome,
+    }
+}
+
+fn owner(request: &UserRequest) -> Result<UserName> {
+    Ok(request.optional::<UserName>("user")?.unwrap_or_else(|| request.user.name.clone()))
+}
+
+fn render(request: &UserRequest, error: Option<&ConsoleError>) -> HandlerResult {
+    let user = owner(request)?.to_string();
+    let page = BucketKeyPage {
+        user: name(&user),
+        action: link("bucket-key", &[("user", user.as_str())]),
+        bucket: request.text("container"),
+        may_write: request.text("rights") == "write",
+        days: request.query.get("days").unwrap_or(SUGGESTED_DAYS),
+        error: error.map(|error| prose(&sentence(&error.text))),
+    };
+    reply::page(Section::Access, "New key for one bucket", &page)
+}
+
+/// The end of the key in seconds since 1970; `None` if the field is empty.
+fn expiry(request: &UserRequest) -> Result<Option<u64>> {
+    let Some(text) = request.query.non_empty("days") else { return Ok(None) };
+    match text.trim().parse::<u64>() {
+        Ok(days @ 1..=MAX_DAYS) => Ok(Some(request.gateway.env.now_seconds() + days * DAY_SECONDS)),
+        _ => Err(ConsoleError::invalid(format!(
+            "enter 1 to {MAX_DAYS} days, or nothing for a key that never expires"
+        ))),
+    }
+}
+
+async fn create_key(request: &UserRequest) -> HandlerResult {
+    let user = owner(request)?;
+    let expires = expiry(request)?;
+    let (access, verbs) = match request.text("rights") {
+        "read" => (BucketAccess::Read, "reading"),
+        "write" => (BucketAccess::ReadWrite, "reading and writing"),
+        _ => return Err(ConsoleError::invalid("choose the rights of the key")),
+    };
+    let folder = Folder {
+        account: user.account().cloned().map_or_else(|| DEFAULT_ACCOUNT.parse(), Ok)?,
+        container: request.text("container").trim().parse()?,
+        prefix: String::new(),
+    };
+    let bucket = folder.container.as_str();
+    s3::route::check_bucket_name(bucket)?;
+    // A mistyped name would give a key that reaches nothing.
+    UserBucket::open(request, &folder).await?;
+    let policy = bucket_key_policy(&folder.container, access)?;
+    let id = AccessKeyId::generate(request.gateway.env.random_bytes());
+    let secret = SecretKey::generate(request.gateway.env.random_bytes());
+    let keys = request.client().access_keys();
+    keys.create_with_expiry(&user, &id, &secret, Some(policy), expires).await?;
+    let end = match expires {
+        Some(time) => format!("expires on {}", timestamp_seconds(time)),
+        None => "never expires".to_owned(),
+    };
+    let limits = format!("The key is limited to {verbs} in the bucket {bucket}, and {end}.");
+    let url = s3_url(request);
+    let page = NewAccessKeyPage {
+        user: name(&user.to_string()),
+        id: id.as_str(),
+        secret: secret.reveal(),
+        url: &url,
+        region: &request.gateway.config.s3.region,
+        bucket,
+        limits: Some(prose(&limits)),
+    };
+    reply::page(Section::Access, "New access key", &page)
+}
