@@ -17,3 +17,4 @@ pub(crate) mod replication;
 pub(crate) mod revision;
 pub(crate) mod small;
 pub(crate) mod upload;
+pub(crate) mod writer;

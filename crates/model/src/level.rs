@@ -134,5 +134,8 @@ pub const GATEWAY_WORKERS: u32 = 13;
 /// The feature level from which a container records the times for which permanent deletions have removed its history.
 pub const LOST_HISTORY: u32 = 13;
 
+/// The feature level from which versions and delete markers record their writer.
+pub const WRITERS: u32 = 13;
+
 /// The feature level of stored remotes, account mirrors and fences, and from which a replica follows its source's settings.
 pub const SITES: u32 = 13;

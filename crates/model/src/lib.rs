@@ -77,6 +77,7 @@ pub use data::revision::{
 };
 pub use data::small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
 pub use data::upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
+pub use data::writer::{AuthoredEntry, Authorship, VersionEdit, Writer, WriterKind};
 pub use error::{Error, ErrorKind, Subject};
 pub use error_condition::{ErrorCondition, ReplicaRefusal};
 pub use iam::{
