@@ -53,6 +53,9 @@ pub const ATTEMPT_LIFETIME: std::time::Duration = std::time::Duration::from_secs
 /// The binary header in which a link or a snapshot names its source, for the audit log.
 pub const COPY_OF_HEADER: &str = "x-cairn-copy-of-bin";
 
+/// The binary header in which a gateway names the client that it writes for, as an encoded [`model::Writer`].
+pub const WRITER_HEADER: &str = "x-cairn-writer-bin";
+
 /// Messages, clients and servers of protocol version 1.
 pub mod v1 {
     #![allow(clippy::all)]

@@ -1,7 +1,7 @@
 //! Log entries and their encoding.
 
 use crate::{Command, Fatal, ImportBody, VersionPayload};
-use model::{Error, ErrorKind, RequestId, Subject, clock::ClockJump, level};
+use model::{Error, ErrorKind, RequestId, Subject, Writer, clock::ClockJump, level};
 use serde::{Deserialize, Serialize};
 
 /// The largest encoded entry.
@@ -9,6 +9,9 @@ pub const MAX_ENTRY_BYTES: usize = 256 * 1024;
 
 /// Most entries have fewer bytes than this apart from inline data, and are encoded without a second allocation.
 const TYPICAL_ENTRY_BYTES: usize = 768;
+
+/// The first byte of an entry with a writer. The writer follows, and then an entry of format 2, 3 or 4.
+const WRITER_FORMAT: u8 = 5;
 
 /// A command with the time and the request id that its proposer gave it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +27,9 @@ pub struct Entry {
     pub jump: Option<ClockJump>,
     /// The log time after which the command is rejected. Entries below feature level 13 do not carry it.
     pub expires: Option<u64>,
+    /// The sender of a command that [records one](Command::records_writer). Entries below feature level 13 do not
+    /// carry it.
+    pub writer: Option<Writer>,
     /// The client's idempotency key, under which the reply is stored.
     pub request: Option<RequestId>,
     pub command: Command,
@@ -52,6 +58,24 @@ impl Command {
             _ => 0,
         }
     }
+
+    /// Whether the command adds a revision, or changes a version in place, in the name of its sender.
+    pub fn records_writer(&self) -> bool {
+        match self {
+            Self::Commit(_)
+            | Self::StoreObject(_)
+            | Self::CompleteUpload(_)
+            | Self::DeleteObject(_)
+            | Self::RemoveObject(_)
+            | Self::DescribeObject(_)
+            | Self::UpdateObject(_)
+            | Self::LockObject(_)
+            | Self::Truncate(_)
+            | Self::Drain(_) => true,
+            Self::WithinQuota(within) => within.command.records_writer(),
+            _ => false,
+        }
+    }
 }
 
 impl Entry {
@@ -70,7 +94,14 @@ impl Entry {
             return Err(Error::invalid(message));
         }
         let encoded = EntryBody { time: self.time, request: self.request, command: &self.command };
-        let buffer = Vec::with_capacity(TYPICAL_ENTRY_BYTES + self.command.inline_data_bytes());
+        let failed =
+            |e: postcard::Error| Error::internal(format!("a command cannot be encoded: {e}"));
+        let mut buffer = Vec::with_capacity(TYPICAL_ENTRY_BYTES + self.command.inline_data_bytes());
+        if let Some(writer) = &self.writer
+            && level >= level::WRITERS
+        {
+            buffer = postcard::to_io(&(WRITER_FORMAT, writer), buffer).map_err(failed)?;
+        }
         let lifetime = self.expires.map(|expires| expires.saturating_sub(self.time));
         let bytes = match (lifetime, self.jump) {
             (Some(lifetime), jump) if level >= level::EXPIRING_ENTRIES => {
@@ -82,8 +113,7 @@ impl Entry {
             _ if level >= level::VERSIONS => postcard::to_io(&(2u8, self.ahead, encoded), buffer),
             _ => postcard::to_io(&(1u8, encoded), buffer),
         };
-        let bytes =
-            bytes.map_err(|e| Error::internal(format!("a command cannot be encoded: {e}")))?;
+        let bytes = bytes.map_err(failed)?;
         if bytes.len() > MAX_ENTRY_BYTES {
             return Err(Error::new(
                 ErrorKind::Exhausted,
@@ -102,9 +132,17 @@ impl Entry {
     /// Reads an entry back. Any bytes that `encode` cannot have written are fatal.
     pub fn decode(index: u64, bytes: &[u8]) -> Result<Self, Fatal> {
         let fail = |reason: String| Fatal::Entry { reason };
+        let (writer, bytes) = match bytes {
+            [WRITER_FORMAT, rest @ ..] => {
+                let (writer, rest) =
+                    postcard::take_from_bytes::<Writer>(rest).map_err(|e| fail(e.to_string()))?;
+                (Some(writer), rest)
+            }
+            _ => (None, bytes),
+        };
         let (format, body) = bytes.split_first().ok_or_else(|| fail("it is empty".into()))?;
         let clock = match format {
-            1 => Ok((0, None, None, body)),
+            1 if writer.is_none() => Ok((0, None, None, body)),
             2 => postcard::take_from_bytes(body).map(|(ahead, rest)| (ahead, None, None, rest)),
             3 => postcard::take_from_bytes(body)
                 .map(|((ahead, jump), rest)| (ahead, Some(jump), None, rest)),
@@ -120,6 +158,6 @@ impl Entry {
             return Err(fail(format!("{} bytes follow it", rest.len())));
         }
         let expires = lifetime.map(|lifetime: u64| time.saturating_add(lifetime));
-        Ok(Self { index, time, ahead, jump, expires, request, command })
+        Ok(Self { index, time, ahead, jump, expires, writer, request, command })
     }
 }

@@ -41,7 +41,7 @@ use crate::{
     txn::{Changes, Txn},
 };
 use kvstore::{Change, Read};
-use model::{Protection, level};
+use model::{Protection, Writer, level};
 
 /// The changes and the reply of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,6 +60,8 @@ pub(crate) struct ApplyContext<'a> {
     index: u64,
     /// The clock of the leader that proposed the entry.
     clock: u64,
+    /// The entry's sender, if revisions record their writer.
+    writer: Option<Writer>,
 }
 
 impl ApplyContext<'_> {
@@ -135,7 +137,8 @@ pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fa
     let previous = partition.log_time;
     partition.log_time = previous.max(entry.time);
     let clock = entry.time.saturating_sub(entry.ahead);
-    let mut cx = ApplyContext { txn: Txn::new(view), partition, index: entry.index, clock };
+    let writer = if level >= level::WRITERS { entry.writer.clone() } else { None };
+    let mut cx = ApplyContext { txn: Txn::new(view), partition, index: entry.index, clock, writer };
     // An entry that another has overtaken carries an outdated clock.
     if entry.time >= previous {
         cx.observe_clock(previous, entry.jump);

@@ -58,9 +58,9 @@ pub use job::{due_jobs, events, jobs, jobs_of};
 pub use members::{invalid_token, members, token};
 pub(crate) use object::extents_of;
 pub use object::{
-    ExtentOutline, VersionOutline, blob_owner, data_modified, find_chunk, has_mirror_hash,
-    has_tombstone, list_extents, locate, locate_any, locate_without_parts, metachunks, overhead,
-    resolve_content, show_object,
+    ExtentOutline, VersionOutline, authorship, blob_owner, data_modified, find_chunk,
+    has_mirror_hash, has_tombstone, list_extents, locate, locate_any, locate_without_parts,
+    metachunks, overhead, resolve_content, show_object,
 };
 pub use reconcile::{
     ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, find_metachunk, is_abandoned, judge,

@@ -46,3 +46,4 @@ mod uploads;
 mod users;
 mod versions;
 mod volume_status;
+mod writers;

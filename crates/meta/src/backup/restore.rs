@@ -183,6 +183,7 @@ impl StateEditor {
                 ahead: time - self.now,
                 jump: None,
                 expires: None,
+                writer: None,
                 request: None,
                 command,
             },

@@ -348,20 +348,23 @@ impl Partition {
         request: Option<RequestId>,
         command: state::Command,
     ) -> Result<state::CommandResponse, RequestError> {
-        self.propose_within(clock, None, request, command).await
+        self.propose_within(clock, None, None, request, command).await
     }
 
     /// Like [`Self::propose`], for a command that is rejected once log time has advanced by `lifetime` microseconds.
+    /// The revisions that the command adds or changes record `writer`.
     pub async fn propose_within(
         &self,
         clock: u64,
         lifetime: Option<u64>,
+        writer: Option<model::Writer>,
         request: Option<RequestId>,
         command: state::Command,
     ) -> Result<state::CommandResponse, RequestError> {
         self.check_is_leader()?;
         self.inner.admission.check_log()?;
-        self.await_unless_disk_hangs(true, self.append(clock, lifetime, request, command)).await
+        self.await_unless_disk_hangs(true, self.append(clock, lifetime, writer, request, command))
+            .await
     }
 
     /// Appends a command to the log, and waits for its result.
@@ -369,6 +372,7 @@ impl Partition {
         &self,
         clock: u64,
         lifetime: Option<u64>,
+        writer: Option<model::Writer>,
         request: Option<RequestId>,
         command: state::Command,
     ) -> Result<state::CommandResponse, RequestError> {
@@ -397,7 +401,7 @@ impl Partition {
         let ahead = time.saturating_sub(clock);
         let jump = applied_state.time.clock_jump(clock);
         let expires = lifetime.map(|lifetime| time.saturating_add(lifetime));
-        let entry = state::Entry { index: 0, time, ahead, jump, expires, request, command };
+        let entry = state::Entry { index: 0, time, ahead, jump, expires, writer, request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (reply_to, receiver) = oneshot::channel();
         let pending = PendingCommand {

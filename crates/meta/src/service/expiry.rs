@@ -1,6 +1,6 @@
 //! Attempts that expire. A request that the network has delayed must not overwrite what its client has written since.
 
-use super::Services;
+use super::{Services, sender::Sender};
 use crate::consensus::partition::{Partition, RequestError};
 use model::{Error, RequestId};
 use proto::{ATTEMPT_LIFETIME, CLOCK_TRAILER, EXPIRES_HEADER};
@@ -19,7 +19,7 @@ impl Services {
         let header = request.metadata().get(EXPIRES_HEADER);
         let expires = header.and_then(|value| value.to_str().ok()?.parse().ok());
         let accepts_recent = request.metadata().contains_key(proto::RECENT_READ_HEADER);
-        Self { node: self.node.clone(), expires, accepts_recent }
+        Self { node: self.node.clone(), expires, accepts_recent, sender: Sender::of(request) }
     }
 
     /// Adds the node's clock to the error of an attempt that expires, so that the next attempt has the right time.
@@ -53,7 +53,8 @@ impl Services {
             Some(expires) if !may_be_late(&command) => Some(remaining_lifetime(expires, clock)?),
             _ => None,
         };
-        partition.propose_within(clock, lifetime, request, command).await
+        let writer = command.records_writer().then(|| self.sender.writer());
+        partition.propose_within(clock, lifetime, writer, request, command).await
     }
 }
 

@@ -12,6 +12,7 @@ mod containers;
 mod expiry;
 mod iam;
 pub(crate) mod objects;
+mod sender;
 mod sites;
 
 use crate::{
@@ -20,6 +21,7 @@ use crate::{
 };
 use model::{AccountName, ContainerId, ContainerName, Error, ErrorKind, RequestId, Subject};
 use proto::{LEADER, v1};
+use sender::Sender;
 use state::{Command, CommandResponse, PropertyChanges};
 use tonic::{Status, metadata::MetadataValue};
 
@@ -31,11 +33,13 @@ pub struct Services {
     expires: Option<u64>,
     /// Whether that call accepts a recent view in place of a linearizable one.
     accepts_recent: bool,
+    /// The sender of that call.
+    sender: Sender,
 }
 
 impl Services {
     pub(crate) fn new(node: Node) -> Self {
-        Self { node, expires: None, accepts_recent: false }
+        Self { node, expires: None, accepts_recent: false, sender: Sender::Unknown }
     }
 
     /// The routes of all services of a node.

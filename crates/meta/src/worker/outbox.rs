@@ -193,6 +193,7 @@ mod tests {
             ahead: u64::MAX,
             jump: None,
             expires: None,
+            writer: None,
             request: None,
             command,
         };

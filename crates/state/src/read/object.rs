@@ -18,8 +18,9 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Lookup, Metachunk, Method,
-    Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version, VolumeId, Which,
+    Authorship, BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Lookup,
+    Metachunk, Method, Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version,
+    VolumeId, Which,
 };
 use std::borrow::Cow;
 
@@ -372,6 +373,16 @@ pub fn data_modified(
     version: Version,
 ) -> Result<Option<u64>, Failure> {
     Ok(version::exact(view, container, name, version)?.and_then(|record| record.data_modified))
+}
+
+/// The writers of a revision, if it exists and any were recorded.
+pub fn authorship(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    version: Version,
+) -> Result<Option<Authorship>, Failure> {
+    Ok(version::exact(view, container, name, version)?.and_then(|record| record.authorship))
 }
 
 /// Whether replication has recorded a hash for a version that has none of its own.

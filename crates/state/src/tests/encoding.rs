@@ -41,6 +41,7 @@ fn entries_of(commands: Vec<Command>) -> Vec<Entry> {
         ahead: 0,
         jump: None,
         expires: None,
+        writer: None,
         request: (index % 2 == 0).then_some(RequestId([index as u8; 16])),
         command,
     };
@@ -110,6 +111,7 @@ fn formats_of_later_levels_stay_as_they_are() {
                 ahead: 3,
                 jump: None,
                 expires: None,
+                writer: None,
                 request,
                 command,
             };
@@ -162,7 +164,16 @@ fn an_oversized_entry_is_rejected() {
         let mut page = super::harness::pages(&c, partition.incarnation(&c), &extent).remove(0);
         page.metachunks = extent.metachunks;
         let command = Command::StagePage(Box::new(page));
-        Entry { index: 1, time: START, ahead: 0, jump: None, expires: None, request: None, command }
+        Entry {
+            index: 1,
+            time: START,
+            ahead: 0,
+            jump: None,
+            expires: None,
+            writer: None,
+            request: None,
+            command,
+        }
     };
     assert!(entry(1).encode(0).unwrap().len() <= MAX_ENTRY_BYTES / 8);
     assert_eq!(entry(80).encode(0).unwrap_err().kind, ErrorKind::Exhausted);
@@ -179,6 +190,7 @@ fn an_entry_that_would_not_decode_is_not_proposed() {
         ahead: 0,
         jump: None,
         expires: None,
+        writer: None,
         request: None,
         command,
     };
@@ -194,6 +206,7 @@ fn a_feature_level_that_is_unknown_halts() {
         ahead: 0,
         jump: None,
         expires: None,
+        writer: None,
         request: None,
         command,
     };

@@ -131,6 +131,7 @@ fn a_key_that_an_older_leader_logged_is_applied_as_that_release_does() {
         ahead: 0,
         jump: None,
         expires: None,
+        writer: None,
         request: None,
         command,
     };

@@ -66,6 +66,8 @@ pub(super) struct TestPartition {
     pub(super) jump: Option<model::clock::ClockJump>,
     /// When the next entry expires.
     pub(super) expires: Option<u64>,
+    /// The sender of the next entry.
+    pub(super) writer: Option<model::Writer>,
 }
 
 impl TestPartition {
@@ -77,6 +79,7 @@ impl TestPartition {
             ahead: 0,
             jump: None,
             expires: None,
+            writer: None,
         }
     }
 
@@ -100,6 +103,7 @@ impl TestPartition {
             ahead: self.ahead,
             jump: self.jump.take(),
             expires: self.expires.take(),
+            writer: self.writer.take(),
             request,
             command,
         };

@@ -87,7 +87,16 @@ impl Run {
             self.accepted.extend(name.split(['(', ' ']).next().map(str::to_owned));
         }
         assert_eq!(reply.map_err(|e| e.kind), expected, "{command:?}");
-        self.log.push(Entry { index, time, ahead: 0, jump: None, expires: None, request, command });
+        self.log.push(Entry {
+            index,
+            time,
+            ahead: 0,
+            jump: None,
+            expires: None,
+            writer: None,
+            request,
+            command,
+        });
     }
 
     fn request(&mut self, choice: usize) -> Option<RequestId> {

@@ -192,6 +192,7 @@ fn ten_thousand_metachunks_are_put_read_truncated_discarded_and_deleted() {
             ahead: 0,
             jump: None,
             expires: None,
+            writer: None,
             request: None,
             command: stage(&page),
         };

@@ -10,8 +10,8 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    AccountName, Assembly, BlobId, Checksum, ContainerId, ContentId, Foreign, Hash, Lock,
-    Metachunk, Method, Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId,
+    AccountName, Assembly, Authorship, BlobId, Checksum, ContainerId, ContentId, Foreign, Hash,
+    Lock, Metachunk, Method, Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId,
     Version, clock::is_future,
 };
 use serde::{Deserialize, Serialize};
@@ -67,6 +67,9 @@ pub(crate) struct VersionRecord {
     /// Set if the default retention began while log time was ahead of the clock.
     #[serde(skip)]
     pub(crate) later_retention: Option<LaterRetention>,
+    /// Present in format 3 only.
+    #[serde(skip)]
+    pub(crate) authorship: Option<Authorship>,
 }
 
 /// A default retention as log time counts it. If the clock reaches that start, it may have been behind, so this
@@ -139,7 +142,7 @@ pub(crate) struct ExtentRecord {
 }
 
 impl Record for VersionRecord {
-    const FORMAT: u8 = 2;
+    const FORMAT: u8 = 3;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
         let Some(links) = self.links else {
@@ -158,7 +161,12 @@ impl Record for VersionRecord {
         let has_more = self.overhead > 0 || has_foreign;
         let more = has_more.then_some((self.overhead, foreign));
         let added = (self.owner.is_some() || has_more).then_some((&self.owner, more));
-        postcard::to_extend(&(self, rest, added), vec![2])
+        match &self.authorship {
+            Some(authorship) => {
+                postcard::to_extend(&(self, rest, added, authorship, None::<Reserved>), vec![3])
+            }
+            None => postcard::to_extend(&(self, rest, added), vec![2]),
+        }
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
@@ -180,6 +188,12 @@ impl Record for VersionRecord {
         (self.data_modified, self.later_retention, mirror_hash) = Option::unwrap_or_default(times);
         self.mirror_hash = mirror_hash.map(|(hash, _)| hash);
         (self.copied_pointer, self.owner) = (copied_pointer, owner);
+        if format == 2 {
+            return Ok(rest);
+        }
+        let ((authorship, _), rest) =
+            postcard::take_from_bytes::<(Authorship, Option<Reserved>)>(rest)?;
+        self.authorship = Some(authorship);
         Ok(rest)
     }
 }
@@ -341,6 +355,7 @@ impl VersionRecord {
             data_modified: None,
             mirror_hash: None,
             later_retention: None,
+            authorship: None,
         }
     }
 

@@ -368,6 +368,7 @@ fn append(
     if let Expiry::StopsBeingCurrent(at) = expiry {
         revisions.set_current_until(cx, version, Some(at))?;
     }
+    revisions.record_edit(cx, version)?;
     event::record_write(cx, revisions, EventKind::Stored, version, command.extras.cause.as_ref())?;
     Ok(stored)
 }

@@ -253,6 +253,7 @@ pub(crate) fn lock_object(
         }
         let stored = revisions.stored(version, &record);
         revisions.change(cx, (version, record), None)?;
+        revisions.record_edit(cx, version)?;
         Ok(CommandResponse::Stored(stored))
     })
 }

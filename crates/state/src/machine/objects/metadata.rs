@@ -61,6 +61,7 @@ pub(crate) fn set_metadata(
             let protection = Protection { grants, ..revisions.protection(cx, &changed)? };
             revisions.protect(cx, *version, protection)?;
         }
+        revisions.record_edit(cx, *version)?;
         Ok(CommandResponse::Stored(revisions.stored(*version, record)))
     })
 }
@@ -75,6 +76,7 @@ pub(crate) fn update(
         condition::check_latest(cx, revisions, &command.precondition)?;
         let which = Which::from(command.version);
         let revision = revisions.version(cx, which)?;
+        let (version, _) = revision;
         if command.is_empty() {
             touch(cx, revisions, revision)?;
         } else {
@@ -83,6 +85,7 @@ pub(crate) fn update(
             let expiry = ExpiryChange::of(command.delete_at, revisions, which, &revision);
             apply(cx, revisions, revision, before, after, expiry)?;
         }
+        revisions.record_edit(cx, version)?;
         Ok(CommandResponse::Done)
     })
 }

@@ -195,6 +195,7 @@ pub(crate) fn drain(cx: &mut ApplyContext, command: &Drain) -> Result<CommandRes
             record.body = VersionBody::Drained;
             revisions::data_changed(cx, &mut record);
             revisions.change(cx, (version, record), None)?;
+            revisions.record_edit(cx, version)?;
             revisions.modifies = true;
         }
         Ok(CommandResponse::Done)

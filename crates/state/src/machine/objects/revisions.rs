@@ -15,6 +15,7 @@ mod history;
 mod indexes;
 mod links;
 mod upgrade;
+mod writers;
 
 pub(crate) use find::stored;
 
@@ -240,6 +241,7 @@ impl<'a> ObjectRevisions<'a> {
         mut record: VersionRecord,
         description: Description,
     ) -> Result<(), Fatal> {
+        record.authorship = self.new_authorship(cx);
         if cx.has_revision_links() {
             // An object has at most one null revision, and Swift gives an id to every version that is covered.
             let mut older_null = self.links().null_revision;

@@ -65,6 +65,7 @@ fn truncate_version(
 
     let response = committed(version, &record, &tail);
     revisions.change(cx, (version, record), None)?;
+    revisions.record_edit(cx, version)?;
     event::record_write(cx, revisions, EventKind::Stored, version, None)?;
     revisions.modifies = true;
     Ok(response)

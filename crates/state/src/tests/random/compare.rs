@@ -276,6 +276,7 @@ impl Run {
                 ahead: 0,
                 jump: None,
                 expires: None,
+                writer: None,
                 request: None,
                 command,
             });

@@ -48,9 +48,18 @@ fn the_commands_of_any_pack_fit_into_entries() {
         let mut commands = StorePack::split(&extent, 1, vec![pack_move.clone(); 520], 1);
         assert_eq!(commands.iter().map(|command| command.moves.len()).collect::<Vec<_>>(), counts);
         let command = commands.remove(0).into();
-        Entry { index: 1, time: 1, ahead: 0, jump: None, expires: None, request: None, command }
-            .encode(level::SMALL_OBJECTS)
-            .unwrap();
+        Entry {
+            index: 1,
+            time: 1,
+            ahead: 0,
+            jump: None,
+            expires: None,
+            writer: None,
+            request: None,
+            command,
+        }
+        .encode(level::SMALL_OBJECTS)
+        .unwrap();
     }
 }
 

@@ -1,0 +1,83 @@
+//! The sender of a call, whom versions and delete markers record as their writer.
+
+use super::compat;
+use model::level;
+use std::sync::Arc;
+use tonic::{Request, metadata::MetadataMap};
+use transport::{AdmittedCall, Caller, Claims};
+
+/// Becomes a [`model::Writer`] only if the call writes, so that reads allocate nothing.
+#[derive(Clone)]
+pub(super) enum Sender {
+    User(Arc<Claims>),
+    /// The client that a gateway acts for.
+    Named(model::Writer),
+    Cluster,
+    Unknown,
+}
+
+impl Sender {
+    pub(super) fn of<T>(request: &Request<T>) -> Self {
+        match request.extensions().get::<AdmittedCall>().map(|admitted| &admitted.caller) {
+            Some(Caller::User(claims)) => Self::User(claims.clone()),
+            Some(Caller::Daemon) => Self::of_daemon(request.metadata()),
+            Some(Caller::Anonymous) | None => Self::Unknown,
+        }
+    }
+
+    fn of_daemon(headers: &MetadataMap) -> Self {
+        let Some(header) = headers.get_bin(proto::WRITER_HEADER) else {
+            // An older gateway may act for any client without saying so.
+            let is_older = compat::predates(headers, level::WRITERS);
+            return if is_older { Self::Unknown } else { Self::Cluster };
+        };
+        let Ok(bytes) = header.to_bytes() else { return Self::Unknown };
+        let Ok(encoded) = std::str::from_utf8(&bytes) else { return Self::Unknown };
+        Self::Named(model::Writer::from_encoded(encoded))
+    }
+
+    pub(super) fn writer(&self) -> model::Writer {
+        match self {
+            Self::User(claims) => model::Writer::of(&claims.user, None),
+            Self::Named(writer) => writer.clone(),
+            Self::Cluster => model::Writer::cluster(),
+            Self::Unknown => model::Writer::unknown(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{Right, Role};
+    use tonic::metadata::MetadataValue;
+
+    fn writer(caller: Caller, known_level: u32, header: Option<&[u8]>) -> String {
+        let mut request = Request::new(());
+        request.extensions_mut().insert(AdmittedCall { caller, right: Right::Known });
+        request.metadata_mut().insert(proto::LEVEL_HEADER, known_level.into());
+        if let Some(header) = header {
+            request
+                .metadata_mut()
+                .insert_bin(proto::WRITER_HEADER, MetadataValue::from_bytes(header));
+        }
+        Sender::of(&request).writer().to_string()
+    }
+
+    #[test]
+    fn only_a_daemon_can_name_another_writer() {
+        let header = Some(b"kKEY a:bob".as_slice());
+        let claims =
+            Claims { user: "a:ann".parse().unwrap(), role: Role::Admin, expires: 0, revision: 0 };
+        assert_eq!(writer(Caller::User(Arc::new(claims)), level::WRITERS, header), "a:ann");
+        assert_eq!(writer(Caller::Anonymous, level::WRITERS, header), "unknown");
+        assert_eq!(writer(Caller::Daemon, level::WRITERS, header), "a:bob (key KEY)");
+    }
+
+    #[test]
+    fn only_a_current_daemon_writes_as_the_cluster() {
+        assert_eq!(writer(Caller::Daemon, level::WRITERS, None), "the cluster");
+        assert_eq!(writer(Caller::Daemon, level::WRITERS - 1, None), "unknown");
+        assert_eq!(writer(Caller::Daemon, level::WRITERS, Some(b"u\xff".as_slice())), "unknown");
+    }
+}

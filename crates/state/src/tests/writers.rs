@@ -1,0 +1,100 @@
+//! Revisions record who added them, and who last changed them in place.
+
+use super::{
+    harness::{START, TestPartition},
+    objects::*,
+};
+use crate::{Command, CommandResponse, Entry, read};
+use model::{Authorship, Rules, Version, VersionEdit, Versioning, Which, Writer, level};
+
+const ANN: &str = "kKEY a:ann";
+const ANNS_SESSION: &str = "kKEY a:assumed-role/r/s";
+const BOB: &str = "ua:bob";
+
+fn apply_as(
+    partition: &mut TestPartition,
+    writer: &str,
+    command: impl Into<Command>,
+) -> CommandResponse {
+    let command: Command = command.into();
+    assert!(command.records_writer());
+    partition.writer = Some(Writer::from_encoded(writer));
+    partition.apply_ok(command)
+}
+
+fn store_as(partition: &mut TestPartition, writer: &str) -> Version {
+    let command = partition.build_small_store("o", 10);
+    let CommandResponse::Stored(stored) = apply_as(partition, writer, command) else { panic!() };
+    stored.version
+}
+
+fn authorship(partition: &TestPartition, version: Version) -> Option<Authorship> {
+    read::authorship(&partition.memory, &container(), &object(), version).unwrap()
+}
+
+fn written_by(writer: &str) -> Option<Authorship> {
+    Some(Authorship::new(Writer::from_encoded(writer)))
+}
+
+#[test]
+fn an_entry_has_its_writer_in_a_prefix_from_level_13_on() {
+    let plain = Entry {
+        index: 1,
+        time: START,
+        ahead: 0,
+        jump: None,
+        expires: Some(START + 1),
+        writer: None,
+        request: None,
+        command: touch(None).into(),
+    };
+    let entry = Entry { writer: Some(Writer::cluster()), ..plain.clone() };
+    let prefixed = |bytes: Vec<u8>| [vec![5, 1, b'c'], bytes].concat();
+    let bytes = entry.encode(level::WRITERS).unwrap();
+    assert_eq!(bytes, prefixed(plain.encode(level::WRITERS).unwrap()));
+    assert_eq!(Entry::decode(1, &bytes).unwrap(), entry);
+    assert_eq!(entry.encode(12).unwrap(), plain.encode(12).unwrap());
+    assert!(Entry::decode(1, &prefixed(bytes)).is_err());
+    assert!(Entry::decode(1, &prefixed(plain.encode(1).unwrap())).is_err());
+}
+
+#[test]
+fn a_version_keeps_its_writer_when_it_is_packed_and_covered() {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    let version = store_as(&mut partition, ANN);
+    partition.apply_ok(partition.build_pack(1));
+    let response = apply_as(&mut partition, BOB, remove(Rules::S3, Which::Current));
+    let CommandResponse::Removed(removal) = response else { panic!() };
+    assert_eq!(authorship(&partition, version), written_by(ANN));
+    assert_eq!(authorship(&partition, removal.marker.unwrap().version), written_by(BOB));
+}
+
+#[test]
+fn a_version_records_that_an_older_one_had_been_made_current() {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    let first = store_as(&mut partition, BOB);
+    store_as(&mut partition, BOB);
+    partition.apply_ok(make_current(first, None));
+    let third = store_as(&mut partition, ANN);
+    assert!(authorship(&partition, third).unwrap().replaced_current_link);
+}
+
+#[test]
+fn a_change_in_place_keeps_the_date_of_the_last_other_writer() {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    let version = partition.put(&container(), "o", 10);
+    assert_eq!(authorship(&partition, version), None);
+    let mut edit_as = |writer: &str, command: Command| -> VersionEdit {
+        apply_as(&mut partition, writer, command);
+        let recorded = authorship(&partition, version).unwrap();
+        assert_eq!(recorded.writer, Writer::unknown());
+        let edit = recorded.edit.unwrap();
+        assert_eq!(edit.writer.encoded(), writer);
+        edit
+    };
+    edit_as(ANN, touch(None).into());
+    let anns = edit_as(ANNS_SESSION, update_metadata(Rules::S3, Which::Current).into());
+    assert_eq!(anns.other_writer_date, 0);
+    assert_eq!(edit_as(BOB, touch(None).into()).other_writer_date, anns.date);
+    assert_eq!(edit_as(BOB, discard_data(None).into()).other_writer_date, anns.date);
+}
