@@ -280,6 +280,7 @@ pub use model::{
     AccountUsage, BucketUsage, MAX_USAGE_ROWS, Sizes, SpaceForecast, SpaceMeasurement, SpaceReport,
     SpaceTerm, UsageReport,
 };
+pub use model::{AuthoredEntry, Authorship, VersionEdit, Writer, WriterKind};
 pub use multimd5::Hashers;
 pub use transport::{
     AccessKey, BoxIo, Connect, LocalConnector, PublicKey, SealingKey, SecretError, TcpConnector,

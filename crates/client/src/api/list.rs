@@ -5,7 +5,14 @@ use crate::{
     builder::{DEFAULT_LIMIT, lists},
     rpc::{container_handle::ContainerHandle, metadata::call},
 };
-use model::{AccountName, ContainerName, ListQuery, ListedName, Listing, ObjectEntry};
+use boxed::boxed;
+use futures::{
+    TryStreamExt,
+    stream::{self, BoxStream},
+};
+use model::{
+    AccountName, AuthoredEntry, ContainerName, ListQuery, ListedName, Listing, ObjectEntry,
+};
 use proto::v1::{self, metadata_client::MetadataClient};
 
 impl Client {
@@ -62,24 +69,62 @@ impl ListObjects {
         self
     }
 
-    async fn page(&self) -> Result<Listing<ObjectEntry>, Error> {
-        let request = v1::ListObjectsRequest {
-            account: self.handle.account.to_string(),
-            container: self.handle.container.to_string(),
-            query: Some(self.query.clone().into()),
-        };
-        let route = self.handle.route();
-        let response =
-            call!(self.handle.metadata, route, Read, MetadataClient::list_objects, request).await?;
-        let mut page: Listing<ObjectEntry> = response.try_into()?;
-        if self.query.tags {
-            // Servers of release 0.1 send no tags, so report an empty set.
-            for item in &mut page.items {
-                if let ListedName::Entry(entry) = item {
-                    entry.tags.get_or_insert_default();
-                }
+    /// Returns one page of at most 1,000 entries with their writers. A page before the last may be empty.
+    #[boxed]
+    pub async fn page_with_writers(&self) -> Result<Listing<AuthoredEntry>, Error> {
+        let request = v1::ListObjectsRequest { writers: true, ..self.request() };
+        let mut page: Listing<AuthoredEntry> = self.send(request).await?.try_into()?;
+        for item in &mut page.items {
+            if let ListedName::Entry(authored) = item {
+                self.add_missing_tags(&mut authored.entry);
             }
         }
         Ok(page)
+    }
+
+    /// Like [`Self::entries`], with the writers.
+    pub(crate) fn entries_with_writers(self) -> BoxStream<'static, Result<AuthoredEntry, Error>> {
+        let pages = stream::try_unfold(Some(self), |rest: Option<Self>| async move {
+            let Some(list) = rest else { return Ok::<_, Error>(None) };
+            let Listing { items, next } = list.page_with_writers().await?;
+            let entries: Vec<Result<AuthoredEntry, Error>> =
+                items.into_iter().filter_map(ListedName::entry).map(Ok).collect();
+            Ok(Some((stream::iter(entries), next.map(|next| list.resume(next)))))
+        });
+        Box::pin(pages.try_flatten())
+    }
+
+    async fn page(&self) -> Result<Listing<ObjectEntry>, Error> {
+        let mut page: Listing<ObjectEntry> = self.send(self.request()).await?.try_into()?;
+        for item in &mut page.items {
+            if let ListedName::Entry(entry) = item {
+                self.add_missing_tags(entry);
+            }
+        }
+        Ok(page)
+    }
+
+    fn request(&self) -> v1::ListObjectsRequest {
+        v1::ListObjectsRequest {
+            account: self.handle.account.to_string(),
+            container: self.handle.container.to_string(),
+            query: Some(self.query.clone().into()),
+            writers: false,
+        }
+    }
+
+    async fn send(
+        &self,
+        request: v1::ListObjectsRequest,
+    ) -> Result<v1::ListObjectsResponse, Error> {
+        let route = self.handle.route();
+        call!(self.handle.metadata, route, Read, MetadataClient::list_objects, request).await
+    }
+
+    /// Servers of release 0.1 send no tags, so their entries get an empty set.
+    fn add_missing_tags(&self, entry: &mut ObjectEntry) {
+        if self.query.tags {
+            entry.tags.get_or_insert_default();
+        }
     }
 }

@@ -2,7 +2,10 @@
 
 use super::{missing, rules_from, rules_to};
 use crate::v1;
-use model::{ContainerEntry, Error, ListQuery, ListedName, Listing, ObjectEntry, Version};
+use model::{
+    AuthoredEntry, Authorship, ContainerEntry, Error, ListQuery, ListedName, Listing, ObjectEntry,
+    Version, VersionEdit, Writer,
+};
 
 convert!(ListQuery <=> v1::ListQuery {
     prefix, delimiter, marker, marker_version, end_marker, limit, versions, deleted, with_deleted,
@@ -15,7 +18,7 @@ impl TryFrom<v1::ListObjectsResponse> for Listing<ObjectEntry> {
     fn try_from(m: v1::ListObjectsResponse) -> Result<Self, Error> {
         use v1::listed_object::Item;
         let v1::ListObjectsResponse { items, next_marker, next_version } = m;
-        let item = |v1::ListedObject { item }| match item {
+        let item = |v1::ListedObject { item, .. }| match item {
             Some(Item::Entry(entry)) => Ok(ListedName::Entry(entry.try_into()?)),
             Some(Item::Prefix(prefix)) => Ok(ListedName::Prefix(prefix)),
             None => Err(missing("item")),
@@ -39,10 +42,52 @@ impl From<Listing<ObjectEntry>> for v1::ListObjectsResponse {
             items: listing
                 .items
                 .into_iter()
-                .map(|listed| v1::ListedObject { item: Some(item(listed)) })
+                .map(|listed| v1::ListedObject { item: Some(item(listed)), authorship: None })
                 .collect(),
             next_marker,
             next_version: next_version.flatten().map(|v| v.0),
+        }
+    }
+}
+
+impl TryFrom<v1::ListObjectsResponse> for Listing<AuthoredEntry> {
+    type Error = Error;
+    fn try_from(mut m: v1::ListObjectsResponse) -> Result<Self, Error> {
+        let authorships: Vec<_> = m.items.iter_mut().map(|item| item.authorship.take()).collect();
+        let Listing { items, next } = Listing::<ObjectEntry>::try_from(m)?;
+        let items = items.into_iter().zip(authorships).map(|(item, authorship)| match item {
+            ListedName::Entry(entry) => {
+                let authorship = authorship.map_or_else(Authorship::unknown, Authorship::from);
+                ListedName::Entry(AuthoredEntry::new(entry, authorship))
+            }
+            ListedName::Prefix(prefix) => ListedName::Prefix(prefix),
+        });
+        Ok(Self { items: items.collect(), next })
+    }
+}
+
+impl From<v1::Authorship> for Authorship {
+    fn from(m: v1::Authorship) -> Self {
+        let v1::Authorship { writer, replaced_current_link, edit } = m;
+        let mut authorship = Self::new(Writer::from_encoded(&writer));
+        authorship.replaced_current_link = replaced_current_link;
+        authorship.edit = edit.map(|v1::VersionEdit { writer, date, other_writer_date }| {
+            VersionEdit::new(Writer::from_encoded(&writer), date, other_writer_date)
+        });
+        authorship
+    }
+}
+
+impl From<Authorship> for v1::Authorship {
+    fn from(authorship: Authorship) -> Self {
+        Self {
+            writer: authorship.writer.encoded().to_owned(),
+            replaced_current_link: authorship.replaced_current_link,
+            edit: authorship.edit.map(|edit| v1::VersionEdit {
+                writer: edit.writer.encoded().to_owned(),
+                date: edit.date,
+                other_writer_date: edit.other_writer_date,
+            }),
         }
     }
 }

@@ -71,7 +71,7 @@ impl VersionCursor {
         let query = Some(query.into());
         let response = match self.job {
             None => {
-                let request = v1::ListObjectsRequest { account, container, query };
+                let request = v1::ListObjectsRequest { account, container, query, writers: false };
                 call!(metadata, route, Read, MetadataClient::list_objects, request).await?
             }
             Some(job) => {

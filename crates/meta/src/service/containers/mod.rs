@@ -20,8 +20,8 @@ use super::{
 };
 use crate::consensus::partition::{Partition, RequestError};
 use model::{
-    AccountName, Container, ContainerId, ContainerName, ListQuery, PolicyName, RequestId, Right,
-    UserName, Versioning,
+    AccountName, Container, ContainerId, ContainerName, ListQuery, ListedName, PolicyName,
+    RequestId, Right, UserName, Versioning,
 };
 use proto::{
     convert::{properties_from, rules_from, versioning_from},
@@ -29,6 +29,9 @@ use proto::{
 };
 use s3::archive;
 use state::{Command, CommandResponse, CreateContainer, LockContainer, UpdateContainer};
+
+/// The writers of an entry cost a look-up, and up to 4 KiB of the response.
+const MAX_ENTRIES_WITH_WRITERS: u32 = 1000;
 
 /// Maximum commands per call. A `SyncObject` removes a version with each but the last, so it needs no more.
 const MAX_STEPS: u32 = state::MAX_REMOVED + 1;
@@ -315,8 +318,26 @@ impl Services {
         message: v1::ListObjectsRequest,
     ) -> Result<v1::ListObjectsResponse, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
-        let query = ListQuery::try_from(message.query.unwrap_or_default())?;
+        let mut query = ListQuery::try_from(message.query.unwrap_or_default())?;
+        if message.writers {
+            query.limit = query.limit.min(MAX_ENTRIES_WITH_WRITERS);
+        }
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        Ok(state::read::list_objects(&*view, &id, &query).map_err(read_failed)?.into())
+        let page = state::read::list_objects(&*view, &id, &query).map_err(read_failed)?;
+        if !message.writers {
+            return Ok(page.into());
+        }
+        let authorships = page.items.iter().map(|item| match item {
+            ListedName::Entry(entry) => {
+                state::read::authorship(&*view, &id, &entry.name, entry.version)
+            }
+            ListedName::Prefix(_) => Ok(None),
+        });
+        let authorships = authorships.collect::<Result<Vec<_>, _>>().map_err(read_failed)?;
+        let mut response = v1::ListObjectsResponse::from(page);
+        for (item, authorship) in response.items.iter_mut().zip(authorships) {
+            item.authorship = authorship.map(v1::Authorship::from);
+        }
+        Ok(response)
     }
 }
