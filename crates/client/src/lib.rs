@@ -217,7 +217,7 @@ pub use api::{
     repair::{ChunkCheck, RepairObject, Repaired},
     replica::{ReplicaSession, SyncData, SyncObject},
     revision::{DescribeObject, MakeCurrent},
-    rewind::{RewindContainer, RewindFailure, RewindReport},
+    rewind::{EditedObject, KeptObject, RewindContainer, RewindFailure, RewindReport},
     snapshot::{Snapshot, SnapshotContainer},
     truncate::{TruncateObject, Truncated},
     usage::{FolderSize, FolderSizes},

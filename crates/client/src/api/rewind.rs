@@ -1,24 +1,27 @@
 //! Rewinds a container to an earlier time. A rewind only adds versions and delete markers, so another rewind undoes it.
 
+mod by_key;
 mod dates;
 mod history;
 mod object;
+mod report;
+
+pub use report::{EditedObject, KeptObject, RewindFailure, RewindReport};
 
 use crate::{Client, Error, builder::awaitable};
 use boxed::boxed;
 use futures::{StreamExt, stream::FuturesUnordered};
 use history::Histories;
 use model::{
-    AccountName, Container, ContainerName, ErrorKind, ObjectName, Rules, Subject, Versioning,
+    AccessKeyId, AccountName, Container, ContainerName, ErrorKind, Rules, Subject, Versioning,
     clock::is_future,
 };
 use object::{ObjectRewind, Outcome};
-use serde::Serialize;
+use report::{INCOMPLETE, INCOMPLETE_SINCE, KEY_LIMITS, UNRECORDED, warnings};
 use std::{ops::Range, time::Duration};
 use tokio::time::Instant;
 
 const CONCURRENT_OBJECTS: usize = 16;
-const MAX_LISTED_FAILURES: usize = 1000;
 
 /// The number of objects after which the container's settings are checked again.
 const OBJECTS_PER_CHECK: u64 = 1000;
@@ -42,6 +45,7 @@ impl Client {
             container: container.clone(),
             to,
             began: None,
+            key: None,
             applies: false,
             accepts_loss: false,
             prefix: String::new(),
@@ -65,51 +69,6 @@ impl Client {
     }
 }
 
-/// What a rewind did, or would do. The counts are of objects, and the times in microseconds since 1970.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct RewindReport {
-    /// The time that the container returns to.
-    pub to: u64,
-    /// The time of the container's last change before the rewind. A rewind to this time undoes the rewind.
-    pub began: u64,
-    /// False for a plan.
-    pub applied: bool,
-    /// Whether versions of that time were deleted permanently. Only [`RewindContainer::accept_loss`] allows that.
-    pub incomplete: bool,
-    /// All objects that were examined, including deleted ones.
-    pub scanned: u64,
-    /// Objects that get an earlier version as a new one.
-    pub restored: u64,
-    /// The size of those versions. Quotas count it, although large objects share their data on disk.
-    pub restored_bytes: u64,
-    /// Objects that get a delete marker.
-    pub marked: u64,
-    /// Objects that already are as they were.
-    pub unchanged: u64,
-    /// Objects that are left alone because they were written after `began`.
-    pub skipped: u64,
-    /// Objects that cannot be rewound.
-    pub failed: u64,
-    /// The first 1,000 of those.
-    pub failures: Vec<RewindFailure>,
-    /// What to know before the rewind is applied.
-    pub warnings: Vec<String>,
-    /// The last object that was examined, if the [time limit](RewindContainer::time_limit) ended the call.
-    #[serde(skip)]
-    pub continue_after: Option<ObjectName>,
-}
-
-/// An object that cannot be rewound.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct RewindFailure {
-    /// The object's name.
-    pub object: ObjectName,
-    /// The cause, for people.
-    pub reason: String,
-}
-
 /// Plans or applies a rewind when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct RewindContainer {
@@ -118,6 +77,7 @@ pub struct RewindContainer {
     container: ContainerName,
     to: u64,
     began: Option<u64>,
+    key: Option<AccessKeyId>,
     applies: bool,
     accepts_loss: bool,
     prefix: String,
@@ -145,6 +105,15 @@ impl RewindContainer {
     /// Rewinds only the objects with this prefix.
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
         self.prefix = prefix.into();
+        self
+    }
+
+    /// Reverts only what this access key and its sessions changed since that time. An object that somebody else wrote
+    /// afterwards is kept. [`Self::began`] then has no effect: to continue an interrupted rewind, run it again.
+    ///
+    /// Any [lost history](Client::lost_history) since that time fails the rewind, unless [`Self::accept_loss`] is set.
+    pub fn key(mut self, key: AccessKeyId) -> Self {
+        self.key = Some(key);
         self
     }
 
@@ -181,7 +150,12 @@ impl RewindContainer {
         let last_change = if is_future(container.modified, now) { now } else { container.modified };
         let (to, began) = (self.to, self.began.unwrap_or(last_change));
         let (applied, warnings) = (self.applies, warnings(&container, to));
-        let mut report = RewindReport { to, began, applied, warnings, ..Default::default() };
+        let key = self.key.as_ref();
+        let mut report =
+            RewindReport { to, began, applied, warnings, key: key.cloned(), ..Default::default() };
+        if key.is_some() {
+            report.warn(KEY_LIMITS);
+        }
         let recorded = self.client.handle(&self.account, &self.container).fetch().await?;
         if recorded.history_since.is_none_or(|since| self.to < since) {
             report.warn(UNRECORDED);
@@ -190,22 +164,15 @@ impl RewindContainer {
         (self.on_progress)(&report);
 
         let rewind =
-            ObjectRewind { client: &self.client, container: &container, to, began, applied };
-        let listing = self.client.list_objects(&self.account, &self.container).versions(true);
-        let entries = listing.prefix(&self.prefix).marker(&self.after).entries();
-        let (mut histories, mut running) = (
-            Histories::new(entries, to, self.client.inner.metadata.time.clone()),
-            FuturesUnordered::new(),
-        );
+            ObjectRewind { client: &self.client, container: &container, to, began, applied, key };
+        let listing = self.client.list_objects(&self.account, &self.container);
+        let listing = listing.prefix(&self.prefix).marker(&self.after);
+        let mut histories = Histories::new(&self.client, listing, to, key);
+        let mut running = FuturesUnordered::new();
         let mut result = async {
             for count in 1.. {
                 let Some(history) = histories.next().await? else { break };
-                if history.is_current_by_choice() {
-                    report.warn(CURRENT_BY_CHOICE);
-                }
-                if history.is_modified && history.obstacle.is_none() {
-                    report.warn(MODIFIED);
-                }
+                report.examine(&history);
                 let name = history.name.clone();
                 running.push(rewind.run(history));
                 if started.elapsed() >= self.time_limit {
@@ -229,6 +196,7 @@ impl RewindContainer {
             result = result.and(outcome.map(|outcome| self.record(&mut report, outcome)));
         }
         report.failures.sort_by(|a, b| a.object.cmp(&b.object));
+        report.kept_objects.sort_by(|a, b| a.object.cmp(&b.object));
         result?;
         // Versions may have been deleted before the listing reached them.
         self.check_history(&mut report).await?;
@@ -237,12 +205,17 @@ impl RewindContainer {
 
     async fn check_history(&self, report: &mut RewindReport) -> Result<(), Error> {
         let lost = self.client.lost_history(&self.account, &self.container).await?;
-        if !lost.iter().any(|period| period.contains(&self.to)) {
+        let (has_gap, loss) = match self.key {
+            // The key may have deleted a version that somebody else wrote after that time.
+            Some(_) => (lost.iter().any(|period| period.end > self.to), INCOMPLETE_SINCE),
+            None => (lost.iter().any(|period| period.contains(&self.to)), INCOMPLETE),
+        };
+        if !has_gap {
             return Ok(());
         }
         if self.accepts_loss {
             report.incomplete = true;
-            report.warn(INCOMPLETE);
+            report.warn(loss);
             return Ok(());
         }
         let changed = if report.applied { report.restored + report.marked } else { 0 };
@@ -250,10 +223,8 @@ impl RewindContainer {
             0 => "Nothing was changed".to_owned(),
             _ => format!("That happened during the rewind, which changed {changed} of the objects"),
         };
-        let message = format!(
-            "bucket {} cannot be rewound completely: {INCOMPLETE}. {outcome}",
-            self.container
-        );
+        let message =
+            format!("bucket {} cannot be rewound completely: {loss}. {outcome}", self.container);
         Err(model::Error::new(ErrorKind::Conflict, Subject::Object, message).into())
     }
 
@@ -287,59 +258,7 @@ impl RewindContainer {
     }
 
     fn record(&self, report: &mut RewindReport, outcome: Outcome) {
-        report.scanned += 1;
-        match outcome {
-            Outcome::Unchanged => report.unchanged += 1,
-            Outcome::Skipped => report.skipped += 1,
-            Outcome::Marked => {
-                report.marked += 1;
-                report.warn(MARKED);
-            }
-            Outcome::Restored { bytes } => {
-                report.restored += 1;
-                report.restored_bytes += bytes;
-            }
-            Outcome::Failed { object, reason } => {
-                report.failed += 1;
-                if report.failures.len() < MAX_LISTED_FAILURES {
-                    report.failures.push(RewindFailure { object, reason });
-                }
-            }
-        }
+        report.record(outcome);
         (self.on_progress)(report);
     }
-}
-
-impl RewindReport {
-    fn warn(&mut self, warning: &str) {
-        if !self.warnings.iter().any(|known| known == warning) {
-            self.warnings.push(warning.to_owned());
-        }
-    }
-}
-
-const INCOMPLETE: &str = "versions of that time were deleted permanently, so some objects can \
-    only get an older version, or stay missing";
-
-const UNRECORDED: &str = "permanent deletions were not recorded before the upgrade to feature level 13: an object whose \
-    version of that time was deleted gets an older version or stays missing, unnoticed";
-
-const MARKED: &str = "objects get a delete marker if they have no version of that time";
-
-const MODIFIED: &str = "some versions were changed in place since that time: if their data is intact, it is \
-    restored, but with the metadata that they have now";
-
-const CURRENT_BY_CHOICE: &str = "some objects had an older version made current, which their history does \
-    not record: undoing this rewind gives them their newest version instead";
-
-fn warnings(container: &Container, to: u64) -> Vec<String> {
-    let all = [
-        (to < container.created, "the time is before the creation of the bucket"),
-        (
-            container.lock.is_some_and(|lock| lock.default.is_some()),
-            "the bucket's default retention locks the restored versions",
-        ),
-        (container.quota.is_some(), "the bucket's quota counts the restored versions"),
-    ];
-    all.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect()
 }

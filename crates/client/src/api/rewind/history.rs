@@ -1,12 +1,12 @@
 //! Reduces a listing of all versions to what a rewind needs to know of each object.
 
-use super::dates::DateCheck;
-use crate::Error;
+use super::{by_key::KeyHistory, dates::DateCheck};
+use crate::{Client, Error, ListObjects};
 use futures::{
     StreamExt, TryStreamExt,
     stream::{BoxStream, Fuse},
 };
-use model::{ObjectEntry, ObjectName};
+use model::{AccessKeyId, AuthoredEntry, Authorship, ObjectEntry, ObjectName};
 use transport::ClusterTime;
 
 /// An object now, and at the time of the rewind.
@@ -22,6 +22,8 @@ pub(super) struct History {
     pub(super) is_modified: bool,
     /// When the object last got a revision or another current version.
     pub(super) written: u64,
+    /// Present if only one key's changes are reverted.
+    pub(super) by_key: Option<Box<KeyHistory>>,
 }
 
 impl History {
@@ -32,35 +34,51 @@ impl History {
 }
 
 pub(super) struct Histories {
-    entries: Fuse<BoxStream<'static, Result<ObjectEntry, Error>>>,
+    entries: Fuse<BoxStream<'static, Result<AuthoredEntry, Error>>>,
     /// The newest entry of the next object.
-    peeked: Option<ObjectEntry>,
+    peeked: Option<AuthoredEntry>,
     time: u64,
+    key: Option<AccessKeyId>,
     /// The cluster's time. It advances, because objects are written during the rewind.
     clock: ClusterTime,
 }
 
 impl Histories {
     pub(super) fn new(
-        entries: BoxStream<'static, Result<ObjectEntry, Error>>,
+        client: &Client,
+        listing: ListObjects,
         time: u64,
-        clock: ClusterTime,
+        key: Option<&AccessKeyId>,
     ) -> Self {
-        Self { entries: entries.fuse(), peeked: None, time, clock }
+        let listing = listing.versions(true);
+        let entries = match key {
+            Some(_) => listing.entries_with_writers(),
+            None => listing
+                .entries()
+                .map_ok(|entry| AuthoredEntry::new(entry, Authorship::unknown()))
+                .boxed(),
+        };
+        let clock = client.inner.metadata.time.clone();
+        Self { entries: entries.fuse(), peeked: None, time, key: key.cloned(), clock }
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<History>, Error> {
         if self.peeked.is_none() {
             self.peeked = self.entries.try_next().await?;
         }
-        let Some(name) = self.peeked.as_ref().map(|entry| entry.name.clone()) else {
-            return Ok(None);
-        };
+        let Some(newest) = &self.peeked else { return Ok(None) };
+        let name = newest.entry.name.clone();
+        let mut by_key =
+            self.key.clone().map(|key| Box::new(KeyHistory::new(key, self.time, newest)));
         let (mut current, mut earlier, mut written) = (None, None, 0);
         // Whether the first revision after the time is the marker that an expired version left.
         let mut has_expired = false;
         let mut dates = DateCheck::new(self.time, self.clock.now().unwrap_or(u64::MAX));
-        while let Some(entry) = self.peeked.take_if(|entry| entry.name == name) {
+        while let Some(revision) = self.peeked.take_if(|revision| revision.entry.name == name) {
+            if let Some(by_key) = &mut by_key {
+                by_key.add(&revision);
+            }
+            let entry = revision.entry;
             dates.add(&entry);
             let since = entry.current_since.unwrap_or(entry.created);
             written = written.max(if dates.is_future(since) { 0 } else { since });
@@ -75,6 +93,9 @@ impl Histories {
             }
             self.peeked = self.entries.try_next().await?;
         }
+        if let Some(by_key) = &mut by_key {
+            by_key.has_unclear_dates = dates.is_unclear();
+        }
         let earlier = earlier.filter(|entry: &ObjectEntry| !entry.marker);
         let obstacle = match &earlier {
             _ if dates.is_unclear() => Some(
@@ -87,6 +108,6 @@ impl Histories {
             _ => None,
         };
         let is_modified = earlier.as_ref().is_some_and(|entry| entry.modified > self.time);
-        Ok(Some(History { name, current, earlier, obstacle, is_modified, written }))
+        Ok(Some(History { name, current, earlier, obstacle, is_modified, written, by_key }))
     }
 }

@@ -1,18 +1,28 @@
 //! Rewinds one object.
 
-use super::history::History;
+use super::{
+    by_key::KeyDecision,
+    history::{Histories, History},
+};
 use crate::{Client, Error, Source, read::locate::fetch_shown, write::encrypt::needs_encryption};
 use boxed::boxed;
 use model::{
-    Condition, Container, Notes, Object, ObjectEntry, ObjectName, Precondition, Protection,
-    Subject, Which, redirects_of,
+    AccessKeyId, Condition, Container, Notes, Object, ObjectEntry, ObjectName, Precondition,
+    Protection, Subject, Which, redirects_of,
 };
+
+/// How often a rewind of one key's changes tries an object that is being written.
+const MAX_ATTEMPTS: usize = 3;
+
+/// The page size for the revisions of one object. The page continues with longer names, which are not needed.
+const REVISIONS_PER_PAGE: u32 = 100;
 
 pub(super) enum Outcome {
     Unchanged,
     Skipped,
     Marked,
     Restored { bytes: u64 },
+    Kept { object: ObjectName, writer: String },
     Failed { object: ObjectName, reason: String },
 }
 
@@ -22,13 +32,19 @@ pub(super) struct ObjectRewind<'a> {
     pub(super) to: u64,
     pub(super) began: u64,
     pub(super) applied: bool,
+    pub(super) key: Option<&'a AccessKeyId>,
 }
 
 impl ObjectRewind<'_> {
     /// Returns an error only if the other objects would fail too, or the outcome is unknown.
     #[boxed]
     pub(super) async fn run(&self, history: History) -> Result<Outcome, Error> {
-        let error = match self.rewind(&history).await {
+        let object = history.name.clone();
+        let result = match self.key {
+            Some(_) => self.revert_with_retries(history).await,
+            None => self.rewind(&history).await,
+        };
+        let error = match result {
             Ok(outcome) => return Ok(outcome),
             Err(Error::Precondition(_)) => return Ok(Outcome::Skipped),
             Err(error) => error,
@@ -39,11 +55,11 @@ impl ObjectRewind<'_> {
             _ if error.is_frozen() => return Err(error),
             _ => self.client.show_container(&self.container.account, &self.container.name).await?,
         };
-        Ok(Outcome::Failed { object: history.name, reason: error.to_string() })
+        Ok(Outcome::Failed { object, reason: error.to_string() })
     }
 
     async fn rewind(&self, history: &History) -> Result<Outcome, Error> {
-        let History { name, current, earlier, obstacle, is_modified, written } = history;
+        let History { name, current, earlier, obstacle, is_modified, written, .. } = history;
         if let Some(reason) = obstacle {
             return Ok(Outcome::Failed { object: name.clone(), reason: (*reason).to_owned() });
         }
@@ -54,18 +70,76 @@ impl ObjectRewind<'_> {
             let reason = "the data of its version was changed in place since then".to_owned();
             return Ok(Outcome::Failed { object: name.clone(), reason });
         }
-        let is_unchanged = match (current, earlier) {
-            (Some(current), Some(earlier)) => self.are_equal(current, earlier).await?,
-            (current, earlier) => current == earlier,
-        };
-        if is_unchanged {
+        if self.is_unchanged(current.as_ref(), earlier.as_ref()).await? {
             return Ok(Outcome::Unchanged);
         }
         if *written > self.began {
             return Ok(Outcome::Skipped);
         }
         let expected = current.as_ref().map(|current| Precondition::Version(current.version));
-        let condition = Condition::Latest(expected.unwrap_or(Precondition::Absent));
+        self.replace(name, earlier.as_ref(), expected.unwrap_or(Precondition::Absent)).await
+    }
+
+    /// Reverts the key's changes. An object that changes meanwhile is read again, because the key may be its writer.
+    #[boxed]
+    async fn revert_with_retries(&self, first: History) -> Result<Outcome, Error> {
+        let object = first.name.clone();
+        let mut history = first;
+        for _ in 0..MAX_ATTEMPTS {
+            match self.revert(&history).await {
+                Err(Error::Precondition(_)) => {}
+                result => return result,
+            }
+            let listing = self.client.list_objects(&self.container.account, &self.container.name);
+            let listing = listing.prefix(object.as_str()).limit(REVISIONS_PER_PAGE);
+            let mut histories = Histories::new(self.client, listing, self.to, self.key);
+            match histories.next().await? {
+                Some(again) if again.name == object => history = again,
+                _ => break,
+            }
+        }
+        let reason = "the object changed during the rewind: run the rewind again".to_owned();
+        Ok(Outcome::Failed { object, reason })
+    }
+
+    async fn revert(&self, history: &History) -> Result<Outcome, Error> {
+        let Some(by_key) = &history.by_key else { return Ok(Outcome::Unchanged) };
+        let object = history.name.clone();
+        let current = history.current.as_ref();
+        let target = by_key.target();
+        match by_key.decide() {
+            KeyDecision::Untouched => Ok(Outcome::Unchanged),
+            KeyDecision::Fail(reason) => Ok(Outcome::Failed { object, reason: reason.to_owned() }),
+            // This includes an object whose last writer is an earlier rewind.
+            _ if self.is_unchanged(current, target).await? => Ok(Outcome::Unchanged),
+            KeyDecision::Keep(writer) => Ok(Outcome::Kept { object, writer: writer.to_string() }),
+            // A delete marker is expected by its number too: `Absent` would undo somebody else's new deletion.
+            KeyDecision::Revert { newest } => {
+                self.replace(&object, target, Precondition::Version(newest)).await
+            }
+        }
+    }
+
+    async fn is_unchanged(
+        &self,
+        current: Option<&ObjectEntry>,
+        earlier: Option<&ObjectEntry>,
+    ) -> Result<bool, Error> {
+        match (current, earlier) {
+            (Some(current), Some(earlier)) => self.are_equal(current, earlier).await,
+            (current, earlier) => Ok(current == earlier),
+        }
+    }
+
+    /// Gives an object its earlier version, or a delete marker if there is none. A plan changes nothing.
+    #[boxed]
+    async fn replace(
+        &self,
+        name: &ObjectName,
+        earlier: Option<&ObjectEntry>,
+        expected: Precondition,
+    ) -> Result<Outcome, Error> {
+        let condition = Condition::Latest(expected);
         let Container { account, name: container, .. } = self.container;
         match earlier {
             _ if !self.applied => {}
@@ -74,9 +148,7 @@ impl ObjectRewind<'_> {
                 self.client.remove_object(account, container, name).condition(condition).await?;
             }
         }
-        Ok(earlier
-            .as_ref()
-            .map_or(Outcome::Marked, |entry| Outcome::Restored { bytes: entry.size }))
+        Ok(earlier.map_or(Outcome::Marked, |entry| Outcome::Restored { bytes: entry.size }))
     }
 
     /// Whether a version that was changed in place is known to have the data that it had at the time of the rewind.

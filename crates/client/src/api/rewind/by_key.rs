@@ -1,0 +1,181 @@
+//! Decides how to revert what one access key did to an object.
+//!
+//! A revision is *the key's* if the key added it after the time of the rewind. The *run* is the newest unbroken
+//! sequence of such revisions, and the *base* is the revision just below the run, whatever its date.
+
+use model::{AccessKeyId, AuthoredEntry, ObjectEntry, Version, Writer, WriterKind};
+
+const CURRENT_EDITED: &str = "the key changed its tags, ACL, lock or metadata in place";
+const BASE_EDITED: &str =
+    "the key changed the tags, ACL, lock or metadata of the earlier version in place";
+const BASE_DRAINED: &str = "the data of the earlier version was discarded";
+const BASE_UNCLEAR: &str = "the version before the key's change is unknown, because a version had been made current \
+    or had a time limit";
+const DATES_UNCLEAR: &str =
+    "a wrong clock has dated one of its versions, so the key's changes since that time are unknown";
+const MADE_CURRENT: &str = "somebody made the key's version current";
+const RUN_EDITED: &str = "somebody else changed the key's version in place";
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum KeyDecision {
+    /// The key has added no revision, and has not changed the current one.
+    Untouched,
+    Fail(&'static str),
+    /// This writer came after the key.
+    Keep(Writer),
+    /// Restore the target, provided that this revision is still current.
+    Revert {
+        newest: Version,
+    },
+}
+
+/// A summary of an object's revisions, whose size does not depend on their number.
+pub(super) struct KeyHistory {
+    key: AccessKeyId,
+    time: u64,
+    newest: AuthoredEntry,
+    /// May be a delete marker.
+    current: Option<AuthoredEntry>,
+    run: Option<Run>,
+    /// Whether the key added any revision, even one that is dated before the time.
+    has_key_written: bool,
+    /// The newest noncurrent version that is not the key's, and that the key changed in place.
+    pub(super) edited_noncurrent: Option<Version>,
+    pub(super) has_unclear_dates: bool,
+    /// Whether a change since the time has no known writer.
+    pub(super) is_unattributed: bool,
+}
+
+#[derive(Default)]
+struct Run {
+    base: Option<AuthoredEntry>,
+    /// Whether another version than the base may have been current before the key's change.
+    is_base_unclear: bool,
+    is_edited_by_others: bool,
+}
+
+impl KeyHistory {
+    pub(super) fn new(key: AccessKeyId, time: u64, newest: &AuthoredEntry) -> Self {
+        Self {
+            key,
+            time,
+            newest: newest.clone(),
+            current: None,
+            run: None,
+            has_key_written: false,
+            edited_noncurrent: None,
+            has_unclear_dates: false,
+            is_unattributed: false,
+        }
+    }
+
+    /// Takes every revision, from the newest to the oldest.
+    pub(super) fn add(&mut self, revision: &AuthoredEntry) {
+        let AuthoredEntry { entry, authorship, .. } = revision;
+        self.has_key_written |= self.is_key(&authorship.writer);
+        self.is_unattributed |= self.has_unknown_change(revision);
+        if entry.latest {
+            self.current = Some(revision.clone());
+        } else if self.edited_noncurrent.is_none() && self.is_only_edited_by_key(revision) {
+            self.edited_noncurrent = Some(entry.version);
+        }
+
+        let has_run_ended = self.base().is_some();
+        if has_run_ended {
+            return;
+        }
+        if self.is_added_by_key(revision) {
+            let edit = authorship.edit.as_ref();
+            let is_edited_by_others =
+                edit.is_some_and(|edit| !self.is_key(&edit.writer) || edit.other_writer_date > 0);
+            let run = self.run.get_or_insert_default();
+            run.is_edited_by_others |= is_edited_by_others;
+            run.is_base_unclear |= authorship.replaced_current_link;
+        } else if let Some(run) = &mut self.run {
+            run.base = Some(revision.clone());
+        }
+    }
+
+    /// Whether the key changed the object since the time, or may have by the dates.
+    pub(super) fn is_matched(&self) -> bool {
+        self.edited_noncurrent.is_some() || self.decide() != KeyDecision::Untouched
+    }
+
+    /// The version that reads returned before the run.
+    pub(super) fn target(&self) -> Option<&ObjectEntry> {
+        self.base().map(|base| &base.entry).filter(|entry| !entry.marker)
+    }
+
+    pub(super) fn decide(&self) -> KeyDecision {
+        let current = self.current.as_ref();
+        if current.is_some_and(|current| self.is_only_edited_by_key(current)) {
+            return KeyDecision::Fail(CURRENT_EDITED);
+        }
+        if self.has_unclear_dates && self.has_key_written {
+            return KeyDecision::Fail(DATES_UNCLEAR);
+        }
+        let Some(run) = &self.run else { return KeyDecision::Untouched };
+        let is_run_on_top = self.is_added_by_key(&self.newest);
+        if !current.is_some_and(|current| self.is_added_by_key(current)) {
+            // Making an older version current records no writer.
+            let writer = if is_run_on_top {
+                Writer::unknown()
+            } else {
+                self.newest.authorship.writer.clone()
+            };
+            return KeyDecision::Keep(writer);
+        }
+        let newest = &self.newest.entry;
+        if !newest.latest || newest.current_since.is_some() {
+            KeyDecision::Fail(MADE_CURRENT)
+        } else if run.is_base_unclear {
+            KeyDecision::Fail(BASE_UNCLEAR)
+        } else if run.is_edited_by_others {
+            KeyDecision::Fail(RUN_EDITED)
+        } else if self.base().is_some_and(|base| self.is_only_edited_by_key(base)) {
+            KeyDecision::Fail(BASE_EDITED)
+        } else if self.target().is_some_and(|target| target.drained) {
+            KeyDecision::Fail(BASE_DRAINED)
+        } else {
+            KeyDecision::Revert { newest: newest.version }
+        }
+    }
+
+    fn base(&self) -> Option<&AuthoredEntry> {
+        self.run.as_ref()?.base.as_ref()
+    }
+
+    fn is_key(&self, writer: &Writer) -> bool {
+        writer.key() == Some(self.key.as_str())
+    }
+
+    fn is_added_by_key(&self, revision: &AuthoredEntry) -> bool {
+        revision.entry.created > self.time && self.is_key(&revision.authorship.writer)
+    }
+
+    /// Whether a version is not the key's, but the key changed it in place since the time.
+    fn is_only_edited_by_key(&self, revision: &AuthoredEntry) -> bool {
+        let Some(edit) = &revision.authorship.edit else { return false };
+        edit.date > self.time && self.is_key(&edit.writer) && !self.is_added_by_key(revision)
+    }
+
+    fn has_unknown_change(&self, revision: &AuthoredEntry) -> bool {
+        let AuthoredEntry { entry, authorship, .. } = revision;
+        let is_unknown = |writer: &Writer| writer.kind() == WriterKind::Unknown;
+        let is_left_by_expiry = entry.marker && entry.delete_at.is_some();
+        if entry.created > self.time && is_unknown(&authorship.writer) && !is_left_by_expiry {
+            return true;
+        }
+        let Some(edit) = &authorship.edit else {
+            // Before writers were recorded, a change in place left only its date.
+            return is_unknown(&authorship.writer) && !entry.marker && entry.modified > self.time;
+        };
+        let may_hide_edit_by_key = edit.other_writer_date > self.time
+            && !self.is_key(&edit.writer)
+            && !self.is_added_by_key(revision);
+        may_hide_edit_by_key || (edit.date > self.time && is_unknown(&edit.writer))
+    }
+}
+
+#[cfg(test)]
+mod tests;
