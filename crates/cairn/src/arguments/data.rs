@@ -4,6 +4,7 @@
 use super::{ConnectionArgs, lock::ContainerLockArgs};
 use crate::config::{ByteSize, TimeSpan};
 use clap::{Args, Subcommand};
+use model::AccessKeyId;
 use std::ffi::OsString;
 
 /// `cairn account`.
@@ -296,6 +297,9 @@ pub struct RewindArgs {
     /// Rewind only the objects with this prefix
     #[arg(long, value_name = "PREFIX")]
     pub prefix: Option<String>,
+    /// Revert only the changes of this access key and its sessions, and keep all other writes
+    #[arg(long, value_name = "ID", conflicts_with = "began")]
+    pub key: Option<AccessKeyId>,
     /// Change the objects
     #[arg(long)]
     pub apply: bool,

@@ -97,6 +97,11 @@ impl RewindReport {
         self.failed > 0 || self.edited > 0 || self.unattributed > 0
     }
 
+    /// Whether the rewind has a key, and no record shows that the key changed an object, or may have.
+    pub fn is_key_unused(&self) -> bool {
+        self.key.is_some() && self.matched == 0 && self.unattributed == 0 && !self.incomplete
+    }
+
     /// Records what an object's history shows, whatever the outcome of its rewind.
     pub(super) fn examine(&mut self, history: &History) {
         let Some(by_key) = &history.by_key else {

@@ -10,7 +10,7 @@ use crate::{
 };
 use client::{Client, Error, RewindReport};
 use jiff::Timestamp;
-use model::{AccountName, Subject};
+use model::{AccountName, ObjectName, Subject};
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
@@ -32,6 +32,10 @@ pub async fn run(
         rewind = rewind.prefix(prefix);
         command += &format!(" --prefix {}", quote(prefix));
     }
+    if let Some(key) = &args.key {
+        rewind = rewind.key(key.clone());
+        command += &format!(" --key {}", quote(key.as_str()));
+    }
     let began = args.began.as_ref().map(|began| parse_past(began, now, output)).transpose()?;
     if let Some(began) = began {
         rewind = rewind.began(began);
@@ -47,7 +51,11 @@ pub async fn run(
         Ok(report) => report,
         Err(Error::Conflict(mut refusal)) if refusal.subject == Subject::Object => {
             let lost = client.lost_history(account, &container).await.unwrap_or_default();
-            if let Some(period) = lost.iter().find(|period| period.contains(&to)) {
+            let gap = match args.key {
+                Some(_) => lost.last(),
+                None => lost.iter().find(|period| period.contains(&to)),
+            };
+            if let Some(period) = gap {
                 refusal.message +=
                     &format!(". The gap in its history ends at {}", exact(period.end));
             }
@@ -62,7 +70,7 @@ pub async fn run(
         }
     };
     output.show(&report, |report| text(report, &command, began.is_some()))?;
-    Ok(if report.applied && report.failed > 0 { Exit::Failure } else { Exit::Ok })
+    Ok(if report.applied && report.has_unresolved() { Exit::Failure } else { Exit::Ok })
 }
 
 /// Prints how to continue before the first write, because the process may be killed.
@@ -71,9 +79,13 @@ fn progress(command: String, output: Output) -> impl Fn(&RewindReport) + Send + 
     move |report| {
         let mut printed = printed.lock();
         if report.applied && report.scanned == 0 {
-            let (to, began) = (exact(report.to), exact(report.began));
+            let to = exact(report.to);
+            let began = match report.key {
+                Some(_) => String::new(),
+                None => format!(" --began {}", exact(report.began)),
+            };
             output.note(&format!(
-                "If interrupted, continue with: {command} --to {to} --began {began} --apply"
+                "If interrupted, continue with: {command} --to {to}{began} --apply"
             ));
         } else if printed.elapsed() >= PROGRESS_INTERVAL {
             *printed = Instant::now();
@@ -85,34 +97,57 @@ fn progress(command: String, output: Output) -> impl Fn(&RewindReport) + Send + 
 fn text(report: &RewindReport, command: &str, is_continued: bool) -> String {
     let title = if report.applied { "Rewound to" } else { "Plan for a rewind to" };
     let limit = if report.incomplete { ", without the permanently deleted versions" } else { "" };
-    let mut text = format!("{title} {}{limit}:\n", exact(report.to));
-    let bytes = format!(", {}", words::format_bytes(report.restored_bytes));
-    let rows = [
-        ("earlier version", report.restored, bytes.as_str()),
-        ("delete marker", report.marked, ""),
-        ("unchanged", report.unchanged, ""),
-        ("skipped", report.skipped, ", written after the rewind began"),
-        ("cannot be rewound", report.failed, ""),
-    ];
-    for (label, count, detail) in rows.into_iter().filter(|row| row.1 > 0) {
-        text += &format!("  {label:19}{}{detail}\n", words::format_count(count, "object"));
-    }
-    for failure in &report.failures {
-        let (object, reason) = (printable(failure.object.as_str()), printable(&failure.reason));
-        text += &format!("    {object}: {reason}\n");
-    }
+    let scope = match &report.key {
+        Some(key) => format!(", only the changes of key {}", key.as_str()),
+        None => String::new(),
+    };
+    let mut text = format!("{title} {}{scope}{limit}:\n{}", exact(report.to), counts(report));
     text.extend(report.warnings.iter().map(|warning| format!("note: {warning}\n")));
+    if report.is_key_unused() {
+        return text + "The key changed no object here since that time: check its ID.";
+    }
     if report.restored + report.marked == 0 {
         return text + "No object changes.";
     }
     let (to, began) = (exact(report.to), exact(report.began));
     match report.applied {
+        // A rewind to `began` would revert everybody's later writes too.
+        true if report.key.is_some() => text.trim_end().to_owned(),
         true => format!("{text}Undo: {command} --to {began} --apply"),
         false if is_continued => {
             format!("{text}Apply: {command} --to {to} --began {began} --apply")
         }
         false => format!("{text}Apply: {command} --to {to} --apply"),
     }
+}
+
+/// A line for each count that is not zero, with the objects that the report lists for that count.
+fn counts(report: &RewindReport) -> String {
+    let row = |label: &str, count: u64, detail: &str| match count {
+        0 => String::new(),
+        _ => format!("  {label:19}{}{detail}\n", words::format_count(count, "object")),
+    };
+    let item = |object: &ObjectName, detail: &str| {
+        format!("    {}: {}\n", printable(object.as_str()), printable(detail))
+    };
+    let bytes = format!(", {}", words::format_bytes(report.restored_bytes));
+    let mut text = row("earlier version", report.restored, &bytes);
+    text += &row("delete marker", report.marked, "");
+    text += &row("unchanged", report.unchanged, "");
+    text += &row("skipped", report.skipped, ", written after the rewind began");
+    text += &row("kept", report.kept, ", written by somebody else after the key");
+    for kept in &report.kept_objects {
+        text += &item(&kept.object, &kept.writer);
+    }
+    text += &row("cannot be rewound", report.failed, "");
+    for failure in &report.failures {
+        text += &item(&failure.object, &failure.reason);
+    }
+    text += &row("changed in place", report.edited, ": the key's changes to old versions stay");
+    for edited in &report.edited_objects {
+        text += &item(&edited.object, &format!("version {}", edited.version));
+    }
+    text + &row("writer unknown", report.unattributed, "")
 }
 
 /// A time with its fraction of a second.
