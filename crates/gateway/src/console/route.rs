@@ -59,6 +59,7 @@ routes! {
     POST "delete" User delete::delete,
     GET "settings" User settings::show,
     POST "settings" User settings::change,
+    GET "rewind" User rewind::show,
     POST "rewind" User rewind::run,
 
     POST "upload-begin" User upload::begin,

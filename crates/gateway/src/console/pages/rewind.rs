@@ -11,14 +11,23 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::Error;
+use client::{AccessKeyId, Error, RewindReport};
 use http::StatusCode;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
-use model::Subject;
+use model::{Subject, VersionId};
 use std::time::Duration;
 
 const ROUND_DURATION: Duration = Duration::from_secs(10);
-const MAX_LISTED_FAILURES: usize = 20;
+const MAX_LISTED_OBJECTS: usize = 20;
+
+/// The form for a rewind of one key's changes.
+#[derive(Template)]
+#[template(path = "rewind_key.html")]
+struct KeyFormPage {
+    folder: Folder,
+    crumbs: Markup,
+    key: String,
+}
 
 #[derive(Template)]
 #[template(path = "rewind.html")]
@@ -28,15 +37,32 @@ struct RewindPage {
     title: Markup,
     to: Timestamp,
     began: Timestamp,
+    /// Empty unless only one key's changes are reverted.
+    key: String,
+    is_key_unused: bool,
+    has_unresolved: bool,
     is_applied: bool,
     is_incomplete: bool,
     has_changes: bool,
     counts: Markup,
-    failures: Vec<(Markup, String)>,
-    has_unlisted_failures: bool,
+    lists: Vec<ObjectList>,
     warnings: Vec<String>,
     /// The link to the next round, if objects remain.
     next_round: Option<String>,
+}
+
+/// The first objects of the last round that one count includes, each with a remark.
+struct ObjectList {
+    heading: &'static str,
+    is_problem: bool,
+    objects: Vec<(Markup, Markup)>,
+    total: u64,
+}
+
+impl ObjectList {
+    fn has_more(&self) -> bool {
+        self.total > self.objects.len() as u64
+    }
 }
 
 /// The refusal of a rewind to a time of which versions were deleted permanently.
@@ -46,8 +72,21 @@ struct RefusalPage {
     folder: Folder,
     crumbs: Markup,
     to: Timestamp,
+    key: String,
     reason: String,
     gap_end: Option<Timestamp>,
+}
+
+/// Renders the form that a version's writer links to.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let folder = request.folder()?.with_prefix("");
+    UserBucket::open(request, &folder).await?;
+    let page = KeyFormPage {
+        crumbs: crumbs(folder.breadcrumbs()),
+        key: request.text("key").to_owned(),
+        folder,
+    };
+    reply::page(Section::Files, "Rewind", &page)
 }
 
 /// Runs one round of the plan, or with the field `apply` of the changes.
@@ -61,6 +100,9 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
     rewind = rewind.prefix(&folder.prefix).after(request.text("after")).time_limit(ROUND_DURATION);
     if let Some(began) = request.optional("began")? {
         rewind = rewind.began(began);
+    }
+    if let Some(key) = request.optional::<AccessKeyId>("key")? {
+        rewind = rewind.key(key);
     }
     let accepts_loss = request.query.has("accept_loss");
     if accepts_loss {
@@ -84,34 +126,30 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
         ("unchanged", &mut report.unchanged),
         ("skipped", &mut report.skipped),
         ("failed", &mut report.failed),
+        ("matched", &mut report.matched),
+        ("kept", &mut report.kept),
+        ("edited", &mut report.edited),
+        ("unattributed", &mut report.unattributed),
     ] {
         *count = count.saturating_add(request.optional(field)?.unwrap_or(0));
         fields.push((field, count.to_string()));
     }
     fields.extend(report.applied.then(|| ("apply", "yes".to_owned())));
     fields.extend(accepts_loss.then(|| ("accept_loss", "yes".to_owned())));
-    let (objects, mut counts) = (|count| format_count(count, "object"), FactList::default());
-    let restored = format!("{}, {}", objects(report.restored), format_bytes(report.restored_bytes));
-    counts
-        .add_text("earlier version", &restored)
-        .add_text("delete marker", &objects(report.marked))
-        .add_text("unchanged", &objects(report.unchanged))
-        .add_text("written meanwhile, and skipped", &objects(report.skipped))
-        .add_text("cannot be rewound", &objects(report.failed));
-    report.failures.truncate(MAX_LISTED_FAILURES);
-    let failures = report.failures.iter().map(|it| (name(it.object.as_str()), it.reason.clone()));
     let after = report.continue_after.as_ref().map(|name| name.as_str());
     let page = RewindPage {
         crumbs: crumbs(folder.parent_of(&folder.prefix).breadcrumbs()),
         title: name(format!("{}/{}", folder.container, folder.prefix).trim_end_matches('/')),
         to: exact(to),
         began: exact(report.began),
+        key: request.text("key").to_owned(),
+        is_key_unused: report.is_key_unused(),
+        has_unresolved: report.has_unresolved(),
         is_applied: report.applied,
         is_incomplete: report.incomplete,
         has_changes: report.restored > 0 || report.marked > 0,
-        counts: counts.markup(),
-        failures: failures.collect(),
-        has_unlisted_failures: report.failed > report.failures.len() as u64,
+        counts: counts(&report),
+        lists: lists(&report),
         warnings: report.warnings.iter().map(|warning| sentence(warning)).collect(),
         next_round: after.map(|after| {
             let fields = fields.iter().map(|(field, value)| (*field, value.as_str()));
@@ -122,13 +160,66 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
     reply::page(Section::Files, "Rewind", &page)
 }
 
+fn counts(report: &RewindReport) -> Markup {
+    let objects = |count: u64| format_count(count, "object");
+    let restored = format!("{}, {}", objects(report.restored), format_bytes(report.restored_bytes));
+    let mut counts = FactList::default();
+    counts
+        .add_text("earlier version", &restored)
+        .add_text("delete marker", &objects(report.marked))
+        .add_text("unchanged", &objects(report.unchanged));
+    if report.key.is_some() {
+        counts
+            .add_text("written later by others, and kept", &objects(report.kept))
+            .add_text("old version changed in place", &objects(report.edited))
+            .add_text("writer unknown", &objects(report.unattributed));
+    } else {
+        counts.add_text("written meanwhile, and skipped", &objects(report.skipped));
+    }
+    counts.add_text("cannot be rewound", &objects(report.failed)).markup()
+}
+
+fn lists(report: &RewindReport) -> Vec<ObjectList> {
+    let failed = report.failures.iter().map(|it| (name(it.object.as_str()), name(&it.reason)));
+    let kept = report.kept_objects.iter().map(|it| (name(it.object.as_str()), name(&it.writer)));
+    let edited = report.edited_objects.iter().map(|it| {
+        let id = s3::version::text(VersionId::Number(it.version));
+        (name(it.object.as_str()), name(&format!("version {id}")))
+    });
+    let lists = [
+        ObjectList {
+            heading: "Cannot be rewound",
+            is_problem: true,
+            objects: failed.take(MAX_LISTED_OBJECTS).collect(),
+            total: report.failed,
+        },
+        ObjectList {
+            heading: "The key's changes to these old versions stay",
+            is_problem: true,
+            objects: edited.take(MAX_LISTED_OBJECTS).collect(),
+            total: report.edited,
+        },
+        ObjectList {
+            heading: "Kept, because somebody else wrote later",
+            is_problem: false,
+            objects: kept.take(MAX_LISTED_OBJECTS).collect(),
+            total: report.kept,
+        },
+    ];
+    lists.into_iter().filter(|list| list.total > 0).collect()
+}
+
 async fn refuse(request: &UserRequest, folder: Folder, to: u64, reason: &str) -> HandlerResult {
     let lost = request.client().lost_history(&folder.account, &folder.container).await?;
+    let key = request.text("key").to_owned();
+    let gap =
+        if key.is_empty() { lost.iter().find(|period| period.contains(&to)) } else { lost.last() };
     let page = RefusalPage {
         crumbs: crumbs(folder.parent_of(&folder.prefix).breadcrumbs()),
         to: exact(to),
+        key,
         reason: sentence(reason),
-        gap_end: lost.iter().find(|period| period.contains(&to)).map(|period| exact(period.end)),
+        gap_end: gap.map(|period| exact(period.end)),
         folder,
     };
     Ok(reply::page(Section::Files, "Rewind", &page)?.with_status(StatusCode::CONFLICT))
