@@ -5,11 +5,20 @@ use jiff::Timestamp;
 
 /// Formats microseconds since 1970, as in `12 Dec 2026, 14:03 UTC`.
 pub fn timestamp(micros: u64) -> String {
-    let time = micros.try_into().ok().and_then(|micros| Timestamp::from_microsecond(micros).ok());
-    time.unwrap_or(Timestamp::MAX).strftime("%-d %b %Y, %H:%M UTC").to_string()
+    format_time(micros, "%-d %b %Y, %H:%M UTC")
 }
 
-/// Formats seconds since 1970 in the same way.
+/// Like [`timestamp`], with seconds.
+pub fn precise_timestamp(micros: u64) -> String {
+    format_time(micros, "%-d %b %Y, %H:%M:%S UTC")
+}
+
+fn format_time(micros: u64, format: &str) -> String {
+    let time = micros.try_into().ok().and_then(|micros| Timestamp::from_microsecond(micros).ok());
+    time.unwrap_or(Timestamp::MAX).strftime(format).to_string()
+}
+
+/// Formats seconds since 1970 like [`timestamp`].
 pub fn timestamp_seconds(seconds: u64) -> String {
     timestamp(seconds.saturating_mul(1_000_000))
 }

@@ -2,6 +2,7 @@
 
 mod changes;
 mod chunks;
+mod versions;
 
 pub use changes::change;
 
@@ -27,19 +28,15 @@ use crate::{
 };
 use askama::Template;
 use chunks::ChunkTable;
-use client::{
-    ErrorKind, KeyHolder, KeyId, ListedName, Lock, Object, ObjectEntry, ObjectName, Version, Which,
-};
+use client::{ErrorKind, KeyHolder, KeyId, Lock, Object, ObjectName, Which};
 use futures::TryStreamExt;
+use versions::{VersionRow, list_versions};
 
 /// The maximum size of a text preview.
 const MAX_TEXT_BYTES: u64 = 64 << 10;
 
 /// The maximum size of an image preview.
 const MAX_IMAGE_BYTES: u64 = 32 << 20;
-
-/// The number of versions per page.
-const MAX_VERSIONS: u32 = 50;
 
 #[derive(Template)]
 #[template(path = "object.html")]
@@ -53,6 +50,7 @@ struct ObjectPage {
     may_lock: bool,
     may_release: bool,
     may_change_versions: bool,
+    may_rewind: bool,
     current: Option<CurrentVersion>,
     versions: Vec<VersionRow>,
     older: Option<String>,
@@ -80,14 +78,6 @@ enum Preview {
     Unreadable(Markup),
 }
 
-struct VersionRow {
-    time: String,
-    size: String,
-    is_current: bool,
-    download: Option<String>,
-    action: String,
-}
-
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let object: ObjectName = request.required("name")?;
@@ -106,22 +96,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     if container.versioning.has_ids()
         && container.may("s3:ListBucketVersions", Scope::Listing(object.as_str()))
     {
-        let version_row = |entry: &ObjectEntry| {
-            let version = [("version", &*entry.version.to_string())];
-            VersionRow {
-                time: timestamp(entry.modified),
-                size: if entry.marker {
-                    "deleted".to_owned()
-                } else {
-                    format_bytes(resolve::logical_entry(entry).0.size)
-                },
-                is_current: entry.latest,
-                download: (!entry.marker).then(|| link("download", &version)),
-                action: link("object", &version),
-            }
-        };
         let (entries, next) = Box::pin(list_versions(request, address)).await?;
-        versions = entries.iter().map(version_row).collect();
+        versions = entries.iter().map(|revision| VersionRow::new(&folder, revision)).collect();
         older = next.map(|version| link("object", &[("before", &version.to_string())]));
     }
     let current = match Box::pin(request.access.reader.head_if_exists(address)).await? {
@@ -148,31 +124,13 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         may_lock: may("s3:PutObjectRetention") || may("s3:PutObjectLegalHold"),
         may_release: may("s3:PutObjectLegalHold"),
         may_change_versions: may(PUT_OBJECT) || may("s3:DeleteObjectVersion"),
+        may_rewind: container.versioning.keeps_versions() && may(PUT_OBJECT),
         current,
         versions,
         older,
         folder: folder.clone(),
     };
     reply::page(Section::Files, title, &template)
-}
-
-/// A page of the object's versions and delete markers, and the marker of the next page.
-async fn list_versions(
-    request: &UserRequest,
-    address: VersionAddress<'_>,
-) -> Result<(Vec<ObjectEntry>, Option<Version>)> {
-    let list = request.client().list_objects(address.account, address.container).versions(true);
-    let mut list = list.prefix(address.object.as_str()).limit(MAX_VERSIONS);
-    if let Some(before) = request.optional("before")? {
-        list = list.resume((address.object.to_string(), Some(Version(before))));
-    }
-    let page = list.await?;
-    let next = page
-        .next
-        .filter(|(name, _)| name == address.object.as_str())
-        .and_then(|(_, version)| version);
-    let entries = page.items.into_iter().filter_map(ListedName::entry);
-    Ok((entries.filter(|entry| entry.name == *address.object).collect(), next))
 }
 
 type LinkBuilder<'a> = &'a (dyn Fn(&str, &[(&str, &str)]) -> String + Sync);
