@@ -18,6 +18,7 @@ pub struct AuthInterceptor {
     is_gateway: bool,
     accepts_recent: bool,
     copy_of: Option<MetadataValue<Binary>>,
+    writer: Option<MetadataValue<Binary>>,
     expires: Option<u64>,
 }
 
@@ -32,6 +33,7 @@ impl AuthInterceptor {
             is_gateway: false,
             accepts_recent: false,
             copy_of: None,
+            writer: None,
             expires: None,
         }
     }
@@ -49,6 +51,11 @@ impl AuthInterceptor {
     /// Sets the time after which the calls must change nothing, by the server's clock.
     pub fn expiring_at(self, expires: Option<u64>) -> Self {
         Self { expires, ..self }
+    }
+
+    /// Names the client for which a gateway makes the calls, as an encoded [`model::Writer`].
+    pub fn written_by(self, writer: Option<&str>) -> Self {
+        Self { writer: writer.map(|writer| MetadataValue::from_bytes(writer.as_bytes())), ..self }
     }
 
     /// Names the source of the copy that the calls make.
@@ -81,6 +88,9 @@ impl Interceptor for AuthInterceptor {
         }
         if let Some(source) = &self.copy_of {
             request.metadata_mut().insert_bin(proto::COPY_OF_HEADER, source.clone());
+        }
+        if let Some(writer) = &self.writer {
+            request.metadata_mut().insert_bin(proto::WRITER_HEADER, writer.clone());
         }
         if let Some(expires) = self.expires {
             request.metadata_mut().insert(proto::EXPIRES_HEADER, expires.into());

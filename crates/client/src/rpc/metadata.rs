@@ -544,6 +544,7 @@ impl MetadataRpc {
     }
 
     pub(crate) fn channel(&self, address: &str) -> Result<NodeChannel, model::Error> {
+        let writer = self.writer();
         let mut channels = self.channels.lock();
         let channel = match channels.get(address) {
             Some(channel) => channel.clone(),
@@ -562,7 +563,17 @@ impl MetadataRpc {
             .of_gateway(self.is_gateway)
             .accepting_recent(self.accepts_recent)
             .copy_of(self.copy_of.as_deref())
+            .written_by(writer.as_ref().map(model::Writer::encoded))
             .expiring_at(self.expires);
         Ok(InterceptedService::new(channel, credentials))
+    }
+
+    /// The client of a gateway, if this handle sends an attempt to write for one. Only such attempts expire.
+    fn writer(&self) -> Option<model::Writer> {
+        let progress = self.progress.as_ref().filter(|_| self.expires.is_some())?;
+        Some(match progress.caller() {
+            Some((user, key)) => model::Writer::of(&user, key.as_ref()),
+            None => model::Writer::anonymous(),
+        })
     }
 }
