@@ -168,14 +168,14 @@ impl RewindReport {
 pub(super) const INCOMPLETE: &str = "versions of that time were deleted permanently, so some objects can \
     only get an older version, or stay missing";
 
-pub(super) const UNRECORDED: &str = "permanent deletions were not recorded before the upgrade to feature level 13: an object whose \
-    version of that time was deleted gets an older version or stays missing, unnoticed";
+pub(super) const UNRECORDED: &str = "permanent deletions were not recorded before the upgrade to feature level 13: \
+    an object whose version of that time was deleted gets an older version or stays missing, unnoticed";
 
 pub(super) const INCOMPLETE_SINCE: &str = "versions that were current since that time were deleted permanently, so \
     some objects can only get an older version, or stay missing";
 
-pub(super) const KEY_LIMITS: &str = "disable the key first; the rewind does not undo its permanent deletions, its changes \
-    to bucket settings, users or keys, or the writes of keys that it created";
+pub(super) const KEY_LIMITS: &str = "disable the key first; the rewind does not undo its permanent deletions, \
+    its changes to bucket settings, users or keys, or the writes of keys that it created";
 
 const UNATTRIBUTED: &str = "some changes since that time have no known writer, and are kept: earlier releases, older \
     gateways, replication and imports record none, and a version names only the last writer who changed it in place";
