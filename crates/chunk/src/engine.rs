@@ -13,7 +13,7 @@ pub(crate) mod watchdog;
 use crate::VolumeError;
 use async_trait::async_trait;
 use bytes::Bytes;
-use disk::DiskSpace;
+use disk::{DiskSpace, FileSize};
 use model::ChunkName;
 use std::{ops::Bound, sync::Arc};
 
@@ -93,8 +93,31 @@ pub trait StorageEngine: Send + Sync + 'static {
     /// The volume's total and free space.
     async fn space(&self) -> Result<DiskSpace, VolumeError>;
 
+    /// The sizes of a page of the files in one directory. Directories are numbered from 0, and the trash is the last.
+    /// An engine without local files has only an empty trash.
+    async fn measure(
+        &self,
+        _directory: u32,
+        _after: Option<ChunkName>,
+    ) -> Result<MeasuredFiles, VolumeError> {
+        Ok(MeasuredFiles { trash: true, ..MeasuredFiles::default() })
+    }
+
     /// Shuts down cleanly, so that the next start is fast.
     async fn close(&self);
+}
+
+/// A page of [`StorageEngine::measure`].
+#[derive(Debug, Default)]
+pub struct MeasuredFiles {
+    /// The chunk files, in the order of their names.
+    pub files: Vec<(ChunkName, FileSize)>,
+    /// Whether the directory is the trash.
+    pub trash: bool,
+    /// Allocated bytes of directories and of files that are not chunks. Each is in exactly one page.
+    pub other_bytes: u64,
+    /// The name after which the directory's next page begins.
+    pub next: Option<String>,
 }
 
 /// A trash operation.

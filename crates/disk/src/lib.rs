@@ -55,6 +55,17 @@ pub struct InodeCounts {
     pub free: u64,
 }
 
+/// The size of a file, or of a directory without its contents.
+#[derive(Debug, Clone, Copy)]
+pub struct FileSize {
+    /// The length in bytes.
+    pub length: u64,
+    /// The bytes of its blocks, which `du` counts.
+    pub allocated: u64,
+    /// The number of its hard links.
+    pub links: u64,
+}
+
 /// A directory entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DirEntry {
@@ -125,6 +136,10 @@ pub trait Disk: Send + Sync + 'static {
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
     /// Whether the path exists.
     fn exists(&self, path: &Path) -> io::Result<bool>;
+    /// The size of a file or a directory. A symbolic link is not followed.
+    fn file_size(&self, _path: &Path) -> io::Result<FileSize> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// The space of the file system that holds `path`.
     fn space(&self, path: &Path) -> io::Result<DiskSpace>;
     /// An ID of the file system that holds `path`; paths with the same ID share their space. `None` if the

@@ -1,6 +1,6 @@
 //! The operating system's file systems.
 
-use crate::{DirEntry, Disk, DiskSpace, File, InodeCounts, OpenMode, mounts};
+use crate::{DirEntry, Disk, DiskSpace, File, FileSize, InodeCounts, OpenMode, mounts};
 use rustix::fs::OFlags;
 use std::{
     fs, io,
@@ -238,6 +238,13 @@ impl Disk for OsDisk {
         }
         entries.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(entries)
+    }
+
+    fn file_size(&self, path: &Path) -> io::Result<FileSize> {
+        let metadata = fs::symlink_metadata(path)?;
+        // `st_blocks` has this unit on every file system.
+        let allocated = metadata.blocks() * 512;
+        Ok(FileSize { length: metadata.len(), allocated, links: metadata.nlink() })
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {

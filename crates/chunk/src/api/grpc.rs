@@ -4,7 +4,7 @@
 
 use crate::{
     VolumeError,
-    engine::{ChunkReader, TrashOperation},
+    engine::{ChunkReader, MeasuredFiles, TrashOperation},
     error::VerifyFailure,
     jobs::{
         probe::check_identity,
@@ -170,6 +170,33 @@ impl v1::volumes_server::Volumes for ControlService {
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
         let result = volume.check_files(Duration::from_millis(max_age_millis)).await;
         Ok(Response::new(v1::CheckFilesResponse { done: result.map_err(status)? }))
+    }
+
+    async fn measure_files(
+        &self,
+        request: Request<v1::MeasureFilesRequest>,
+    ) -> Result<Response<v1::MeasureFilesResponse>, Status> {
+        let v1::MeasureFilesRequest { volume, directory, after } = request.into_inner();
+        let after = match after.as_str() {
+            "" => None,
+            name => Some(name.parse::<ChunkName>().map_err(status)?),
+        };
+        let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
+        let _in_flight = volume.health().admit().map_err(status)?;
+        let MeasuredFiles { files, trash, other_bytes, next } =
+            volume.engine().map_err(status)?.measure(directory, after).await.map_err(status)?;
+        let files = files.into_iter().map(|(name, size)| v1::measure_files_response::File {
+            chunk: name.to_string(),
+            length: size.length,
+            allocated: size.allocated,
+            links: size.links,
+        });
+        Ok(Response::new(v1::MeasureFilesResponse {
+            files: files.collect(),
+            trash,
+            other_bytes,
+            next,
+        }))
     }
 
     async fn list_trash(

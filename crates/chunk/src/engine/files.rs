@@ -15,6 +15,7 @@
 mod changes;
 mod file_cache;
 mod inventory;
+mod measure;
 mod reader;
 mod reconcile;
 mod temporary;
@@ -27,7 +28,8 @@ pub use file_cache::CachedFileCount;
 use crate::{
     ChunkDependencies, VolumeError,
     engine::{
-        ChunkReader, ChunkWriter, StorageEngine, TrashOperation, health::HealthMonitor, temporaries,
+        ChunkReader, ChunkWriter, MeasuredFiles, StorageEngine, TrashOperation,
+        health::HealthMonitor, temporaries,
     },
 };
 use async_trait::async_trait;
@@ -264,6 +266,15 @@ impl StorageEngine for FileEngine {
 
     async fn space(&self) -> Result<DiskSpace, VolumeError> {
         self.run(|shared| shared.space()).await
+    }
+
+    async fn measure(
+        &self,
+        directory: u32,
+        after: Option<ChunkName>,
+    ) -> Result<MeasuredFiles, VolumeError> {
+        self.run(move |shared| shared.measure(directory, after).map_err(|e| shared.index_error(e)))
+            .await
     }
 
     async fn close(&self) {

@@ -1,7 +1,7 @@
 //! Detects hung disks by watching the progress of calls. A hung disk returns no error; its calls just never
 //! finish.
 
-use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, OpenMode, ThreadShare};
+use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, FileSize, OpenMode, ThreadShare};
 use parking_lot::Mutex;
 use std::{
     io,
@@ -215,6 +215,9 @@ impl Disk for WatchedDisk {
     }
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         self.read(ReadKind::Names, |disk| disk.read_dir(path))
+    }
+    fn file_size(&self, path: &Path) -> io::Result<FileSize> {
+        self.read(ReadKind::Names, |disk| disk.file_size(path))
     }
     fn exists(&self, path: &Path) -> io::Result<bool> {
         self.read(ReadKind::Names, |disk| disk.exists(path))

@@ -1,6 +1,8 @@
 //! The machine's disk, with faults on demand.
 
-use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, InodeCounts, OpenMode, OsDisk};
+use disk::{
+    DirEntry, Disk, DiskHardware, DiskSpace, File, FileSize, InodeCounts, OpenMode, OsDisk,
+};
 use parking_lot::Mutex;
 use std::{
     io,
@@ -165,6 +167,9 @@ impl Disk for FaultyDisk {
     }
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         OsDisk.read_dir(path)
+    }
+    fn file_size(&self, path: &Path) -> io::Result<FileSize> {
+        OsDisk.file_size(path)
     }
     fn exists(&self, path: &Path) -> io::Result<bool> {
         self.wait_if_hung(path);

@@ -1,6 +1,6 @@
 //! The disk of the volumes, whose free space a test can set.
 
-use disk::{DirEntry, Disk, DiskSpace, File, OpenMode, OsDisk};
+use disk::{DirEntry, Disk, DiskSpace, File, FileSize, OpenMode, OsDisk};
 use parking_lot::Mutex;
 use std::{io, path::Path, sync::Arc};
 
@@ -41,6 +41,9 @@ impl Disk for VolumeDisk {
     }
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         OsDisk.read_dir(path)
+    }
+    fn file_size(&self, path: &Path) -> io::Result<FileSize> {
+        OsDisk.file_size(path)
     }
     fn exists(&self, path: &Path) -> io::Result<bool> {
         OsDisk.exists(path)
