@@ -45,8 +45,8 @@ pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{cluster_map, former_codes, goals, map_epoch, volume_by_identity, volume_starts};
 pub use container::{
-    find_container, find_containers, list_objects, list_snapshot_target, lost_history,
-    policies_in_use, show_container, show_snapshot_target,
+    bucket_usage, bucket_usages, find_container, find_containers, list_objects,
+    list_snapshot_target, lost_history, policies_in_use, show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use iam::{
@@ -60,7 +60,7 @@ pub(crate) use object::extents_of;
 pub use object::{
     ExtentOutline, VersionOutline, authorship, blob_owner, data_modified, find_chunk,
     has_mirror_hash, has_tombstone, list_extents, locate, locate_any, locate_without_parts,
-    metachunks, overhead, resolve_content, show_object,
+    metachunks, overhead, referenced_bytes, resolve_content, show_object,
 };
 pub use reconcile::{
     ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, find_metachunk, is_abandoned, judge,
@@ -82,7 +82,7 @@ pub use inline::{
 pub use pack::{StoredPack, find_pack, fragmented_packs, pack_objects, packs};
 pub use parts::{LocatedPart, PartRange, locate_parts};
 pub use queue::{
-    DueDeletion, OutboxBatch, QueuedRepair, due_deletions, earliest_orphan_due,
+    DueDeletion, OutboxBatch, QueuedRepair, deleted_blobs, due_deletions, earliest_orphan_due,
     inbound_applied_index, orphan_parts, outbox, repairs, undelivered,
 };
 pub use recount::ContainerRecount;

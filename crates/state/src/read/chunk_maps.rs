@@ -19,7 +19,7 @@ use model::{
     BlobId, ChunkName, DataKind, Extent, ExtentUse, Lock, LockedData, PolicyName, UploadId,
     VolumeId,
 };
-use std::ops::Bound;
+use std::{collections::BTreeSet, ops::Bound};
 
 /// The kinds of records that have chunk maps, in the order of their keys.
 const KINDS: [RecordKind; 3] = [RecordKind::Head, RecordKind::Part, RecordKind::Pack];
@@ -51,6 +51,12 @@ pub struct ChunkMapPage {
     pub inline: Vec<(PolicyName, u64, Lock)>,
     /// The data of the versions that have a lock, by extent or pack. A pack itself comes in a later page.
     pub locks: Vec<(BlobId, Lock, LockedData)>,
+    /// The bytes that authenticated encryption adds to the versions that have data.
+    pub encryption: u64,
+    /// The sizes of the versions whose data was discarded.
+    pub discarded: u64,
+    /// The parts among `extents` that belong to neither a version nor an open upload, and wait for their removal.
+    pub dropped_parts: BTreeSet<BlobId>,
     /// Where the next page starts; `None` at the end.
     pub next: Option<ChunkMapCursor>,
 }
@@ -175,6 +181,11 @@ impl<'a> PageBuilder<'a> {
     }
 
     fn add_version(&mut self, record: VersionRecord) -> Result<(), Fatal> {
+        if record.is_drained() {
+            self.page.discarded = self.page.discarded.saturating_add(record.clear_size());
+        } else {
+            self.page.encryption = self.page.encryption.saturating_add(record.overhead);
+        }
         if let VersionBody::Waiting { .. } = record.body {
             self.page.inline.push((record.policy.clone(), record.size, record.lock));
         }
@@ -224,6 +235,8 @@ impl<'a> PageBuilder<'a> {
         if upload.version_has_part(id.number) {
             kind = self.plain_or_linked(&extent)?;
             self.add_lock(extent.blob, upload.lock, LockedData { objects, bytes: extent.bytes });
+        } else if !matches!(upload.layout.stage, UploadStage::Open) {
+            self.page.dropped_parts.insert(extent.blob);
         }
         self.last_upload = Some(upload);
         self.push(&extent, ExtentUse { kind, objects, bytes: extent.bytes })

@@ -16,13 +16,16 @@ use crate::{
 };
 use kvstore::{Pairs, Read};
 use model::{
-    AccountName, Container, ContainerId, ContainerName, Frozen, JobId, ListQuery, Listing,
-    ObjectEntry, PolicyName, Properties, level,
+    AccountName, BucketUsage, Container, ContainerId, ContainerName, Frozen, JobId, ListQuery,
+    Listing, ObjectEntry, PolicyName, Properties, level,
 };
 use std::{
     collections::BTreeSet,
     ops::{Bound, Range},
 };
+
+/// The buckets in a page of [`bucket_usages`]. Each costs a second read, for its quota.
+const USAGE_PAGE: usize = 1000;
 
 /// A container with its properties, or *not found*.
 pub fn show_container(view: &dyn Read, id: &ContainerId) -> Result<Container, Failure> {
@@ -101,6 +104,39 @@ pub fn policies_in_use(
         }
     }
     Ok((used, None))
+}
+
+/// The usage of a page of this partition's containers after `after`, and the next cursor if there may be more.
+/// Unfinished snapshots are included, because they count against quotas and take space.
+pub fn bucket_usages(
+    view: &dyn Read,
+    after: Option<&ContainerId>,
+) -> Result<(Vec<BucketUsage>, Option<ContainerId>), Failure> {
+    let mut page = Vec::new();
+    for pair in containers_after(view, after) {
+        let (key, value) = pair?;
+        let record: ContainerRecord = kv::decode(&key, &value)?;
+        let id = ContainerId::of(&record.account, &record.name);
+        page.push(usage_of(view, &id, &record)?);
+        if page.len() == USAGE_PAGE {
+            return Ok((page, Some(id)));
+        }
+    }
+    Ok((page, None))
+}
+
+/// The usage of a container, if it exists.
+pub fn bucket_usage(view: &dyn Read, id: &ContainerId) -> Result<Option<BucketUsage>, Failure> {
+    container::read(view, id)?.map(|record| usage_of(view, id, &record)).transpose()
+}
+
+fn usage_of(
+    view: &dyn Read,
+    id: &ContainerId,
+    record: &ContainerRecord,
+) -> Result<BucketUsage, Failure> {
+    let properties = properties::read(view, &properties::container_key(id))?;
+    Ok(BucketUsage::of(&record.to_model(*id, properties)))
 }
 
 fn containers_after<'a>(view: &'a dyn Read, after: Option<&ContainerId>) -> Pairs<'a> {

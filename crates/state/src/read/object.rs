@@ -364,6 +364,21 @@ pub fn find_chunk(view: &dyn Read, chunk: &ChunkName) -> Result<Option<VolumeId>
     Ok(metachunk.volumes.get(usize::from(chunk.position)).copied().flatten())
 }
 
+/// The bytes of a chunk's fragments, if a chunk map references exactly this chunk on this volume.
+pub fn referenced_bytes(
+    view: &dyn Read,
+    chunk: &ChunkName,
+    volume: VolumeId,
+) -> Result<Option<u64>, Failure> {
+    let Some(extent) = extent_record(view, &chunk.blob)? else { return Ok(None) };
+    let Some(metachunk) = chunk_map::read_metachunk(view, &extent, chunk.metachunk)? else {
+        return Ok(None);
+    };
+    let is_referenced = metachunk.write_of(chunk.position) == chunk.write
+        && metachunk.volumes.get(usize::from(chunk.position)) == Some(&Some(volume));
+    Ok(is_referenced.then(|| extent.method.chunk_bytes(metachunk.length)))
+}
+
 /// When the data of a version was last changed, at the latest. `None` unless the version was changed in place since
 /// feature level 13.
 pub fn data_modified(

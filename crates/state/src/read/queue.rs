@@ -10,7 +10,7 @@ use crate::{
     },
 };
 use kvstore::Read;
-use model::{ChunkName, ContainerId, PartitionId, UploadId, VolumeId};
+use model::{BlobId, ChunkName, ContainerId, PartitionId, UploadId, VolumeId};
 use std::ops::Bound;
 
 /// The approximate maximum number of chunks in one batch of deletions.
@@ -100,6 +100,24 @@ pub fn due_deletions(
         }
     }
     Ok(due)
+}
+
+/// The blobs of up to `limit` entries of the deletion queue after `after`, due or not.
+pub fn deleted_blobs(
+    view: &dyn Read,
+    after: Option<DeletionKey>,
+    limit: usize,
+) -> Result<Vec<(DeletionKey, BlobId)>, Failure> {
+    let from = after.map_or(deletion::all(), deletion::key);
+    let end = deletion::all().successor();
+    let pairs = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
+    let mut page = Vec::new();
+    for pair in pairs.take(limit) {
+        let (key, value) = pair?;
+        let record: deletion::DeletionRecord = kv::decode(&key, &value)?;
+        page.push((deletion::parse(&key)?, record.blob));
+    }
+    Ok(page)
 }
 
 /// The earliest log time, from `from` on, at which orphan parts may be removed.
