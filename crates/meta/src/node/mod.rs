@@ -21,6 +21,7 @@ pub(crate) mod registry;
 mod remotes;
 mod replica;
 mod time;
+mod usage;
 mod vaults;
 pub(crate) mod watchdog;
 pub(crate) mod worker_state;
@@ -113,6 +114,7 @@ pub struct NodeState {
     pub(crate) placements: placement_cache::PlacementCache,
     pub(crate) policies: PoliciesInUse,
     pub(crate) ledgers: QuotaLedgers,
+    pub(crate) usage: usage::UsageState,
     pub(crate) vaults: vaults::VaultReports,
     pub(crate) links: links::LinkReports,
     activity: activity::NodeActivity,

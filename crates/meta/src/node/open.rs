@@ -108,6 +108,7 @@ impl Node {
                 policies: PoliciesInUse::default(),
                 backlog: InlineBacklog::default(),
                 ledgers: Default::default(),
+                usage: Default::default(),
                 vaults: Default::default(),
                 links: Default::default(),
                 activity: Default::default(),

@@ -281,6 +281,10 @@ calls! {
     confirm_clock: ConfirmClockRequest => Empty;
     mark_volume: MarkVolumeRequest => Empty;
     list_garbage: ListGarbageRequest => ListGarbageResponse;
+    get_usage: GetUsageRequest => UsageReport;
+    get_account_usage: GetAccountUsageRequest => UsageReport;
+    get_space: Empty => SpaceReport;
+    measure_space: Empty => SpaceReport;
 }
 
 calls! {

@@ -26,6 +26,7 @@ mod removal;
 mod repair;
 mod restarts;
 mod search;
+mod space;
 pub(crate) mod status;
 mod survey;
 mod suspects;
@@ -76,17 +77,24 @@ impl PartitionLeader {
         Ok(())
     }
 
+    async fn run_long_read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce() -> Result<T, state::Failure> + Send + 'static,
+    ) -> Result<T, Error> {
+        self.node.run_long_read(read).await
+    }
+}
+
+impl Node {
     /// Runs a long read on a blocking thread. A node runs at most `scan_threads` of them at a time.
     async fn run_long_read<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, state::Failure> + Send + 'static,
     ) -> Result<T, Error> {
-        let _permit = self.node.long_reads.acquire().await;
-        disk::offload(&*self.node.seams.disk, read).await.map_err(internal_error)
+        let _permit = self.long_reads.acquire().await;
+        disk::offload(&*self.seams.disk, read).await.map_err(internal_error)
     }
-}
 
-impl Node {
     /// Runs the workers until `shutdown` is ready.
     pub async fn run(&self, shutdown: impl Future<Output = ()>) {
         let mut tasks = self.start_workers();
@@ -109,6 +117,9 @@ impl Node {
         workers.spawn_loop(gauges::run);
         workers.spawn_loop(job_gauges::run);
         workers.spawn_loop(health_gauges::run);
+        workers.spawn_loop(space::gauges::run);
+        workers.spawn_loop(space::history::run);
+        workers.spawn_loop(space::measure::run);
         workers.spawn_on_leader(Worker::Liveness, self.directory(), liveness::LivenessWorker::new);
         workers.spawn_on_leader(Worker::Removal, self.directory(), |leader| {
             removal::RemovalWorker { leader }

@@ -8,4 +8,5 @@ pub(crate) mod lost;
 pub(crate) mod members;
 pub(crate) mod peer;
 pub(crate) mod recovery;
+mod space;
 pub(crate) mod workers;

@@ -1,0 +1,26 @@
+//! What a node keeps in memory about usage and space.
+
+use super::Node;
+use diagnosis::SpaceSample;
+use model::SpaceReport;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+#[derive(Default)]
+pub(crate) struct UsageState {
+    /// Only the fields about measurements are kept up to date.
+    pub(crate) report: Mutex<SpaceReport>,
+    /// Notified once each time that `report.measuring` is set.
+    pub(crate) requested: Notify,
+    /// The history of the used space, oldest first.
+    pub(crate) samples: Mutex<Vec<SpaceSample>>,
+    pub(crate) gauges: Mutex<String>,
+}
+
+impl Node {
+    /// The sizes of the largest accounts and buckets, in the text format of Prometheus. Empty unless this node leads
+    /// the directory, so that a cluster has each series once.
+    pub fn usage_metrics(&self) -> String {
+        if self.directory().is_leader() { self.usage.gauges.lock().clone() } else { String::new() }
+    }
+}

@@ -1,0 +1,118 @@
+//! Fetches the sizes of one volume's files, and assigns each file to the terms of a measurement.
+
+use crate::node::Node;
+use model::{
+    Administrative, BlobId, ChunkName, Error, Liveness, SpaceMeasurement, Volume, VolumeId, Worker,
+};
+use proto::v1;
+use state::{Failure, read};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// One volume's share of the fields of [`SpaceMeasurement`] with the same names.
+#[derive(Default)]
+pub(super) struct FileTally {
+    checksums: u64,
+    rounding: i64,
+    deletions: u64,
+    unreferenced: u64,
+    trash: u64,
+    shared: u64,
+    volume_files: u64,
+    on_disks: u64,
+}
+
+/// Returns `None` for a volume that is remote, removed, out or down, or whose server fails a call. `deleted` is sorted.
+pub(super) async fn measure_volume(
+    node: &Node,
+    volume: &Volume,
+    deleted: &Arc<Vec<BlobId>>,
+) -> Result<Option<FileTally>, Error> {
+    let is_serving = volume.exists()
+        && volume.liveness == Liveness::Up
+        && volume.administrative != Administrative::Out;
+    if volume.is_remote() || !is_serving {
+        return Ok(None);
+    }
+    let id = volume.id;
+    let mut tally = FileTally::default();
+    let mut next =
+        Some(v1::MeasureFilesRequest { volume: id.0, directory: 0, after: String::new() });
+    while let Some(request) = next {
+        let directory = request.directory;
+        let call = node
+            .call_volume(volume, |mut server| async move { server.measure_files(request).await });
+        let mut page = match call.await {
+            Ok(page) => page,
+            Err(error) => {
+                tracing::warn!(volume = id.0, %error, "cannot measure the files of a volume");
+                return Ok(None);
+            }
+        };
+        next = match page.next.take() {
+            Some(after) => Some(v1::MeasureFilesRequest { volume: id.0, directory, after }),
+            None if page.trash => None,
+            None => Some(v1::MeasureFilesRequest {
+                volume: id.0,
+                directory: directory + 1,
+                after: String::new(),
+            }),
+        };
+        tally.volume_files += page.other_bytes;
+        tally.on_disks += page.other_bytes;
+        let files = page.files.len() as u64;
+        if files > 0 {
+            let reader = node.clone();
+            let deleted = deleted.clone();
+            tally =
+                node.run_long_read(move || tally.with_files(&reader, id, &page, &deleted)).await?;
+            node.usage.report.lock().measured_files += files;
+            let rate = || node.registry.settings().rate(Worker::Comparison);
+            node.workers.rate_limiter(Worker::Comparison, None).acquire(files, rate).await;
+        }
+    }
+    Ok(Some(tally))
+}
+
+impl FileTally {
+    fn with_files(
+        mut self,
+        node: &Node,
+        volume: VolumeId,
+        page: &v1::MeasureFilesResponse,
+        deleted: &[BlobId],
+    ) -> Result<Self, Failure> {
+        let mut views = BTreeMap::new();
+        for file in &page.files {
+            // Each name of a file takes an equal share, so no table of inodes is needed.
+            let share = file.allocated / file.links.max(1);
+            self.on_disks += share;
+            self.shared += file.allocated - share;
+
+            let chunk: ChunkName = file.chunk.parse()?;
+            let partition = node.partition_for_slot(chunk.blob.slot())?;
+            let view = views.entry(partition.id()).or_insert_with(|| partition.local_view());
+            if let Some(fragment_bytes) = read::referenced_bytes(&**view, &chunk, volume)? {
+                self.checksums += file.length.saturating_sub(fragment_bytes);
+                self.rounding += file.allocated as i64 - file.length as i64;
+            } else if page.trash {
+                self.trash += file.allocated;
+            } else if deleted.binary_search(&chunk.blob).is_ok() {
+                self.deletions += file.allocated;
+            } else {
+                self.unreferenced += file.allocated;
+            }
+        }
+        Ok(self)
+    }
+
+    pub(super) fn add_to(&self, measurement: &mut SpaceMeasurement) {
+        measurement.checksums += self.checksums;
+        measurement.rounding += self.rounding;
+        measurement.deletions += self.deletions;
+        measurement.unreferenced += self.unreferenced;
+        measurement.trash += self.trash;
+        measurement.shared += self.shared;
+        measurement.volume_files += self.volume_files;
+        measurement.on_disks += self.on_disks;
+    }
+}

@@ -1,0 +1,157 @@
+//! Measures, on request, each term that leads from the sizes of the objects to the bytes on the disks.
+//!
+//! The chunk maps give the bytes that the volumes should hold. The files add only what the metadata cannot know, so a
+//! lost file makes the sum and the disks differ.
+
+use super::files::{FileTally, measure_volume};
+use crate::node::Node;
+use futures::{FutureExt, StreamExt, stream};
+use model::{BlobId, DataKind, Error, SpaceMeasurement, SpaceReport, VolumeId};
+use state::read::{self, ChunkMapCursor, ChunkMapPage};
+use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc};
+
+/// Records plus metachunks in one read.
+const CHUNK_MAP_PAGE: usize = 8192;
+
+const DELETION_PAGE: usize = 256;
+
+/// These ids take 16 MiB. The chunks of further blobs count as unreferenced.
+const MAX_DELETED_BLOBS: usize = 1 << 20;
+
+const CONCURRENT_VOLUMES: usize = 8;
+
+/// The bytes of the fragments that chunk maps place on each volume.
+type ExpectedBytes = BTreeMap<VolumeId, u64>;
+
+impl Node {
+    /// Starts a measurement unless one is running. That measurement ends no earlier than the returned report's time.
+    pub(crate) fn request_measurement(&self) -> SpaceReport {
+        let mut report = self.usage.report.lock();
+        report.time = self.time();
+        if !report.measuring {
+            report.measuring = true;
+            report.measured_files = 0;
+            report.failure = None;
+            self.usage.requested.notify_one();
+        }
+        report.clone()
+    }
+}
+
+pub async fn run(node: Node) {
+    loop {
+        node.usage.requested.notified().await;
+        // Callers poll until the measurement has an outcome, so a panic needs one too.
+        let outcome = AssertUnwindSafe(measure(&node).boxed()).catch_unwind().await;
+        let panicked = |_| Err(Error::internal("a bug: see the metadata node's log"));
+        record(&node, outcome.unwrap_or_else(panicked));
+    }
+}
+
+fn record(node: &Node, outcome: Result<SpaceMeasurement, Error>) {
+    let mut report = node.usage.report.lock();
+    report.measuring = false;
+    match outcome {
+        Ok(mut measurement) => {
+            measurement.ended = node.time().max(report.time);
+            report.measurement = Some(measurement);
+        }
+        Err(error) => report.failure = Some(error.message),
+    }
+}
+
+async fn measure(node: &Node) -> Result<SpaceMeasurement, Error> {
+    let mut measurement = SpaceMeasurement::default();
+    measurement.began = node.time();
+    node.catch_up_data(|_| true).await?;
+    measurement.sizes = node.usage_report(None, 1).await?.total;
+    let expected = add_chunk_maps(node, &mut measurement).await?;
+    let deleted = Arc::new(deleted_blobs(node).await?);
+
+    let map = node.registry.map()?;
+    let walks: Vec<_> =
+        map.volumes.iter().map(|volume| measure_volume(node, volume, &deleted)).collect();
+    let tallies: Vec<Result<Option<FileTally>, Error>> =
+        stream::iter(walks).buffered(CONCURRENT_VOLUMES).collect().await;
+    for (volume, tally) in map.volumes.iter().zip(tallies) {
+        let bytes = expected.get(&volume.id).copied().unwrap_or(0);
+        match tally? {
+            Some(tally) => tally.add_to(&mut measurement),
+            None if volume.is_remote() => measurement.remote += bytes,
+            None => {
+                measurement.unmeasured += bytes;
+                if volume.exists() {
+                    measurement.unmeasured_volumes.push(volume.id);
+                }
+            }
+        }
+    }
+    Ok(measurement)
+}
+
+async fn add_chunk_maps(
+    node: &Node,
+    measurement: &mut SpaceMeasurement,
+) -> Result<ExpectedBytes, Error> {
+    let mut expected = ExpectedBytes::new();
+    let partitions: Vec<_> = node.data_partitions().collect();
+    for partition in partitions {
+        let mut next = Some(ChunkMapCursor::default());
+        while let Some(after) = next {
+            let partition = partition.clone();
+            let scan = move || read::chunk_maps(&*partition.local_view(), &after, CHUNK_MAP_PAGE);
+            let page = node.run_long_read(scan).await?;
+            add_page(&page, measurement, &mut expected);
+            next = page.next;
+        }
+    }
+    Ok(expected)
+}
+
+fn add_page(page: &ChunkMapPage, measurement: &mut SpaceMeasurement, expected: &mut ExpectedBytes) {
+    measurement.encryption += page.encryption;
+    measurement.discarded = measurement.discarded.saturating_add(page.discarded);
+    measurement.inline += page.inline.iter().map(|(_, size, _)| size).sum::<u64>();
+    for (extent, used) in page.extents.iter().zip(&page.uses) {
+        if used.kind == DataKind::Packed {
+            measurement.pack_unused += extent.length().saturating_sub(used.bytes);
+        }
+        let is_dropped = page.dropped_parts.contains(&extent.blob);
+        for metachunk in &extent.metachunks {
+            let chunk_bytes = extent.method.chunk_bytes(metachunk.length);
+            let encoded = chunk_bytes * extent.method.width() as u64;
+            if is_dropped {
+                measurement.deletions += encoded;
+            } else {
+                measurement.redundancy += encoded.saturating_sub(metachunk.length);
+            }
+            for position in &metachunk.volumes {
+                match position {
+                    Some(volume) => *expected.entry(*volume).or_default() += chunk_bytes,
+                    None => measurement.missing += chunk_bytes,
+                }
+            }
+        }
+    }
+}
+
+/// The blobs in the deletion queues, sorted.
+async fn deleted_blobs(node: &Node) -> Result<Vec<BlobId>, Error> {
+    let mut blobs = Vec::new();
+    for partition in node.partitions.values() {
+        let mut after = None;
+        while blobs.len() + DELETION_PAGE <= MAX_DELETED_BLOBS {
+            let partition = partition.clone();
+            let scan = move || read::deleted_blobs(&*partition.local_view(), after, DELETION_PAGE);
+            let page = node.run_long_read(scan).await?;
+            let Some((last, _)) = page.last() else { break };
+            after = Some(*last);
+            blobs.extend(page.iter().map(|(_, blob)| *blob));
+        }
+    }
+    node.run_long_read(move || {
+        blobs.sort_unstable();
+        Ok(blobs)
+    })
+    .await
+}
