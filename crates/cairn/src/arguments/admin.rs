@@ -3,7 +3,24 @@
 use super::{ConnectionArgs, HealthArgs, MoveArgs, RebuildArgs, UserAccess};
 use crate::config::{ArgExt, ByteSize, TimeSpan};
 use clap::{Args, Subcommand};
-use std::path::PathBuf;
+use std::{ffi::OsString, path::PathBuf};
+
+/// `cairn usage`.
+#[derive(Debug, Args)]
+pub struct UsageCommand {
+    #[command(flatten)]
+    pub access: ConnectionArgs,
+    /// Show only this account [default: all for an operator, otherwise your own]
+    #[arg(long, short = 'a', value_name = "ACCOUNT")]
+    pub account: Option<OsString>,
+    /// Number of accounts and of buckets to list
+    #[arg(long, value_name = "NUMBER", default_value_t = 20,
+          value_parser = clap::value_parser!(u32).range(1..=i64::from(model::MAX_USAGE_ROWS)))]
+    pub limit: u32,
+    /// Measure the files on the disks, even in a large store; wakes sleeping disks
+    #[arg(long, conflicts_with = "account")]
+    pub measure: bool,
+}
 
 /// `cairn cluster`.
 #[derive(Debug, Args)]

@@ -185,6 +185,19 @@ Examples:
     /// List the buckets of an account
     #[command(after_help = "Example: cairn bucket list --account work --prefix 2026-")]
     List(ListArgs),
+    /// Show the sizes of a bucket's folders, largest first
+    #[command(after_help = "\
+Lists every version with the prefix, which takes time in a large bucket. Incomplete uploads are not
+counted.
+
+Example: cairn bucket du photos 2026/")]
+    Du {
+        /// Bucket name
+        #[arg(value_name = "BUCKET")]
+        container: OsString,
+        /// Count only names with this prefix; end it with / to look inside a folder
+        prefix: Option<OsString>,
+    },
     /// Delete buckets, which must be empty
     #[command(after_help = "Example: cairn bucket delete photos films")]
     Delete {
@@ -274,6 +287,7 @@ impl ContainerAction {
             | Self::Refresh { containers }
             | Self::Touch { containers } => containers,
             Self::Show { container }
+            | Self::Du { container, .. }
             | Self::Flush { container, .. }
             | Self::Purge { container, .. }
             | Self::Unset(ContainerRemoval { container, .. }) => std::slice::from_mut(container),

@@ -20,6 +20,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 6] = [
             "host",
             "rebalance",
             "worker",
+            "usage",
             "garbage",
             "member",
             "token",

@@ -27,7 +27,7 @@ mod user;
 pub use activity::{ActivityScope, SortOrder, StatusRange, TopCommand, TraceCommand};
 pub use admin::{
     ClusterAction, ClusterCommand, ClusterSettings, PolicyAction, PolicyCommand, SecretAction,
-    SecretCommand, SecretFile, VolumeAction, VolumeCommand,
+    SecretCommand, SecretFile, UsageCommand, VolumeAction, VolumeCommand,
 };
 pub use apply::ApplyCommand;
 pub use bare_numbers::notes as bare_number_notes;
@@ -166,6 +166,15 @@ pub enum Command {
     Rebalance(RebalanceCommand),
     /// List, pause and throttle background workers
     Worker(WorkerCommand),
+    /// Show where the space went, and when the store is full
+    #[command(after_help = "\
+Lists the largest accounts and buckets. TOTAL is what quotas count: current objects, old versions
+and incomplete uploads. Operators also get the sum that leads to the bytes on the disks.
+
+Examples:
+  cairn usage
+  cairn usage --account work --limit 100")]
+    Usage(UsageCommand),
     /// List orphan chunks and allow their deletion
     Garbage(GarbageCommand),
     /// List, replace and remove metadata nodes

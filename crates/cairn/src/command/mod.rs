@@ -50,6 +50,7 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Ready(command) => ready::run(command, output).await?,
         Command::Apply(command) => Box::pin(apply::run(command, output)).await?,
         Command::Console(command) => console::run(command, output).await?,
+        Command::Usage(command) => admin::usage::run(command, output).await?,
         Command::Garbage(command) => garbage::run(command, output).await?,
         Command::Member(command) => member::run(command, output).await?,
         Command::Token(command) => join::token(command, output).await?,

@@ -310,7 +310,9 @@ fn text(AccountDetails { account, suspended, .. }: &AccountDetails) -> String {
     let state = if *suspended { "suspended" } else { "enabled" };
     let quota = quota_of(account).map_or("none".to_owned(), words::format_bytes);
     format!(
-        "account     {}\nbuckets     {}\nobjects     {}\nbytes       {} ({})\nlive        {} ({})\n\
+        "account     {}\nbuckets     {}\nobjects     {} in all versions\n\
+         bytes       {} ({}) in all versions\nlive        {} ({}) current\n\
+         uploads     not counted here: see `cairn usage`\n\
          quota       {quota}\nstate       {state}\ncreated     {}\n{}",
         printable(account.name.as_str()),
         account.containers,

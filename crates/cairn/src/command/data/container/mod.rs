@@ -1,5 +1,6 @@
 //! `cairn bucket`.
 
+mod du;
 mod maintenance;
 mod rewind;
 mod settings;
@@ -16,8 +17,8 @@ use crate::{
 };
 use client::Client;
 use model::{
-    AccountName, Container, ContainerLock, ContainerName, Frozen, PolicyName, Properties,
-    Versioning,
+    AccountName, BucketUsage, Container, ContainerLock, ContainerName, Frozen, PolicyName,
+    Properties, Versioning,
 };
 use serde::Serialize;
 
@@ -49,6 +50,9 @@ struct ContainerView<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     encryption: Option<DefaultEncryption>,
     quota: Option<u64>,
+    /// The lower of `quota` and the limit in the properties.
+    #[serde(skip)]
+    effective_quota: Option<u64>,
     /// Bytes in the parts of incomplete multipart uploads. The quota counts them.
     uploading: u64,
     objects: u64,
@@ -96,6 +100,9 @@ pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Ex
             }
         }
         ContainerAction::List(args) => list(&client, &account, &args, output).await?,
+        ContainerAction::Du { container, prefix } => {
+            du::run(&client, &account, &container, &prefix.unwrap_or_default(), output).await?;
+        }
         ContainerAction::Delete { containers } => {
             let names = input::parse_all(&containers, input::container)?;
             let mut batch = BatchResults::new(output, names.len());
@@ -185,7 +192,7 @@ async fn list(
         listing::show(
             output,
             &page,
-            &[">OBJECTS", ">BYTES", "MODIFIED", "NAME"],
+            &[">VERSIONS", ">ALL VERSIONS' SIZE", "MODIFIED", "NAME"],
             is_first_page,
             |entry| {
                 vec![
@@ -222,6 +229,7 @@ impl<'a> ContainerView<'a> {
             lock: container.lock,
             encryption,
             quota: container.quota,
+            effective_quota: BucketUsage::of(container).quota_bytes,
             uploading: container.uploading,
             objects: container.objects,
             bytes: container.bytes,
@@ -242,7 +250,7 @@ impl<'a> ContainerView<'a> {
 
     fn text(&self) -> String {
         let policy = self.policy.map_or("(the cluster's default)", PolicyName::as_str);
-        let quota = self.quota.map_or("none".to_owned(), words::format_bytes);
+        let quota = self.effective_quota.map_or("none".to_owned(), words::format_bytes);
         let versioning = match self.keep_newest {
             Some(versions) => format!("the newest {versions}"),
             None if self.paused => "paused".to_owned(),
@@ -264,8 +272,8 @@ impl<'a> ContainerView<'a> {
         format!(
             "bucket      {}\naccount     {}\nid          {}\npolicy      {policy}\n\
              versioning  {versioning}\nlock        {lock}\n{encryption}quota       {quota}\n\
-             frozen      {}\nobjects     {}\n\
-             bytes       {} ({})\nlive        {} ({})\n{uploading}\
+             frozen      {}\nobjects     {} in all versions\n\
+             bytes       {} ({}) in all versions\nlive        {} ({}) current\n{uploading}\
              created     {}\nmodified    {}\n{}{}",
             printable(self.container),
             printable(self.account),
