@@ -7,7 +7,7 @@ use crate::{
     builder::{awaitable, names_revision},
     counters::Counters,
     read::{
-        locate::{LocateMode, LocatedRevision, locate_revision},
+        locate::{LocateMode, LocatedRevision, locate_with_hint, read_hint},
         open::start_download,
         parts::{PartPager, PartQuery},
         reader::replaced_error,
@@ -73,7 +73,7 @@ impl GetObject {
     }
 
     /// Locates the object without reading it, for callers that need its metadata, such as the size, to choose
-    /// ranges. Ranges that were already added are ignored.
+    /// ranges. Ranges that were already added do not limit the reads; `cairn top` counts them as the download.
     ///
     /// # Errors
     /// The same as when awaiting the builder, except that an unavailable data key fails only the reads.
@@ -101,8 +101,10 @@ impl GetObject {
     }
 
     async fn locate(&self, timer: StageTimer) -> Result<OpenObject, Error> {
+        let hint = read_hint(&self.ranges);
         let located = Arc::new(
-            locate_revision(&self.handle, &self.object, self.which, LocateMode::Data).await?,
+            locate_with_hint(&self.handle, &self.object, self.which, LocateMode::Data, hint)
+                .await?,
         );
         let object = &located.object;
         if object.entry.marker {

@@ -1,7 +1,7 @@
 //! Fetches the metadata of a revision (a version or a delete marker), and the location of its data.
 
 use crate::{
-    Error, VolumeRef,
+    ByteRange, Error, VolumeRef,
     read::small::SmallLocation,
     rpc::{
         capabilities::volumes_with_capabilities, container_handle::ContainerHandle, metadata::call,
@@ -85,6 +85,7 @@ pub(crate) fn base_request(
         small: true,
         place_only: true,
         verify: false,
+        read_hint: None,
     }
 }
 
@@ -117,17 +118,48 @@ pub(crate) async fn fetch_shown(
     call!(metadata, handle.route(), Read, MetadataClient::show_object, request).await
 }
 
-/// Locates a revision.
+/// Locates a revision. The metadata node counts no download.
 pub(crate) async fn locate_revision(
     handle: &ContainerHandle,
     object: &ObjectName,
     which: Which,
     mode: LocateMode,
 ) -> Result<LocatedRevision, Error> {
+    locate_with_hint(handle, object, which, mode, Some(v1::ReadHint { skip: 0, max: 0 })).await
+}
+
+/// How much of an object the ranges cover; `None` for all of it.
+pub(crate) fn read_hint(ranges: &[ByteRange]) -> Option<v1::ReadHint> {
+    let max_length = |range: &ByteRange| match *range {
+        ByteRange::Span { first, last } => last.saturating_add(1).saturating_sub(first),
+        ByteRange::From(_) => u64::MAX,
+        ByteRange::Last(count) => count,
+    };
+    let skip = match ranges {
+        [] => return None,
+        [ByteRange::From(first) | ByteRange::Span { first, .. }] => *first,
+        _ => 0,
+    };
+    Some(v1::ReadHint { skip, max: ranges.iter().map(max_length).fold(0, u64::saturating_add) })
+}
+
+/// Locates a revision. The metadata node counts the bytes of `read_hint` as a user's download.
+pub(crate) async fn locate_with_hint(
+    handle: &ContainerHandle,
+    object: &ObjectName,
+    which: Which,
+    mode: LocateMode,
+    read_hint: Option<v1::ReadHint>,
+) -> Result<LocatedRevision, Error> {
     let (small, verify) = (mode != LocateMode::OwnChunks, mode == LocateMode::ChunkStates);
     let place_only = verify || mode == LocateMode::LocationOnly;
-    let request =
-        v1::LocateRequest { small, place_only, verify, ..base_request(handle, object, which) };
+    let request = v1::LocateRequest {
+        small,
+        place_only,
+        verify,
+        read_hint,
+        ..base_request(handle, object, which)
+    };
     let (metadata, route, sent_at) = (&handle.metadata, handle.route(), Instant::now());
     let response = if request.null {
         call!(metadata, route, Read, MetadataClient::locate_revision, request, level::VERSIONS)

@@ -55,11 +55,11 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     if let Some(timings) = &timings {
         get = get.timings(timings);
     }
+    let ranges = args.ranges.iter().map(|range| ByteRange::from(*range));
     // Open the object first, so that no file is created for a missing object.
-    let opened = get.open().await?;
+    let opened = get.ranges(ranges.clone()).open().await?;
     let stored = opened.object();
     let version = stored.entry.version;
-    let ranges = args.ranges.iter().map(|range| ByteRange::from(*range));
     let data = match IndirectKind::of(&stored.entry, &stored.properties) {
         Some(_) if !args.manifest => {
             let names = (&container, &object, args.version.map(Version));
