@@ -18,7 +18,9 @@ use model::{AccountName, ContainerName, Rules, TraceId, UserKey, UserName};
 use multimd5::Hashers;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
-use transport::{AccessKey, Connect, HttpPool, PublicKey, TcpConnector, TlsConnector};
+use transport::{
+    AccessKey, Connect, HttpPool, PublicKey, TcpConnector, TlsConnector, activity::RequestProgress,
+};
 
 /// Default timeout of a metadata operation, including retries.
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(30);
@@ -127,6 +129,24 @@ impl Client {
         self.with_connections(
             self.inner.metadata.for_caller(caller),
             self.inner.chunk_servers.clone(),
+        )
+    }
+
+    /// Combines `traced` and `for_caller`, and adds the waits for metadata to `progress`.
+    #[doc(hidden)]
+    pub fn for_request(
+        &self,
+        trace: Option<TraceId>,
+        caller: Option<Arc<dyn WaitingCaller>>,
+        progress: Arc<RequestProgress>,
+    ) -> Client {
+        let chunk_servers = match &trace {
+            Some(trace) => Arc::new(self.inner.chunk_servers.traced(trace)),
+            None => self.inner.chunk_servers.clone(),
+        };
+        self.with_connections(
+            self.inner.metadata.for_request(trace, caller, progress),
+            chunk_servers,
         )
     }
 

@@ -38,7 +38,10 @@ use std::{
 };
 use tokio::time::{Instant, timeout_at};
 use tonic::{Request, Response, Status, service::interceptor::InterceptedService};
-use transport::{AuthInterceptor, ClusterTime, Connect};
+use transport::{
+    AuthInterceptor, ClusterTime, Connect,
+    activity::{RequestProgress, Wait},
+};
 
 /// A connection to one metadata node.
 pub(crate) type NodeChannel = InterceptedService<transport::Channel, AuthInterceptor>;
@@ -133,6 +136,8 @@ pub(crate) struct MetadataRpc {
     caller: Option<Arc<dyn WaitingCaller>>,
     /// Whether the calls give up early on a partition that has long been out of reach.
     fails_fast: bool,
+    /// The request at a gateway that waits for the calls.
+    progress: Option<Arc<RequestProgress>>,
 }
 
 impl std::ops::Deref for MetadataRpc {
@@ -196,6 +201,7 @@ impl MetadataRpc {
             copy_of: None,
             caller: None,
             fails_fast: false,
+            progress: None,
             expires: None,
         }
     }
@@ -278,6 +284,7 @@ impl MetadataRpc {
             copy_of: self.copy_of.clone(),
             caller: self.caller.clone(),
             fails_fast: self.fails_fast,
+            progress: self.progress.clone(),
             expires: None,
         }
     }
@@ -355,6 +362,7 @@ impl MetadataRpc {
             // A call past its deadline must fail even if the server is fast.
             return Err(Error::unavailable("the deadline had passed before the call"));
         }
+        let _wait = self.progress.as_ref().map(|progress| progress.wait(Wait::Metadata));
         let initial_map = self.map_with_deadline(deadline).await?;
         // The map may change during the call.
         let current_route = || {

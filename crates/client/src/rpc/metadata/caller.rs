@@ -4,9 +4,10 @@
 use super::{CallEffect, MetadataRpc};
 use crate::Error;
 use futures::future::BoxFuture;
-use model::PartitionId;
+use model::{PartitionId, TraceId};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
+use transport::activity::RequestProgress;
 
 pub(super) const CALLER_HAS_GONE: &str = "the client has disconnected";
 
@@ -41,6 +42,20 @@ impl MetadataRpc {
             fails_fast: true,
             ..self.with_deadline(self.absolute_deadline)
         }
+    }
+
+    /// Returns a handle for one request at a gateway.
+    pub(crate) fn for_request(
+        &self,
+        trace: Option<TraceId>,
+        caller: Option<Arc<dyn WaitingCaller>>,
+        progress: Arc<RequestProgress>,
+    ) -> Self {
+        let handle = match caller {
+            Some(caller) => self.for_caller(caller),
+            None => self.with_deadline(self.absolute_deadline),
+        };
+        Self { trace: trace.or_else(|| self.trace.clone()), progress: Some(progress), ..handle }
     }
 
     /// Returns a handle whose calls do not depend on a caller.
