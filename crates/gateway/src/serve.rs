@@ -61,6 +61,11 @@ pub async fn serve(
     drain_timeout: Duration,
 ) {
     let config = &gateway.config;
+    let protocol = match kind {
+        ListenerKind::Swift | ListenerKind::Cdn => Protocol::Swift,
+        ListenerKind::S3 | ListenerKind::Website => Protocol::S3,
+        ListenerKind::Console => Protocol::Console,
+    };
     let settings = ListenerSettings {
         public_url: match kind {
             ListenerKind::Swift => config.public_url.clone(),
@@ -78,15 +83,13 @@ pub async fn serve(
         idle_timeout: config.idle_timeout,
         send_timeout: config.send_timeout,
         env: gateway.env.clone(),
+        protocol,
+        activity: gateway.activity.clone(),
     };
     let console_state = console::ConsoleState::default();
-    let protocol = match kind {
-        ListenerKind::Swift | ListenerKind::Cdn => Protocol::Swift,
-        ListenerKind::S3 | ListenerKind::Website => Protocol::S3,
-        ListenerKind::Console => Protocol::Console,
-    };
     let handler = move |info: RequestInfo, mut request: Request<RequestBody>| {
-        let scope = RequestScope::new(&info, protocol, &gateway.config.audit);
+        let progress = request.body().progress.clone();
+        let scope = RequestScope::new(&info, protocol, progress, &gateway.config.audit);
         request.body_mut().pace = Some(scope.clone());
         let reservation = MemoryReservation::new(info.remote);
         let gateway = gateway.for_request(&scope, &reservation, request.extensions_mut().remove());
@@ -124,7 +127,8 @@ pub async fn serve(
             }
             gateway.audit_written().await;
             if scope.limits_bytes() && response.status().is_success() {
-                response = response.map(|body| paced(body, scope));
+                let progress = scope.progress.clone();
+                response = response.map(|body| paced(body, scope, progress));
             }
             // Set the date here, because hyper would use the system clock instead of the injected one.
             let date = time::format_http_seconds(gateway.env.now_seconds());

@@ -145,6 +145,7 @@ impl GatewayTasks {
     pub fn start(self, gateway: &Gateway, stop: &StopSignal) -> JoinHandle<()> {
         let mut tasks = JoinSet::new();
         let name = self.name();
+        let reporting_gateway = (!self.is_disabled()).then(|| gateway.clone());
         if !self.is_disabled() {
             tasks.spawn(report_key_uses(gateway.clone(), stop.wait()));
             let name = name.clone();
@@ -172,7 +173,7 @@ impl GatewayTasks {
         }
         if self.runs_jobs {
             // The metadata nodes record the progress of jobs, so jobs can be cancelled at any point.
-            let (jobs, stopped) = (gateway::run_jobs(gateway.clone(), name), stop.wait());
+            let (jobs, stopped) = (gateway::run_jobs(gateway.clone(), name.clone()), stop.wait());
             tasks.spawn(async move {
                 tokio::select! {
                     _ = jobs => {}
@@ -180,7 +181,13 @@ impl GatewayTasks {
                 }
             });
         }
-        tokio::spawn(async move { while tasks.join_next().await.is_some() {} })
+        let finished = async move { while tasks.join_next().await.is_some() {} };
+        tokio::spawn(async move {
+            match reporting_gateway {
+                Some(gateway) => gateway.report_activity(&name, Box::pin(finished)).await,
+                None => finished.await,
+            }
+        })
     }
 }
 

@@ -14,7 +14,7 @@ use crate::{
     },
 };
 use audit::{Event, Outcome};
-use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, UserName};
+use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, ObjectName, UserName};
 use http::{HeaderMap, Uri};
 use model::{ClusterFeatures, PoliciesBind, Right};
 use quick_cache::sync::Cache;
@@ -233,11 +233,27 @@ impl UserRequest {
         account: &AccountName,
         container: Option<&ContainerName>,
     ) -> Result<()> {
-        let admission =
-            self.gateway.rate_limiter.throttle(self.gateway.config.rates, account, container).await;
+        let gateway = &self.gateway;
+        let admission = gateway
+            .rate_limiter
+            .throttle(gateway.config.rates, account, container, gateway.progress())
+            .await;
         let message = "too many writes are queued: the gateway's rate limit would delay this one by more \
          than a minute";
         admission.map_err(|RateExceeded| ConsoleError::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Includes this request in the gateway's activity. Call this only for a user with access to the container.
+    pub fn count_transfer(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        object: Option<&ObjectName>,
+    ) {
+        self.gateway.note_resource(account, Some(container), object);
+        if let Some(progress) = self.gateway.progress() {
+            progress.set_counted(true);
+        }
     }
 
     /// Creates a folder's container.

@@ -17,7 +17,10 @@ use std::{
     task::{Context, Poll, ready},
 };
 use tokio::time::Instant;
-use transport::{Body, BoxError};
+use transport::{
+    Body, BoxError,
+    activity::{ActiveRequest, Wait, WaitGuard},
+};
 
 /// Details of an S3 request for the log and the metrics, carried as an extension of its response.
 #[derive(Debug, Clone, Default)]
@@ -36,6 +39,7 @@ pub struct LogDetails {
 /// Calls `handler`, and records the request in the access log and the metrics.
 pub async fn with_access_log<F>(
     metrics: RequestMetrics,
+    activity: ActiveRequest,
     info: RequestInfo,
     request: Request<RequestBody>,
     handler: impl FnOnce(RequestInfo, Request<RequestBody>) -> F,
@@ -48,9 +52,8 @@ where
         method: request.method().clone(),
         path: request.uri().path().to_owned(),
         remote: info.remote,
-        transaction: info.transaction_id.clone(),
         status: StatusCode::OK,
-        started: Instant::now(),
+        activity,
         first_byte: None,
         bytes: 0,
         complete: false,
@@ -63,7 +66,13 @@ where
     record.status = parts.status;
     let length =
         parts.headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
-    Response::from_parts(parts, LoggedBody { body, length, record }.boxed_unsync())
+    if record.complete || length == Some(0) {
+        record.activity.status = parts.status.as_u16();
+    }
+    Response::from_parts(
+        parts,
+        LoggedBody { body, length, client_wait: None, record }.boxed_unsync(),
+    )
 }
 
 /// A request's log record, written when the response is fully sent or aborted.
@@ -72,9 +81,8 @@ struct AccessLogRecord {
     method: Method,
     path: String,
     remote: IpAddr,
-    transaction: String,
     status: StatusCode,
-    started: Instant,
+    activity: ActiveRequest,
     first_byte: Option<Instant>,
     bytes: u64,
     complete: bool,
@@ -83,18 +91,18 @@ struct AccessLogRecord {
 
 impl Drop for AccessLogRecord {
     fn drop(&mut self) {
-        let total = self.started.elapsed();
-        let first = self.first_byte.map_or(total, |first| first - self.started);
+        let started = self.activity.progress.started();
+        let total = started.elapsed();
+        let first = self.first_byte.map_or(total, |first| first - started);
         let operation = self.details.as_ref().map(|details| details.operation.unwrap_or("other"));
-        self.metrics.record(
-            RequestLabels::new(&self.method, operation, self.status),
-            total,
-            self.bytes,
-        );
+        let received = self.activity.progress.received();
+        let labels = RequestLabels::new(&self.method, operation, self.status);
+        self.metrics.record(labels, total, self.bytes, received);
         let details = self.details.take().unwrap_or_default();
+        self.activity.error = details.error;
         tracing::info!(
             target: "access",
-            transaction = %self.transaction,
+            transaction = %self.activity.progress.id(),
             remote = %self.remote,
             method = %self.method,
             // Clients can send unescaped non-ASCII characters, including terminal control codes.
@@ -109,6 +117,8 @@ impl Drop for AccessLogRecord {
             account = details.account.as_ref().map(AccountName::as_str),
             key = details.key.as_ref().map(AccessKeyId::as_str),
             error = details.error,
+            received,
+            user = self.activity.progress.user().map(|user| user.to_string()),
         );
     }
 }
@@ -118,6 +128,8 @@ struct LoggedBody {
     body: Body,
     /// The declared length. Hyper stops polling a body after this many bytes.
     length: Option<u64>,
+    /// Open between a frame and the next poll, which hyper delays while the client does not read.
+    client_wait: Option<WaitGuard>,
     record: AccessLogRecord,
 }
 
@@ -129,16 +141,27 @@ impl HttpBody for LoggedBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        self.client_wait = None;
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
         match &frame {
             Some(Ok(frame)) => {
                 self.record.first_byte.get_or_insert_with(Instant::now);
-                self.record.bytes += frame.data_ref().map_or(0, |data| data.len() as u64);
+                let bytes = frame.data_ref().map_or(0, |data| data.len() as u64);
+                self.record.bytes += bytes;
+                self.record.activity.progress.add_sent(bytes);
                 self.record.complete =
                     self.body.is_end_stream() || self.length == Some(self.record.bytes);
+                if !self.record.complete {
+                    self.client_wait = Some(self.record.activity.progress.wait(Wait::Client));
+                }
             }
-            Some(Err(_)) => {}
+            Some(Err(_)) => {
+                self.record.activity.status = StatusCode::INTERNAL_SERVER_ERROR.as_u16()
+            }
             None => self.record.complete = true,
+        }
+        if self.record.complete {
+            self.record.activity.status = self.record.status.as_u16();
         }
         Poll::Ready(frame)
     }

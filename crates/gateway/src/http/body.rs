@@ -7,6 +7,7 @@ use futures::{Stream, StreamExt};
 use http_body_util::BodyExt;
 use parking_lot::Mutex;
 use std::{pin::Pin, time::Duration};
+use transport::activity::Wait;
 
 /// Why a request body could not be read.
 #[derive(Debug, thiserror::Error)]
@@ -71,6 +72,7 @@ impl RequestPayload {
                 // The delay is not the client's, so it does not count against the idle timeout.
                 let length = item.as_ref().map_or(0, Bytes::len);
                 if let Some(due) = body.pace.as_ref().and_then(|pace| pace.due(length)) {
+                    let _wait = body.progress.wait(Wait::Limit);
                     tokio::time::sleep_until(due).await;
                 }
                 return Some((item, body));

@@ -21,7 +21,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    task::{Context, Poll, ready},
+    task::{Context, Poll},
     time::Duration,
 };
 use tokio::{
@@ -29,7 +29,10 @@ use tokio::{
     sync::oneshot,
     time::timeout,
 };
-use transport::Body;
+use transport::{
+    Body,
+    activity::{RequestProgress, Wait, WaitGuard},
+};
 
 /// The largest remainder of a body that is read and discarded (drained) to keep the connection open.
 const MAX_DRAIN_BYTES: u64 = 64 * 1024;
@@ -67,6 +70,9 @@ impl UnreadFlag {
 pub struct RequestBody {
     /// The limit that the reader of this body keeps.
     pub pace: Option<Arc<dyn Pace>>,
+    pub progress: Arc<RequestProgress>,
+    /// Open while the reader waits for the next frame.
+    client_wait: Option<WaitGuard>,
     /// `None` once the body has ended.
     incoming: Option<Incoming>,
     /// Whether the client is still waiting for `100 Continue`.
@@ -79,6 +85,7 @@ pub struct RequestBody {
 pub async fn handle<F>(
     request: Request<Incoming>,
     unread: UnreadFlag,
+    progress: Arc<RequestProgress>,
     serve: impl FnOnce(Request<RequestBody>) -> F,
 ) -> Response<Body>
 where
@@ -88,6 +95,8 @@ where
     let awaits_continue = request.headers().contains_key(header::EXPECT);
     let body = |incoming| RequestBody {
         pace: None,
+        progress,
+        client_wait: None,
         incoming: Some(incoming),
         awaits_continue,
         return_to: Some(return_to),
@@ -131,9 +140,17 @@ impl HttpBody for RequestBody {
         let frame = Pin::new(incoming).poll_frame(cx);
         // Polling the body makes hyper send `100 Continue`.
         self.awaits_continue = false;
-        let frame = ready!(frame);
+        let Poll::Ready(frame) = frame else {
+            if self.client_wait.is_none() {
+                self.client_wait = Some(self.progress.wait(Wait::Client));
+            }
+            return Poll::Pending;
+        };
+        self.client_wait = None;
         match &frame {
-            Some(Ok(_)) => {}
+            Some(Ok(frame)) => {
+                self.progress.add_received(frame.data_ref().map_or(0, |data| data.len() as u64));
+            }
             Some(Err(_)) => {
                 self.incoming = None;
                 self.unread.set();

@@ -9,7 +9,10 @@ use std::{
     task::{Context, Poll, ready},
 };
 use tokio::time::{Instant, Sleep, sleep_until};
-use transport::{Body, BoxError};
+use transport::{
+    Body, BoxError,
+    activity::{RequestProgress, Wait, WaitGuard},
+};
 
 /// The maximum size of a delayed frame. With larger ones, a low rate would cause pauses in which clients time out.
 const PIECE_BYTES: usize = 32 * 1024;
@@ -21,17 +24,18 @@ pub trait Pace: Send + Sync {
 }
 
 /// Delays the data of a response.
-pub fn paced(body: Body, pace: Arc<dyn Pace>) -> Body {
-    PacedBody { body, pace, held: Bytes::new(), delay: None }.boxed_unsync()
+pub fn paced(body: Body, pace: Arc<dyn Pace>, progress: Arc<RequestProgress>) -> Body {
+    PacedBody { body, pace, progress, held: Bytes::new(), delay: None }.boxed_unsync()
 }
 
 struct PacedBody {
     body: Body,
     pace: Arc<dyn Pace>,
+    progress: Arc<RequestProgress>,
     /// The unsent rest of a frame.
     held: Bytes,
     /// The wait for the first piece of `held`, once that is counted.
-    delay: Option<Pin<Box<Sleep>>>,
+    delay: Option<(Pin<Box<Sleep>>, WaitGuard)>,
 }
 
 impl HttpBody for PacedBody {
@@ -42,7 +46,7 @@ impl HttpBody for PacedBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        let Self { body, pace, held, delay } = self.get_mut();
+        let Self { body, pace, progress, held, delay } = self.get_mut();
         if held.is_empty() {
             match ready!(Pin::new(body).poll_frame(cx)) {
                 Some(Ok(frame)) if frame.is_data() => *held = frame.into_data().unwrap_or_default(),
@@ -51,9 +55,10 @@ impl HttpBody for PacedBody {
         }
         let piece = held.len().min(PIECE_BYTES);
         if delay.is_none() && piece > 0 {
-            *delay = pace.due(piece).map(|due| Box::pin(sleep_until(due)));
+            *delay =
+                pace.due(piece).map(|due| (Box::pin(sleep_until(due)), progress.wait(Wait::Limit)));
         }
-        if let Some(delay) = delay {
+        if let Some((delay, _)) = delay {
             ready!(delay.as_mut().poll(cx));
         }
         *delay = None;
@@ -86,7 +91,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn each_byte_is_sent_and_counted_once() {
         let data = Bytes::from_iter((0..100_000_u32).map(|index| (index % 251) as u8));
-        let body = paced(transport::full_body(data.clone()), Arc::new(BytePerMillisecond));
+        let progress = RequestProgress::new(String::new(), model::Protocol::S3, "GET", None);
+        let body =
+            paced(transport::full_body(data.clone()), Arc::new(BytePerMillisecond), progress);
         assert_eq!(body.size_hint().exact(), Some(100_000));
         let started = Instant::now();
         assert_eq!(body.collect().await.unwrap().to_bytes(), data);

@@ -8,6 +8,12 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 /// The maximum number of label sets that a connection caches.
 const MAX_LABEL_SETS: usize = 8;
 
+/// The name of a method. Unknown methods share one name, so that clients cannot create new series.
+pub fn method_label(method: &Method) -> &'static str {
+    let known = ["GET", "HEAD", "PUT", "POST", "DELETE", "COPY", "OPTIONS"];
+    known.into_iter().find(|known| method == *known).unwrap_or("other")
+}
+
 /// The labels of a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct RequestLabels {
@@ -19,9 +25,7 @@ pub struct RequestLabels {
 impl RequestLabels {
     /// Only S3 requests have an `operation`.
     pub fn new(method: &Method, operation: Option<&'static str>, status: StatusCode) -> Self {
-        // Unknown methods share one label, so that clients cannot create new series.
-        let known = ["GET", "HEAD", "PUT", "POST", "DELETE", "COPY", "OPTIONS"];
-        let method = known.into_iter().find(|known| method == *known).unwrap_or("other");
+        let method = method_label(method);
         Self { status, method, operation }
     }
 

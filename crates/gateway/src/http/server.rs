@@ -7,7 +7,7 @@ use crate::{
         linger::{self, RequestBody, UnreadFlag},
         presence::{SocketState, WatchedStream},
         request_info::RequestInfo,
-        request_metrics::RequestMetrics,
+        request_metrics::{RequestMetrics, method_label},
         tls::TlsCertificate,
     },
 };
@@ -19,7 +19,7 @@ use hyper_util::{
     rt::{TokioIo, TokioTimer},
     server::graceful::Watcher,
 };
-use model::iam::TlsVersion;
+use model::{Protocol, iam::TlsVersion};
 use rustix::event::{PollFd, PollFlags, Timespec};
 use s3::access::CidrRange;
 use std::{future::Future, io, net::IpAddr, sync::Arc, time::Duration};
@@ -29,7 +29,10 @@ use tokio::{
 };
 use tokio_rustls::{rustls::ProtocolVersion, server::TlsStream};
 use tokio_util::task::TaskTracker;
-use transport::{Body, Io, Listener};
+use transport::{
+    Body, Io, Listener,
+    activity::{Recorder, RequestProgress},
+};
 
 /// The connection of a client.
 pub trait ClientConnection: Io {
@@ -97,6 +100,10 @@ pub struct ListenerSettings {
     pub send_timeout: Duration,
     /// Clock and randomness.
     pub env: GatewayEnv,
+    /// The listener's API.
+    pub protocol: Protocol,
+    /// Counts the requests.
+    pub activity: Arc<Recorder>,
 }
 
 /// The maximum size of a connection's read buffer.
@@ -215,9 +222,18 @@ where
         if is_direct && info.is_secure() {
             info.tls_version = tls_version;
         }
+        let id = info.transaction_id.clone();
+        let operation = method_label(request.method());
+        let progress = RequestProgress::new(id, settings.protocol, operation, Some(remote));
+        if settings.protocol == Protocol::Console {
+            // Only transfers count, or the page that shows the load would add to it.
+            progress.set_counted(false);
+        }
+        let activity = settings.activity.begin(progress.clone());
         let (handler, metrics) = (handler.clone(), metrics.clone());
-        let serve = move |request| access_log::with_access_log(metrics, info, request, handler);
-        let mut handling = Box::pin(linger::handle(request, unread.clone(), serve));
+        let serve =
+            move |request| access_log::with_access_log(metrics, activity, info, request, handler);
+        let mut handling = Box::pin(linger::handle(request, unread.clone(), progress, serve));
         // `Err` is not a failure: it holds the task of a handler that is still running.
         let ready_or_spawned =
             handling.as_mut().now_or_never().ok_or_else(|| tasks.spawn(handling));

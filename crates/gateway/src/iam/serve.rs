@@ -43,6 +43,9 @@ pub async fn handle(
             return finish(info, Service::Sts, Err(translate(error)), LogDetails::default());
         }
     };
+    if let Some(progress) = gateway.progress() {
+        progress.set_operation(call.action);
+    }
     let mut is_admitted = false;
     let run = async {
         Box::pin(admit(&mut call, service, &mut head, &form)).await?;

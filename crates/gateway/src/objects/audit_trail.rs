@@ -99,6 +99,7 @@ impl Gateway {
                 ..event
             });
         } else if let Some((_, mut trail)) = self.trail() {
+            self.note_resource(request.account, request.bucket, request.key);
             trail.was_allowed = true;
             // The reads of segments belong to the action before them.
             trail.key_refusal.take_if(|_| Kind::of(request.action) != Kind::Read);

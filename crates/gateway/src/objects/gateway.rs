@@ -4,6 +4,7 @@ use crate::{
     config::Config,
     env::GatewayEnv,
     objects::shared::{
+        activity_reports,
         caches::{LookupCaches, Md5Cache},
         caller_limits::UsageMeters,
         key_uses::KeyUses,
@@ -17,13 +18,17 @@ use crate::{
         workers::GatewayWorkers,
     },
 };
-use client::{Client, WaitingCaller};
+use client::{AccountName, Client, ContainerName, ObjectName, WaitingCaller};
+use futures::future::BoxFuture;
 use std::{
     ops::Deref,
     sync::{Arc, Weak},
     time::Duration,
 };
-use transport::TokenKey;
+use transport::{
+    TokenKey,
+    activity::{Recorder, RequestProgress},
+};
 
 /// A gateway. Cheap to clone.
 #[derive(Clone)]
@@ -64,6 +69,8 @@ pub struct GatewayState {
     pub(crate) providers: Vec<OidcProvider>,
     /// The session tokens that were opened.
     pub(crate) session_tokens: SessionTokenCache,
+    /// The requests since the last report.
+    pub(crate) activity: Arc<Recorder>,
     iam_level: FeatureLevelCheck,
     swift_level: FeatureLevelCheck,
     s3_level: FeatureLevelCheck,
@@ -88,6 +95,7 @@ impl Gateway {
             key_uses: KeyUses::default(),
             rate_limiter: WriteRateLimiter::default(),
             meters: UsageMeters::default(),
+            activity: Arc::default(),
             iam_level: FeatureLevelCheck::new(model::level::IAM),
             swift_level: FeatureLevelCheck::new(level::SWIFT),
             s3_level: FeatureLevelCheck::new(level::S3),
@@ -137,6 +145,12 @@ impl Gateway {
         self.key_uses.flush(&self.client).await;
     }
 
+    /// Reports the requests to the cluster under the gateway's `name`. Returns within a second after `stop` completes.
+    #[boxed::boxed]
+    pub async fn report_activity(&self, name: &str, stop: BoxFuture<'static, ()>) {
+        activity_reports::run(&self.activity, &self.client, &self.env, name, stop).await;
+    }
+
     /// Checks that the cluster's feature level suffices for Swift.
     pub(crate) async fn check_swift_level(&self) -> Result<(), NotReadyError> {
         self.swift_level.check(&self.client).await
@@ -169,19 +183,31 @@ impl Gateway {
         reservation: &Arc<MemoryReservation>,
         caller: Option<Arc<dyn WaitingCaller>>,
     ) -> Self {
-        let mut client = match scope.id.parse() {
-            Ok(trace) => self.client.traced(trace),
-            Err(_) => self.client.clone(),
-        };
-        if let Some(caller) = caller {
-            client = client.for_caller(caller);
-        }
+        let client = self.client.for_request(scope.id.parse().ok(), caller, scope.progress.clone());
         Self {
             shared: self.shared.clone(),
             client,
             reservation: Arc::downgrade(reservation),
             scope: Some(scope.clone()),
             lookup_age: self.lookup_age,
+        }
+    }
+
+    /// The progress of the request that this clone serves.
+    pub(crate) fn progress(&self) -> Option<&Arc<RequestProgress>> {
+        self.scope.as_ref().map(|scope| &scope.progress)
+    }
+
+    /// Counts this request for an account and its bucket, unless the request has those already.
+    pub(crate) fn note_resource(
+        &self,
+        owner: &AccountName,
+        bucket: Option<&ContainerName>,
+        object: Option<&ObjectName>,
+    ) {
+        if let Some(progress) = self.progress() {
+            progress.set_names(bucket, object);
+            progress.set_owner(owner);
         }
     }
 

@@ -159,6 +159,9 @@ impl Gateway {
     /// Attributes this request's audit lines, limits and memory to a caller, unless it has a sender already.
     pub(crate) fn set_sender(&self, caller: S3Caller, principal: Arc<ParsedPrincipal>) -> S3Caller {
         if let Some(scope) = &self.scope {
+            if let Some(user) = caller.user() {
+                scope.progress.set_caller(user, caller.key());
+            }
             scope.sender.get_or_init(|| (caller.clone(), principal));
         }
         caller
@@ -223,6 +226,7 @@ impl Gateway {
             ],
         };
         if !meters.iter().flatten().all(|meter| meter.admit_request()) {
+            scope.progress.set_limited();
             return Err(Error::RateLimited);
         }
         scope.meters.get_or_init(|| meters);

@@ -9,6 +9,7 @@ use crate::objects::{
 use client::{AccountName, ObjectEntry, PolicyName};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::{ops::Range, sync::Arc, time::Duration};
+use transport::activity::Wait;
 
 /// How long a request waits for memory. A burst of fast transfers passes within this time, so clients need not retry.
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -24,14 +25,20 @@ const DEFAULT_WIDTH: u64 = 6;
 impl Gateway {
     /// Counts this request as one of its sender's concurrent transfers, until the response is sent.
     async fn begin_transfer(&self) -> Result<(), Error> {
-        let meters = self.scope.as_ref().map(|scope| scope.meters()).unwrap_or_default();
+        let Some(scope) = &self.scope else { return Ok(()) };
+        let meters = scope.meters();
         if meters.iter().any(Option::is_some)
             && let Some(reservation) = self.reservation.upgrade()
             && reservation.transfer.get().is_none()
         {
+            let _wait = scope.progress.wait(Wait::Limit);
             let mut permits = Vec::new();
             for meter in meters.iter().flatten() {
-                permits.push(Box::pin(meter.begin_transfer()).await.ok_or(Error::RateLimited)?);
+                let Some(permit) = Box::pin(meter.begin_transfer()).await else {
+                    scope.progress.set_limited();
+                    return Err(Error::RateLimited);
+                };
+                permits.push(permit);
             }
             reservation.transfer.get_or_init(|| permits);
         }

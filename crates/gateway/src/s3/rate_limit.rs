@@ -36,5 +36,10 @@ pub async fn throttle_in_bucket(call: &S3Call, bucket: &S3Bucket) -> Result<()> 
 
 async fn throttle_scope(call: &S3Call, key: RateScope, rate: NonZeroU32) -> Result<()> {
     let too_fast = |RateExceeded| Code::SlowDown.because("Please reduce your request rate.");
-    Ok(call.gateway.rate_limiter.wait(key, rate).await.map_err(too_fast)?)
+    Ok(call
+        .gateway
+        .rate_limiter
+        .wait(key, rate, call.gateway.progress())
+        .await
+        .map_err(too_fast)?)
 }

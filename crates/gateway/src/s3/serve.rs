@@ -86,6 +86,7 @@ pub async fn handle(
     let outcome = match other_api {
         Some(OtherApi::Health(probe)) => {
             state.details.operation = Some("Health");
+            request.body().progress.set_counted(false);
             Box::pin(health::handle(gateway, probe)).await
         }
         Some(OtherApi::Unsupported(api)) => Err(s3::Error::not_implemented(api).into()),
@@ -156,6 +157,8 @@ async fn route_and_authenticate(
     let host = headers::text(&parts.headers, "host").ok().flatten().unwrap_or_default();
     let domains = &gateway.config.s3.domains;
     let route = route(&parts.method, host, parts.uri.path(), &query, &parts.headers, domains)?;
+    body.progress.set_operation(route.operation.name());
+    body.progress.set_names(route.bucket.as_ref(), route.key.as_ref());
     (state.details.operation, state.details.bucket) =
         (Some(route.operation.name()), route.bucket.clone());
     state.version =
@@ -217,6 +220,9 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
         None => bucket_lookup::require(&call.gateway, &call.caller, &name).await,
     };
     let bucket = resolved_bucket.insert(bucket.map_err(|error| with_host_advice(call, error))?);
+    if let Some(progress) = call.gateway.progress() {
+        progress.set_owner(bucket.account());
+    }
     call.expect_owner(bucket, "x-amz-expected-bucket-owner")?;
     rate_limit::throttle(call, bucket).await?;
     if is_listing(call.route.operation) {

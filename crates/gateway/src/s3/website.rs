@@ -41,6 +41,7 @@ pub async fn handle(
     info: &RequestInfo,
     request: Request<RequestBody>,
 ) -> Response<transport::Body> {
+    request.body().progress.set_operation("Website");
     let (request, _) = request.into_parts();
     let bucket = bucket_of(gateway, &request).await;
     let outcome = match &bucket {
@@ -52,6 +53,7 @@ pub async fn handle(
     let mut response = outcome.unwrap_or_else(|failure| error_page(&failure, &info.transaction_id));
     if let Ok(bucket) = &bucket {
         cors::add_headers(bucket, &request.method, &request.headers, response.headers_mut());
+        gateway.note_resource(bucket.account(), Some(bucket.name()), None);
         details.bucket = Some(bucket.name().clone());
         details.account = Some(bucket.account().clone());
     }

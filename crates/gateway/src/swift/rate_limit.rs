@@ -37,10 +37,12 @@ pub async fn throttle_in(
     container: Option<&ContainerName>,
 ) -> Result<(), SwiftError> {
     let gateway = &call.gateway;
-    gateway.rate_limiter.throttle(gateway.config.rates, account, container).await.map_err(
-        |RateExceeded| {
+    gateway
+        .rate_limiter
+        .throttle(gateway.config.rates, account, container, gateway.progress())
+        .await
+        .map_err(|RateExceeded| {
             let status = StatusCode::from_u16(498).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
             SwiftError::with_message(status, "Slow down")
-        },
-    )
+        })
 }

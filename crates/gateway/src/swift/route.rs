@@ -51,6 +51,9 @@ async fn dispatch(
     let reads = matches!(*method, Method::GET | Method::HEAD);
     match path {
         "/healthcheck" if reads => {
+            if let Some(progress) = gateway.progress() {
+                progress.set_counted(false);
+            }
             let mut response = Response::new(full_body("OK"));
             let kind = HeaderValue::from_static("text/plain");
             response.headers_mut().insert(header::CONTENT_TYPE, kind);
@@ -92,6 +95,10 @@ async fn dispatch(
         return Box::pin(cors::options(gateway, &target, cors::methods(&target), headers)).await;
     }
     let outcome = Box::pin(handle_target(gateway, info, parts, target.clone(), payload)).await;
+    // An allowed action has set its names already, together with their owner.
+    if let Some(progress) = gateway.progress() {
+        progress.set_names(target.container.as_ref(), target.object.as_ref());
+    }
     let mut action = SwiftAction::on_target(method, &target);
     if formpost::boundary(method, headers).is_some() {
         action = action.named("s3:PutObject");

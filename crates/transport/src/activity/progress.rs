@@ -140,6 +140,10 @@ impl RequestProgress {
         WaitGuard { progress: self.clone(), wait }
     }
 
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
     pub fn started(&self) -> Instant {
         self.started
     }

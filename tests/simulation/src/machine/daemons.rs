@@ -202,7 +202,9 @@ impl Machine {
         let swift =
             serve(ListenerKind::Swift, SimListener::bind(PORT).await.map_err(boxed_message)?);
         let s3 = serve(ListenerKind::S3, SimListener::bind(S3_PORT).await.map_err(boxed_message)?);
-        tokio::join!(swift, s3, links, gateway::run_jobs(gateway.clone(), self.name().to_owned()));
+        let jobs = gateway::run_jobs(gateway.clone(), self.name().to_owned());
+        let reports = gateway.report_activity(self.name(), Box::pin(pending::<()>()));
+        tokio::join!(swift, s3, links, jobs, reports);
         Ok(())
     }
 

@@ -53,6 +53,7 @@ pub async fn download(request: &UserRequest) -> HandlerResult {
     };
     let ResolvedObject { object: metadata, data, .. } =
         Box::pin(request.access.reader.resolve(address, ResolveOptions::default())).await?;
+    request.count_transfer(&folder.account, &folder.container, Some(&object));
     let etag =
         format!("{}-{}-{}", metadata.entry.version, data.modified, data.etag.unwrap_or_default());
     let size = (!data.is_open_ended).then_some(data.size);

@@ -24,6 +24,7 @@ const BUFFER_BYTES: usize = 256 << 10;
 pub async fn download(request: &UserRequest) -> HandlerResult {
     let (folder, selection) = (request.folder()?, SelectedEntry::from_request(request)?);
     UserBucket::open(request, &folder).await?;
+    request.count_transfer(&folder.account, &folder.container, None);
     let root = match &selection[..] {
         [one] => one.name(),
         _ => &folder.prefix,

@@ -176,6 +176,7 @@ pub async fn store(
     replaces: bool,
 ) -> Result<()> {
     let access = container.upload_access(name, replaces)?;
+    request.count_transfer(&container.account, &container.name, Some(name));
     request.wait_for_rate_limit(&container.account, Some(&container.name)).await?;
     let (description, condition) = (new_metadata(name), (!replaces).then_some(Condition::Absent));
     let upload =
@@ -246,6 +247,7 @@ async fn find_upload(request: &UserRequest) -> Result<(UserBucket<'_>, client::U
     let container = destination(request, &request.folder()?).await?;
     request.wait_for_rate_limit(&container.account, Some(&container.name)).await?;
     let (name, id) = (request.required("name")?, request.required("upload")?);
+    request.count_transfer(&container.account, &container.name, Some(&name));
     let upload = request
         .access
         .as_gateway()

@@ -2,6 +2,7 @@
 //! `request_scope` and `reservation` are the state of one request.
 
 pub mod access_key;
+pub mod activity_reports;
 pub mod caches;
 pub mod caller_limits;
 pub mod key_uses;

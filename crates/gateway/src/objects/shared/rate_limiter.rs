@@ -6,7 +6,10 @@ use client::{AccountName, ContainerName};
 use parking_lot::Mutex;
 use std::{num::NonZeroU32, sync::Arc, time::Duration};
 use tokio::time::Instant;
-use transport::{AccountTag, Cache};
+use transport::{
+    AccountTag, Cache,
+    activity::{RequestProgress, Wait},
+};
 
 /// The maximum delay of a request.
 pub const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -55,9 +58,10 @@ impl WriteRateLimiter {
         rates: RateLimits,
         account: &AccountName,
         container: Option<&ContainerName>,
+        progress: Option<&Arc<RequestProgress>>,
     ) -> Result<(), RateExceeded> {
         match if container.is_some() { rates.objects } else { rates.containers } {
-            Some(rate) => self.wait((account.clone(), container.cloned()), rate).await,
+            Some(rate) => self.wait((account.clone(), container.cloned()), rate, progress).await,
             None => Ok(()),
         }
     }
@@ -66,7 +70,12 @@ impl WriteRateLimiter {
     ///
     /// # Errors
     /// The delay would exceed the maximum.
-    pub async fn wait(&self, key: RateScope, rate: NonZeroU32) -> Result<(), RateExceeded> {
+    pub async fn wait(
+        &self,
+        key: RateScope,
+        rate: NonZeroU32,
+        progress: Option<&Arc<RequestProgress>>,
+    ) -> Result<(), RateExceeded> {
         let next =
             self.next_due.get_or_insert_with(key, || Arc::new(self.started.elapsed().into()));
         let wait = schedule(&mut next.lock(), self.started.elapsed(), rate);
@@ -74,11 +83,15 @@ impl WriteRateLimiter {
             Some(Duration::ZERO) => Ok(()),
             Some(wait) => {
                 metrics::counter!("cairn_gateway_slowed_total").increment(1);
+                let _wait = progress.map(|progress| progress.wait(Wait::Limit));
                 tokio::time::sleep(wait).await;
                 Ok(())
             }
             None => {
                 metrics::counter!("cairn_gateway_rate_refused_total").increment(1);
+                if let Some(progress) = progress {
+                    progress.set_limited();
+                }
                 Err(RateExceeded)
             }
         }

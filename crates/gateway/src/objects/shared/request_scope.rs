@@ -15,6 +15,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 use tokio::time::Instant;
+use transport::activity::RequestProgress;
 
 /// The state of one request.
 pub struct RequestScope {
@@ -40,6 +41,8 @@ pub struct RequestScope {
     pub meters: OnceLock<[Option<Arc<UsageMeter>>; 3]>,
     /// The progress of the request's audit lines.
     pub trail: Mutex<AuditTrail>,
+    /// The names, bytes and waits that the gateway reports.
+    pub progress: Arc<RequestProgress>,
     log: AuditLog,
 }
 
@@ -108,7 +111,12 @@ impl PendingLine {
 
 impl RequestScope {
     /// The state of a new, anonymous request.
-    pub fn new(info: &RequestInfo, protocol: Protocol, log: &AuditLog) -> Arc<Self> {
+    pub fn new(
+        info: &RequestInfo,
+        protocol: Protocol,
+        progress: Arc<RequestProgress>,
+        log: &AuditLog,
+    ) -> Arc<Self> {
         Arc::new(Self {
             id: info.transaction_id.clone(),
             source: info.remote.to_canonical(),
@@ -121,6 +129,7 @@ impl RequestScope {
             invalid_credential: OnceLock::new(),
             meters: OnceLock::new(),
             trail: Mutex::default(),
+            progress,
             log: log.clone(),
         })
     }
