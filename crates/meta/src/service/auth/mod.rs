@@ -4,6 +4,7 @@
 //! decides them (`authorize`) from the local replicas (`rights_cache`), and writes the `audit_lines`.
 
 pub(crate) mod access_keys;
+mod activity;
 mod audit_changes;
 mod audit_lines;
 mod authorize;

@@ -2,6 +2,7 @@
 //! calls of daemons that log in or change settings or rights.
 
 use super::{
+    activity::CountedCall,
     audit_changes,
     audit_lines::AuditedCall,
     authorize::UserCall,
@@ -18,7 +19,9 @@ use model::{Error, ErrorKind, Protocol, Right};
 use proto::{Effect, RawHandler, RawResponse, Supervisor, v1};
 use std::{sync::Arc, time::Duration};
 use tonic::{Request, Status};
-use transport::{Caller, Claims, Gate, SupervisedCall, UserSupervisor, denied};
+use transport::{
+    Caller, Claims, Gate, SupervisedCall, UserSupervisor, activity::RequestProgress, denied,
+};
 
 impl Node {
     /// The gate that authenticates this node's callers, and has their calls authorized.
@@ -65,8 +68,15 @@ impl Supervisor for NodeSupervisor {
         let result = match &call.caller {
             Caller::User(claims) => {
                 let user_call = UserCall { node, cache, call, claims, request: message, needs };
-                let served = self.serve_user(&user_call, &mut audited, request, handler).await;
-                served.unwrap_or_else(|rejection| Err(error_status(rejection)))
+                let counted = CountedCall::begin(&user_call, request.metadata());
+                let progress = counted.as_ref().map(CountedCall::progress);
+                let served =
+                    self.serve_user(&user_call, &mut audited, progress, request, handler).await;
+                let result = served.unwrap_or_else(|rejection| Err(error_status(rejection)));
+                if let Some(counted) = counted {
+                    counted.finish(message, &result);
+                }
+                result
             }
             Caller::Daemon | Caller::Anonymous => audited.run(handler(request)).await,
         };
@@ -104,6 +114,7 @@ impl NodeSupervisor {
         &self,
         user_call: &UserCall<'_>,
         audited: &mut AuditedCall<'_>,
+        progress: Option<&RequestProgress>,
         mut request: Request<Bytes>,
         handler: &RawHandler,
     ) -> Result<Result<RawResponse, Status>, RequestError> {
@@ -121,13 +132,21 @@ impl NodeSupervisor {
                 decision => break decision?,
             }
         };
+        if let Some(progress) = progress
+            && let Some((owner, _)) = &resource
+        {
+            progress.set_owner(owner);
+        }
         // A gateway counts the requests that it delegates.
         if let (Some(limit), Protocol::Native) =
             (user.resolved.limits.requests, call.origin.protocol)
         {
-            self.limits
-                .admit(&claims.user, limit)
-                .inspect_err(|error| audited.record_denial(error))?;
+            self.limits.admit(&claims.user, limit).inspect_err(|error| {
+                audited.record_denial(error);
+                if let Some(progress) = progress {
+                    progress.set_limited();
+                }
+            })?;
         }
         let decides_again = user.depends_on_tags && call.rpc.effect == Effect::Read;
         request.extensions_mut().insert(user.clone());
