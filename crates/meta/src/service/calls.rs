@@ -273,8 +273,8 @@ calls! {
     report_links: LinkReport => Empty;
     report_workers: ReportWorkersRequest => ReportWorkersResponse;
     report_activity: ReportActivityRequest => ActivityResponse;
-    get_activity: GetActivityRequest => ActivityResponse;
-    get_trace: GetTraceRequest => ActivityResponse;
+    get_activity: GetActivityRequest => ActivityResponse with extensions;
+    get_trace: GetTraceRequest => ActivityResponse with extensions;
     set_worker: SetWorkerRequest => SetWorkerResponse;
     set_goal: SetGoalRequest => Empty;
     set_min_parity: SetMinParityRequest => Empty;

@@ -10,7 +10,7 @@ use transport::{AdmittedCall, Caller, Delegation, SupervisedCall, denied};
 /// The errors for those items of a bulk deletion that must be skipped, by position.
 pub(crate) type DeniedItems = BTreeMap<usize, Error>;
 
-/// A request extension with the calling user. Calls of daemons and status calls have none.
+/// A request extension with the calling user. Calls of daemons and status calls about the cluster have none.
 #[derive(Clone)]
 pub(super) struct AuthorizedUser {
     pub(super) call: Arc<SupervisedCall>,
@@ -80,7 +80,7 @@ pub(crate) fn check_kms(
     user.check_not_denied(action, Some(account), &format!("key/{key}"))
 }
 
-/// The extensions that [`check_kms`] reads.
+/// The extensions that [`check_kms`] and `object_names` read.
 pub(crate) fn extensions<T>(request: &Request<T>) -> Extensions {
     request.extensions().clone()
 }

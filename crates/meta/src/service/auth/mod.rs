@@ -15,6 +15,7 @@ mod encryption;
 mod limits;
 pub(crate) mod master_key;
 mod needs;
+pub(crate) mod object_names;
 pub(crate) mod policy_checks;
 pub(crate) mod properties;
 pub(crate) mod rights;

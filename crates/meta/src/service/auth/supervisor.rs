@@ -18,7 +18,7 @@ use futures::future::BoxFuture;
 use model::{Error, ErrorKind, Protocol, Right};
 use proto::{Effect, RawHandler, RawResponse, Supervisor, v1};
 use std::{sync::Arc, time::Duration};
-use tonic::{Request, Status};
+use tonic::{Extensions, Request, Status};
 use transport::{
     Caller, Claims, Gate, SupervisedCall, UserSupervisor, activity::RequestProgress, denied,
 };
@@ -48,13 +48,13 @@ struct NodeSupervisor {
 impl Supervisor for NodeSupervisor {
     async fn supervise(
         &self,
-        request: Request<Bytes>,
+        mut request: Request<Bytes>,
         handler: &RawHandler,
     ) -> Result<RawResponse, Status> {
         let call = request.extensions().get::<Arc<SupervisedCall>>().cloned();
         let call = &call.ok_or_else(|| error_status(denied()))?;
         if call.rpc.effect == Effect::Status {
-            if let Err(error) = self.check_status_call(call) {
+            if let Err(error) = self.check_status_call(call, request.extensions_mut()) {
                 self.record_rejection(call, &error).await;
                 return Err(error_status(error));
             }
@@ -92,7 +92,11 @@ impl Supervisor for NodeSupervisor {
 impl NodeSupervisor {
     /// Rejects a status call that a policy denies. Such a call must work without a quorum, so the local replica decides,
     /// whatever its age. Every client needs the cluster map.
-    fn check_status_call(&self, call: &Arc<SupervisedCall>) -> Result<(), Error> {
+    fn check_status_call(
+        &self,
+        call: &Arc<SupervisedCall>,
+        extensions: &mut Extensions,
+    ) -> Result<(), Error> {
         let Caller::User(claims) = &call.caller else { return Ok(()) };
         if call.rpc.right == Right::Known {
             return Ok(());
@@ -106,7 +110,12 @@ impl NodeSupervisor {
         let Some(resolved) = resolved else { return Ok(()) };
         let user =
             AuthorizedUser::new(call.clone(), Arc::new(resolved), self.node.time() / 1_000_000);
-        user.check_not_denied(call.rpc.action, None, "*")
+        user.check_not_denied(call.rpc.action, None, "*")?;
+        if call.rpc.right.is_of_account() {
+            extensions.insert(user);
+            extensions.insert(self.cache.clone());
+        }
+        Ok(())
     }
 
     /// Returns the handler's result, unless the call is rejected.

@@ -1,12 +1,16 @@
 //! The calls that report, show and trace requests.
 
-use crate::{consensus::partition::RequestError, service::Services};
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, auth::object_names},
+};
 use model::{
     AccountName, Error,
     activity::{TraceBatch, TraceFilter, Watch},
 };
 use proto::v1;
 use serde::Serialize;
+use tonic::Extensions;
 
 const MAX_FILTER_BYTES: usize = 8 << 10;
 
@@ -24,14 +28,21 @@ impl Services {
     pub(crate) async fn get_activity(
         &self,
         message: v1::GetActivityRequest,
+        extensions: Extensions,
     ) -> Result<v1::ActivityResponse, RequestError> {
         check_account_name(&message.account)?;
-        respond(&self.node.recent_activity(&message.account, message.seconds, message.history))
+        let mut activity =
+            self.node.recent_activity(&message.account, message.seconds, message.history);
+        for record in activity.in_flight.iter_mut().chain(&mut activity.tables.slowest) {
+            object_names::hide_if_denied(&self.node, &extensions, record);
+        }
+        respond(&activity)
     }
 
     pub(crate) async fn get_trace(
         &self,
         message: v1::GetTraceRequest,
+        extensions: Extensions,
     ) -> Result<v1::ActivityResponse, RequestError> {
         check_account_name(&message.account)?;
         if message.json.len() > MAX_FILTER_BYTES {
@@ -42,7 +53,8 @@ impl Services {
             .map_err(|error| Error::invalid(format!("the trace's filter is malformed: {error}")))?;
         // Only the request's account has been authorized.
         filter.account = message.account;
-        let batch = match self.node.poll_watch(Watch { id: message.id, filter })? {
+        let prefix = filter.prefix.clone();
+        let mut batch = match self.node.poll_watch(Watch { id: message.id, filter })? {
             Some(batch) => batch,
             None if message.continues => TraceBatch {
                 missing_nodes: vec![self.node.config.address.clone()],
@@ -50,6 +62,11 @@ impl Services {
             },
             None => TraceBatch::default(),
         };
+        for record in &mut batch.requests {
+            object_names::hide_if_denied(&self.node, &extensions, record);
+        }
+        // A match would reveal the beginning of a hidden name.
+        batch.requests.retain(|record| record.object.starts_with(&prefix));
         respond(&batch)
     }
 }
