@@ -177,3 +177,15 @@ def test_a_permanent_deletion_of_a_later_version_stops_the_rewind(store, bucket)
     assert "deleted permanently" in error and f"--key {bucket.leaked.access_key}" in error
     assert bucket.contents() == {"junk": b"bad"}
     assert bucket.rewind(then, "--apply", "--accept-loss")["incomplete"] and bucket.contents() == {}
+
+
+def test_the_keys_data_is_reported_after_another_rewind_restored_it(store, bucket):
+    start = bucket.now()
+    bucket.put(bucket.leaked, "plain", b"bad")
+    put_in_parts(bucket.leaked.s3, bucket.name, "parts", [b"bad"])
+    too_late = bucket.now()
+    for name in "plain", "parts":
+        bucket.put(bucket.leaked, name, b"worse")
+    bucket.rewind(too_late, "--apply")
+    assert counts(bucket.rewind(start)) == {"failed": 2, "matched": 2}
+    store.cairn(*bucket.command(start), "--apply", code=1)

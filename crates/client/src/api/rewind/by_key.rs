@@ -41,6 +41,8 @@ pub(super) struct KeyHistory {
     has_key_written: bool,
     /// The newest noncurrent version that is not the key's, and that the key changed in place.
     pub(super) edited_noncurrent: Option<Version>,
+    /// Whether the current version has the same data as one of the key's versions.
+    pub(super) is_key_data_current: bool,
     pub(super) has_unclear_dates: bool,
     /// Whether a change since the time has no known writer.
     pub(super) is_unattributed: bool,
@@ -64,6 +66,7 @@ impl KeyHistory {
             run: None,
             has_key_written: false,
             edited_noncurrent: None,
+            is_key_data_current: false,
             has_unclear_dates: false,
             is_unattributed: false,
         }
@@ -78,6 +81,12 @@ impl KeyHistory {
             self.current = Some(revision.clone());
         } else if self.edited_noncurrent.is_none() && self.is_only_edited_by_key(revision) {
             self.edited_noncurrent = Some(entry.version);
+        }
+        if let Some(current) = &self.current
+            && self.is_added_by_key(revision)
+            && have_same_data(&current.entry, entry)
+        {
+            self.is_key_data_current = true;
         }
 
         let has_run_ended = self.base().is_some();
@@ -175,6 +184,14 @@ impl KeyHistory {
             && !self.is_added_by_key(revision);
         may_hide_edit_by_key || (edit.date > self.time && is_unknown(&edit.writer))
     }
+}
+
+fn have_same_data(a: &ObjectEntry, b: &ObjectEntry) -> bool {
+    let has_same_hash = a.hash.is_some() && a.hash == b.hash;
+    // A multipart object has an ETag in place of a hash.
+    let has_same_etag =
+        a.parts.is_some() && b.parts.is_some() && a.md5 == b.md5 && a.notes == b.notes;
+    !a.marker && !b.marker && a.size == b.size && (has_same_hash || has_same_etag)
 }
 
 #[cfg(test)]

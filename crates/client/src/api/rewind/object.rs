@@ -112,6 +112,12 @@ impl ObjectRewind<'_> {
             KeyDecision::Fail(reason) => Ok(Outcome::Failed { object, reason: reason.to_owned() }),
             // This includes an object whose last writer is an earlier rewind.
             _ if self.is_unchanged(current, target).await? => Ok(Outcome::Unchanged),
+            KeyDecision::Keep(writer) if by_key.is_key_data_current => {
+                let reason = format!(
+                    "{writer} wrote the key's data again, perhaps by another rewind: restore a version by hand"
+                );
+                Ok(Outcome::Failed { object, reason })
+            }
             KeyDecision::Keep(writer) => Ok(Outcome::Kept { object, writer: writer.to_string() }),
             // A delete marker is expected by its number too: `Absent` would undo somebody else's new deletion.
             KeyDecision::Revert { newest } => {
