@@ -6,7 +6,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import MIB, content
+from harness import MIB, Store, User, content
 from issuer import client
 from test_rewind import put_in_parts, version_ids
 
@@ -189,3 +189,20 @@ def test_the_keys_data_is_reported_after_another_rewind_restored_it(store, bucke
     bucket.rewind(too_late, "--apply")
     assert counts(bucket.rewind(start)) == {"failed": 2, "matched": 2}
     store.cairn(*bucket.command(start), "--apply", code=1)
+
+
+def test_a_login_with_the_secret_of_the_first_key_is_unresolved():
+    secret = "change-me-now"
+    store = Store()
+    store.environment |= {"CAIRN_S3_ACCESS_KEY": "app", "CAIRN_S3_SECRET_KEY": secret}
+    with store:
+        first = User(store, "default:s3-admin", secret, "app", secret)
+        other = store.user("default:other")
+        name = first.bucket()
+        first.s3.put_bucket_versioning(Bucket=name, VersioningConfiguration={"Status": "Enabled"})
+        command = "bucket", "rewind", name, "--to", store.json("bucket", "show", name)["modified"], "--key"
+        first.swift.put_object(name, "by-login", b"bad")
+        other.s3.put_object(Bucket=name, Key="by-other")
+        assert counts(store.json(*command, "app")) == {"unchanged": 2, "unattributed": 1}
+        store.cairn(*command, "app", "--apply", code=1)
+        assert counts(store.json(*command, other.access_key)) == {"unchanged": 1, "marked": 1, "matched": 1}

@@ -3,6 +3,7 @@
 mod by_key;
 mod dates;
 mod history;
+mod logins;
 mod object;
 mod report;
 
@@ -12,12 +13,13 @@ use crate::{Client, Error, builder::awaitable};
 use boxed::boxed;
 use futures::{StreamExt, stream::FuturesUnordered};
 use history::Histories;
+use logins::LoginChanges;
 use model::{
     AccessKeyId, AccountName, Container, ContainerName, ErrorKind, Rules, Subject, Versioning,
     clock::is_future,
 };
 use object::{ObjectRewind, Outcome};
-use report::{INCOMPLETE, INCOMPLETE_SINCE, KEY_LIMITS, UNRECORDED, warnings};
+use report::{INCOMPLETE, INCOMPLETE_SINCE, KEY_LIMITS, LOGINS, UNRECORDED, warnings};
 use std::{ops::Range, time::Duration};
 use tokio::time::Instant;
 
@@ -168,11 +170,15 @@ impl RewindContainer {
         let listing = self.client.list_objects(&self.account, &self.container);
         let listing = listing.prefix(&self.prefix).marker(&self.after);
         let mut histories = Histories::new(&self.client, listing, to, key);
+        let mut logins = LoginChanges::default();
         let mut running = FuturesUnordered::new();
         let mut result = async {
             for count in 1.. {
                 let Some(history) = histories.next().await? else { break };
                 report.examine(&history);
+                if let Some(by_key) = &history.by_key {
+                    logins.merge(&by_key.logins);
+                }
                 let name = history.name.clone();
                 running.push(rewind.run(history));
                 if started.elapsed() >= self.time_limit {
@@ -198,6 +204,10 @@ impl RewindContainer {
         report.failures.sort_by(|a, b| a.object.cmp(&b.object));
         report.kept_objects.sort_by(|a, b| a.object.cmp(&b.object));
         result?;
+        if logins.unattributed() > 0 {
+            report.unattributed += logins.unattributed();
+            report.warn(LOGINS);
+        }
         // Versions may have been deleted before the listing reached them.
         self.check_history(&mut report).await?;
         Ok(report)

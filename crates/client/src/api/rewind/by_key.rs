@@ -3,6 +3,7 @@
 //! A revision is *the key's* if the key added it after the time of the rewind. The *run* is the newest unbroken
 //! sequence of such revisions, and the *base* is the revision just below the run, whatever its date.
 
+use super::logins::LoginChanges;
 use model::{AccessKeyId, AuthoredEntry, ObjectEntry, Version, Writer, WriterKind};
 
 const CURRENT_EDITED: &str = "the key changed its tags, ACL, lock or metadata in place";
@@ -46,6 +47,7 @@ pub(super) struct KeyHistory {
     pub(super) has_unclear_dates: bool,
     /// Whether a change since the time has no known writer.
     pub(super) is_unattributed: bool,
+    pub(super) logins: LoginChanges,
 }
 
 #[derive(Default)]
@@ -69,6 +71,7 @@ impl KeyHistory {
             is_key_data_current: false,
             has_unclear_dates: false,
             is_unattributed: false,
+            logins: LoginChanges::default(),
         }
     }
 
@@ -77,6 +80,10 @@ impl KeyHistory {
         let AuthoredEntry { entry, authorship, .. } = revision;
         self.has_key_written |= self.is_key(&authorship.writer);
         self.is_unattributed |= self.has_unknown_change(revision);
+        self.logins.add(revision, &self.key, self.time);
+        if self.is_unattributed {
+            self.logins.clear_count();
+        }
         if entry.latest {
             self.current = Some(revision.clone());
         } else if self.edited_noncurrent.is_none() && self.is_only_edited_by_key(revision) {
