@@ -121,6 +121,7 @@ def test_only_the_keys_last_changes_are_reverted_and_a_second_run_changes_nothin
     printed = store.cairn(*bucket.command(then)).decode().partition("Apply: cairn")[2]
     output = store.cairn(*shlex.split(printed)).decode()
     assert f"KG: {writer}" in output and "Undo:" not in output
+    assert all(limit in output for limit in ("somebody else's upload", "already noncurrent", "with a password"))
     assert bucket.contents() == dict.fromkeys(["G", "GK", "Gk", "KG", "KGK"], b"G") | {"K": b"old", "kK": b"old"}
     versions = version_ids(bucket.good.s3, bucket.name)
     assert counts(bucket.rewind(then, "--apply")) == {"kept": 2, "unchanged": 7, "matched": 8}

@@ -19,7 +19,9 @@ use model::{
     clock::is_future,
 };
 use object::{ObjectRewind, Outcome};
-use report::{INCOMPLETE, INCOMPLETE_SINCE, KEY_LIMITS, LOGINS, UNRECORDED, warnings};
+use report::{
+    INCOMPLETE, INCOMPLETE_SINCE, KEY_LIMITS, KEY_UNNOTICED, LOGINS, UNRECORDED, warnings,
+};
 use std::{ops::Range, time::Duration};
 use tokio::time::Instant;
 
@@ -157,6 +159,7 @@ impl RewindContainer {
             RewindReport { to, began, applied, warnings, key: key.cloned(), ..Default::default() };
         if key.is_some() {
             report.warn(KEY_LIMITS);
+            report.warn(KEY_UNNOTICED);
         }
         let recorded = self.client.handle(&self.account, &self.container).fetch().await?;
         if recorded.history_since.is_none_or(|since| self.to < since) {

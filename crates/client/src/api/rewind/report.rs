@@ -177,6 +177,10 @@ pub(super) const INCOMPLETE_SINCE: &str = "versions that were current since that
 pub(super) const KEY_LIMITS: &str = "disable the key first; the rewind does not undo its permanent deletions, \
     its changes to bucket settings, users or keys, or the writes of keys that it created";
 
+pub(super) const KEY_UNNOTICED: &str = "the rewind cannot see parts that the key put into somebody else's upload, \
+    its permanent deletions of versions that were already noncurrent, or changes in place during the rewind; writes \
+    with a password that the key's holder knows or has set count as somebody else's";
+
 pub(super) const LOGINS: &str = "logins of default:s3-admin changed objects since that time, and those changes are \
     kept: the secret of CAIRN_S3_ACCESS_KEY is that user's login key, so if this is that key, change \
     CAIRN_S3_SECRET_KEY and check the changes";
