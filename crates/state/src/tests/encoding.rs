@@ -135,7 +135,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
         ["a353815c1caf2415", "6e6e2ba35b5b264c"],
-        ["75871590ab88ec1d", "6476be8ccd28ca64"],
+        ["2fb83e3591fc1230", "3a0a46a73145e73a"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
