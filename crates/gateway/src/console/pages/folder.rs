@@ -144,7 +144,7 @@ fn describe_sizes(sizes: &FolderSizes) -> Markup {
     text += ". The list has the sizes of current objects.";
     if !sizes.is_complete {
         let limit = format_count(MAX_MEASURED_VERSIONS, "version");
-        text += &format!(" The count stopped after {limit}; `cairn bucket du` counts all.");
+        text += &format!(" The count stopped after {limit}; `cairn bucket du BUCKET` counts all.");
     }
     if sizes.folder_count > sizes.folders.len() as u64 {
         text += " Only the largest subfolders have a size.";
