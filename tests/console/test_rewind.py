@@ -103,6 +103,7 @@ def test_a_rewind_names_a_wrong_key_and_keeps_the_key_after_a_refusal(tab, serve
     server.put(bucket, "doc")
     plan("<b>TYPO")
     tab.says("<b>TYPO")
+    tab.says("Nothing to rewind")
     tab.says("The key changed no object here")
 
     s3.delete_object(Bucket=bucket, Key="junk", VersionId=s3.put_object(Bucket=bucket, Key="junk")["VersionId"])

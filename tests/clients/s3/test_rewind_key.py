@@ -133,7 +133,8 @@ def test_every_kind_of_write_counts_as_the_keys(store, bucket):
     bucket.put(bucket.good, "large", content(1, MIB))
     put_in_parts(bucket.good.s3, name, "parts", [b"good"])
     good, then = bucket.contents(), bucket.now()
-    assert b"The key changed no object" in store.cairn(*bucket.command(then))
+    assert store.cairn(*bucket.command(then)).startswith(b"The key changed no object")
+    store.cairn(*bucket.command(then), "--apply", code=1)
 
     key = {"AccessKeyId": bucket.leaked.access_key, "SecretAccessKey": bucket.leaked.secret_key}
     session = client(store.url, "s3", client(store.url, "sts", key).get_session_token()["Credentials"])

@@ -70,7 +70,8 @@ pub async fn run(
         }
     };
     output.show(&report, |report| text(report, &command, began.is_some()))?;
-    Ok(if report.applied && report.has_unresolved() { Exit::Failure } else { Exit::Ok })
+    let has_failed = report.has_unresolved() || report.is_key_unused();
+    Ok(if report.applied && has_failed { Exit::Failure } else { Exit::Ok })
 }
 
 /// Prints how to continue before the first write, because the process may be killed.
@@ -101,11 +102,15 @@ fn text(report: &RewindReport, command: &str, is_continued: bool) -> String {
         Some(key) => format!(", only the changes of key {}", key.as_str()),
         None => String::new(),
     };
-    let mut text = format!("{title} {}{scope}{limit}:\n{}", exact(report.to), counts(report));
+    let mut text = match &report.key {
+        Some(key) if report.is_key_unused() => format!(
+            "The key changed no object here since {}, so there is nothing to rewind. Check its ID: {}\n",
+            exact(report.to),
+            printable(key.as_str())
+        ),
+        _ => format!("{title} {}{scope}{limit}:\n{}", exact(report.to), counts(report)),
+    };
     text.extend(report.warnings.iter().map(|warning| format!("note: {warning}\n")));
-    if report.is_key_unused() {
-        return text + "The key changed no object here since that time: check its ID.";
-    }
     if report.restored + report.marked == 0 {
         return text + "No object changes.";
     }
