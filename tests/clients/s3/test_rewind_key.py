@@ -154,6 +154,11 @@ def test_every_kind_of_write_counts_as_the_keys(store, bucket):
     assert bucket.contents() == good | {"swift": b"later"}
 
 
+def test_a_time_before_a_new_store_gives_no_warning_about_an_upgrade(bucket):
+    warnings = " ".join(bucket.rewind("2020-01-01T00:00:00Z")["warnings"])
+    assert "before the creation" in warnings and "upgrade" not in warnings
+
+
 def test_changes_in_place_are_reported_and_fail_the_command(store, bucket):
     versions = {name: bucket.put(bucket.good, name, b"old") for name in ("current", "hidden", "noncurrent")}
     bucket.put(bucket.good, "noncurrent", b"good")

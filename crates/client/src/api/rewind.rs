@@ -162,7 +162,8 @@ impl RewindContainer {
             report.warn(KEY_UNNOTICED);
         }
         let recorded = self.client.handle(&self.account, &self.container).fetch().await?;
-        if recorded.history_since.is_none_or(|since| self.to < since) {
+        let history_needed_since = to.max(container.created);
+        if recorded.history_since.is_none_or(|since| history_needed_since < since) {
             report.warn(UNRECORDED);
         }
         self.check_history(&mut report).await?;
