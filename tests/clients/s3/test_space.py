@@ -187,7 +187,8 @@ def test_an_admin_sees_the_space_of_one_account(store, tmp_path):
     store.cairn("usage", "-a", "main", *admin, code=4)
     store.cairn("usage", "--measure", *admin, code=4)
     store.cairn("usage", *credentials("writer"), code=4)
-    store.cairn("usage", "-a", "absent-account", code=5)
+    for command in "usage", "top", "trace":
+        store.cairn(command, "-a", "absent-account", code=5)
 
 
 @pytest.mark.skipif(not FULL, reason="waits a minute for the first sample: needs --full")

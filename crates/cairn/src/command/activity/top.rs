@@ -28,7 +28,7 @@ pub async fn run(command: TopCommand, output: Output) -> anyhow::Result<()> {
         return Err(usage!("--window must be from {MIN_WINDOW_SECONDS}s to {MAX_WINDOW_SECONDS}s"));
     }
     let client = session::open(&command.scope.access, output).await?;
-    let account = selected_account(&command.scope, &client)?;
+    let account = selected_account(&command.scope, &client).await?;
     let cluster = client.cluster();
     let layout = Layout { order: command.sort, rows: command.rows.into() };
     if command.once || output.json || !output::stdout_is_terminal() {

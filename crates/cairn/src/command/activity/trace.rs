@@ -19,7 +19,7 @@ use std::{io, num::NonZeroUsize};
 
 pub async fn run(command: TraceCommand, output: Output) -> anyhow::Result<()> {
     let client = session::open(&command.scope.access, output).await?;
-    let filter = filter(&command, selected_account(&command.scope, &client)?);
+    let filter = filter(&command, selected_account(&command.scope, &client).await?);
     let start = format!("tracing {}; press Ctrl-C to stop", format::scope(&filter.account));
     let mut trace = client.cluster().trace(filter);
     let mut batch = trace.next_batch().await?;
