@@ -185,7 +185,7 @@ def test_an_admin_sees_the_space_of_one_account(store, tmp_path):
     assert (account["buckets"], account["sizes"]["current_bytes"], account["quota_bytes"]) == (2, 210, 5 * MIB)
     assert [(row["bucket"], row["quota_bytes"]) for row in report["usage"]["buckets"]] == [("sized-b", MIB)]
     store.cairn("usage", "-a", "main", *admin, code=4)
-    store.cairn("usage", "--measure", *admin, code=4)
+    assert b"needs an operator" in store.cairn("usage", "--measure", *admin, code=4)
     store.cairn("usage", *credentials("writer"), code=4)
     for command in "usage", "top", "trace":
         store.cairn(command, "-a", "absent-account", code=5)

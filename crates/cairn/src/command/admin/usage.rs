@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use anyhow::bail;
-use client::Cluster;
+use client::{Cluster, Error};
 use model::{Sizes, SpaceMeasurement, SpaceReport, SpaceTerm, UsageReport};
 use serde::Serialize;
 use std::time::Duration;
@@ -43,7 +43,13 @@ pub async fn run(command: UsageCommand, output: Output) -> anyhow::Result<()> {
         return Ok(output.show(&UsageView::new(usage, None), UsageView::text)?);
     }
     let cluster = client.cluster();
-    let usage = cluster.usage(limit).await?;
+    let usage = match cluster.usage(limit).await {
+        Err(Error::Denied(mut denial)) if !session::is_operator(&client) => {
+            denial.message += "; --measure needs an operator: leave it out to see your account";
+            return Err(Error::Denied(denial).into());
+        }
+        usage => usage?,
+    };
     let mut space = cluster.space().await?;
     if measure || (is_small(usage.total) && !space.disks_may_sleep) {
         space = measure_and_wait(&cluster, output).await?;
