@@ -108,7 +108,7 @@ impl TopView {
         let total = &activity.tables.total;
         format!(
             "Last {}s of {}{}: {} ({} refused, {} failed, {} limited), {} in, {} out\n",
-            activity.millis / 1000,
+            activity.millis.div_ceil(1000),
             printable(&format::scope(&activity.account)),
             if activity.is_complete() { "" } else { " (incomplete)" },
             format_count(total.requests, "request"),
@@ -207,6 +207,14 @@ fn requests_table(heading: &'static str, records: &[RequestRecord], layout: Layo
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_verdict_and_the_totals_name_the_same_window() {
+        let activity = Activity { millis: 17_400, ..Default::default() };
+        let speed = SpeedReport::new(&activity, None, &[]);
+        let text = TopView { activity, speed }.text(Layout { order: SortOrder::Requests, rows: 1 });
+        assert!(text.contains("last 18s") && text.contains("Last 18s"), "{text}");
+    }
 
     #[test]
     fn tables_are_sorted_cut_and_escaped() {

@@ -53,7 +53,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         graphs: graphs(&activity.history),
         totals: format!(
             "In the last {}: {}, {}, {} received, {} sent.",
-            format_count(activity.millis / 1000, "second"),
+            format_count(activity.millis.div_ceil(1000), "second"),
             format_count(total.requests, "request"),
             format_count(total.errors(), "error"),
             format_bytes(total.received_bytes),
