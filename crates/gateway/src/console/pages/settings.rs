@@ -289,8 +289,12 @@ async fn change_config(
 
 /// Parses a quota. The default unit is GiB.
 fn parse_quota(text: &str) -> Result<u64> {
-    let bytes = Some(units::size(text, GIB)?).filter(|bytes| (1..i64::MAX as u64).contains(bytes));
-    bytes.ok_or_else(|| {
+    let bytes = units::size(text, GIB).map_err(|_| {
+        ConsoleError::invalid(
+            "enter the quota like 500MiB or 1.5TiB, without a comma; a number alone means GiB",
+        )
+    })?;
+    Some(bytes).filter(|bytes| (1..i64::MAX as u64).contains(bytes)).ok_or_else(|| {
         ConsoleError::invalid("the quota must be above 0; leave the field empty to remove it")
     })
 }
