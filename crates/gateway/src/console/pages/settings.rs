@@ -332,6 +332,7 @@ mod tests {
     fn fields_accept_an_optional_unit() {
         let quotas = ["1.5", "1.5 TiB", "0", "1,5"].map(|text| parse_quota(text).ok());
         assert_eq!(quotas, [Some(3 << 29), Some(3 << 39), None, None]);
+        assert!(parse_quota("lots").unwrap_err().text.contains("a number alone means GiB"));
         let ages =
             ["30", "2 weeks", "1y", "36h", "0"].map(|text| parse_days(text).ok().map(u32::from));
         assert_eq!(ages, [Some(30), Some(14), Some(365), None, None]);
