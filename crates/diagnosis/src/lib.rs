@@ -75,7 +75,7 @@ pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
 pub use space::{SpaceSample, forecast, forecast_text, space_notes};
-pub use speed::SpeedCause;
+pub use speed::{SpeedCause, clients::across_accounts};
 pub use status::{
     DiskStatus, Leaders, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
     leaders,

@@ -5,7 +5,7 @@ use model::activity::{Activity, Counts, Row};
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// Adds up the rows that a caller or address has in different accounts. The row with the most time comes first.
-pub(crate) fn across_accounts(rows: &[Row]) -> Vec<Row> {
+pub fn across_accounts(rows: &[Row]) -> Vec<Row> {
     let mut sums = BTreeMap::<(&String, &String), Counts>::new();
     for row in rows {
         sums.entry((&row.name, &row.key)).or_default().merge(&row.counts);

@@ -5,6 +5,7 @@ use crate::console::{
     links::link,
     pages::table::{FigureTable, RowLabel},
 };
+use diagnosis::across_accounts;
 use model::activity::{Activity, Counts, RequestRecord, Row, Waits};
 use std::cmp::Reverse;
 
@@ -19,9 +20,9 @@ const REQUEST_HEADINGS: &[&str] = &["Time", "Transferred", "Status", "Waits for"
 pub fn of(activity: &Activity) -> Vec<FigureTable> {
     let tables = &activity.tables;
     vec![
-        load_table(activity, "Users and keys", &tables.callers, caller_label),
+        load_table(activity, "Users and keys", &across_accounts(&tables.callers), caller_label),
         load_table(activity, "Buckets", &tables.buckets, bucket_label),
-        load_table(activity, "Addresses", &tables.addresses, address_label),
+        load_table(activity, "Addresses", &across_accounts(&tables.addresses), address_label),
         request_table("Longest requests in flight", &activity.in_flight),
         request_table("Slowest finished requests", &tables.slowest),
     ]
@@ -29,7 +30,7 @@ pub fn of(activity: &Activity) -> Vec<FigureTable> {
 
 fn caller_label(row: &Row) -> RowLabel {
     if row.name.is_empty() {
-        return RowLabel::words("anonymous").with_detail(&row.account);
+        return RowLabel::words("anonymous");
     }
     RowLabel::name(&row.name).with_detail(&row.key)
 }
@@ -41,7 +42,7 @@ fn bucket_label(row: &Row) -> RowLabel {
 
 fn address_label(row: &Row) -> RowLabel {
     let address = if row.name.is_empty() { "unknown" } else { row.name.as_str() };
-    RowLabel::name(address).with_detail(&row.account)
+    RowLabel::name(address)
 }
 
 fn load_table(
