@@ -22,7 +22,7 @@ stop() {
     wait "$server" 2>/dev/null || true
     server=
 }
-trap 'stop -KILL; rm -rf "$work"' EXIT
+trap 'wait; rm -rf "$work"' EXIT
 
 fail() {
     echo "$1" >&2
@@ -55,12 +55,10 @@ send() {
         -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$url/bench/$2" >/dev/null || fail "a $1 failed"
 }
 
-# count BINARY [METHOD]: sets $total to the instructions of a new server, which gets the requests if METHOD is given.
+# count BINARY [METHOD]: prints the instructions of a new server, which gets the requests if METHOD is given.
 count() {
+    trap 'stop -KILL' EXIT
     dir=$(mktemp -d -p "$work")
-    # Creating the store is slow under valgrind.
-    start "$1"
-    stop -TERM
     start valgrind --tool=cachegrind --cache-sim=no --fair-sched=yes --cachegrind-out-file="$dir/counts" "$1"
     send PUT "warm-[1-100]"
     send GET "warm-[1-100]"
@@ -73,19 +71,19 @@ count() {
     total=$(sed -n 's/^summary: //p' "$dir/counts")
     [ "${total:-0}" -gt 0 ] || fail "valgrind counted no instructions"
     echo "$SECONDS s: $1, ${2:-no requests}: $total" >&2
-    rm -r "$dir"
+    echo "$total"
 }
 
+# Both servers run at the same time, because their timers add about ten million instructions a second.
 head -c 4096 /dev/urandom >"$work/object"
-count "$1"
-old_start=$total
-count "$2"
-new_start=$total
+for method in "" PUT GET; do
+    count "$1" "$method" >"$work/old$method" &
+    (count "$2" "$method") >"$work/new$method"
+    wait $!
+done
 for method in PUT GET; do
-    count "$1" "$method"
-    old=$(((total - old_start) / requests))
-    count "$2" "$method"
-    new=$(((total - new_start) / requests))
+    old=$((($(<"$work/old$method") - $(<"$work/old")) / requests))
+    new=$((($(<"$work/new$method") - $(<"$work/new")) / requests))
     awk -v method="$method" -v old="$old" -v new="$new" \
         'BEGIN { printf "%s 4 KiB: %d -> %d instructions (%+.1f %%)\n", method, old, new, 100 * (new / old - 1) }'
 done
