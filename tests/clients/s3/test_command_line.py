@@ -18,7 +18,7 @@ READ_ONLY = json.dumps({"Version": "2012-10-17",
 
 def saved(store, file):
     """The user of the access key in a file of credentials."""
-    return User(store, **dict(re.findall(r'^# (\w+) = "(.*)"$', Path(file).read_text(), re.MULTILINE)))
+    return User(store, **dict(re.findall(r'^# (\w+_key) = "(.*)"$', Path(file).read_text(), re.MULTILINE)))
 
 
 def test_keys_are_changed_and_deleted(store, bucket):
