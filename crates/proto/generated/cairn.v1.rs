@@ -800,8 +800,10 @@ pub struct ClusterMap {
     pub small_bytes: u32,
     /// The classes of the policies that have one.
     #[prost(map = "string, string", tag = "11")]
-    pub classes:
-        ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
+    pub classes: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
     /// Absent from older releases.
     #[prost(message, optional, tag = "12")]
     pub goals: ::core::option::Option<Goals>,
@@ -851,7 +853,10 @@ pub struct Goals {
     #[prost(message, repeated, tag = "1")]
     pub goals: ::prost::alloc::vec::Vec<Goal>,
     #[prost(btree_map = "string, uint64", tag = "2")]
-    pub former_defaults: ::prost::alloc::collections::BTreeMap<::prost::alloc::string::String, u64>,
+    pub former_defaults: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        u64,
+    >,
     #[prost(uint64, tag = "3")]
     pub restored_epoch: u64,
     /// The least parity that new data may have.
@@ -906,7 +911,17 @@ pub mod link_report {
         #[prost(uint32, tag = "3")]
         pub millis: u32,
     }
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Fault {
         /// The link works, but slowly.
@@ -2666,17 +2681,23 @@ pub mod metadata_client {
     }
     impl<T: Transport> MetadataClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         pub fn create_account(
             &mut self,
@@ -2692,7 +2713,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AccountRequest>,
         ) -> UnaryCall<'_, super::Account> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/ShowAccount", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/ShowAccount",
+                request.into_request(),
+            )
         }
         pub fn update_account(
             &mut self,
@@ -2837,7 +2862,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ListObjectsRequest>,
         ) -> UnaryCall<'_, super::ListObjectsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/ListObjects", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/ListObjects",
+                request.into_request(),
+            )
         }
         /// Removes each object's versions beyond the newest N. Incremental.
         pub fn purge_container(
@@ -2878,14 +2907,22 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetFrozenRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/SetFrozen", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/SetFrozen",
+                request.into_request(),
+            )
         }
         /// Chooses the volumes for the next metachunks of an upload. Reserves nothing.
         pub fn prepare(
             &mut self,
             request: impl tonic::IntoRequest<super::PrepareRequest>,
         ) -> UnaryCall<'_, super::PrepareResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/Prepare", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/Prepare",
+                request.into_request(),
+            )
         }
         /// Stores a page of a chunk map that is too long for one commit. Pages must arrive in order, and
         /// are dropped unless a commit uses them within three days.
@@ -2893,7 +2930,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StagePageRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/StagePage", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/StagePage",
+                request.into_request(),
+            )
         }
         /// Commits prepared chunks as a new version, or appends them. Prefer StoreObject, except to append
         /// or at feature level 1.
@@ -2901,14 +2942,22 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CommitRequest>,
         ) -> UnaryCall<'_, super::CommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/Commit", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/Commit",
+                request.into_request(),
+            )
         }
         /// Like Commit, with full metadata, conditions, protocol rules and a lock. It cannot append.
         pub fn store_object(
             &mut self,
             request: impl tonic::IntoRequest<super::StoreObjectRequest>,
         ) -> UnaryCall<'_, super::CommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/StoreObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/StoreObject",
+                request.into_request(),
+            )
         }
         /// Like StoreObject, with a small object's data inline, so without Prepare and chunks. Needs
         /// feature level 9.
@@ -2916,7 +2965,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StoreSmallRequest>,
         ) -> UnaryCall<'_, super::SmallResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/StoreSmall", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/StoreSmall",
+                request.into_request(),
+            )
         }
         /// Permanently prevents a blob from being committed. Returns ALREADY_EXISTS (kind conflict) if it
         /// was committed.
@@ -2924,14 +2977,22 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AbortRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/Abort", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/Abort",
+                request.into_request(),
+            )
         }
         /// Deprecated: use ShowRevision. Kept for clients of release 0.1 and clusters at feature level 1.
         pub fn show_object(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
         ) -> UnaryCall<'_, super::Object> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/ShowObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/ShowObject",
+                request.into_request(),
+            )
         }
         /// Deprecated: use LocateRevision. Kept for clients of release 0.1 and clusters at feature level
         /// 1.
@@ -2939,7 +3000,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
         ) -> UnaryCall<'_, super::LocateResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/Locate", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/Locate",
+                request.into_request(),
+            )
         }
         /// Returns a version without its chunk map, even if its data was discarded. Unlike ShowObject, it
         /// is safe for requests with `null` or `markers`, which release 0.1 would ignore.
@@ -2991,7 +3056,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::DrainObjectRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/DrainObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/DrainObject",
+                request.into_request(),
+            )
         }
         /// Deprecated: use RemoveObject. Kept for clients of release 0.1 and clusters at feature level 1.
         pub fn delete_object(
@@ -3055,7 +3124,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::MakeCurrentRequest>,
         ) -> UnaryCall<'_, super::CommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/MakeCurrent", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/MakeCurrent",
+                request.into_request(),
+            )
         }
         /// Changes the metadata and the expiry of a version.
         pub fn describe_object(
@@ -3073,7 +3146,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LockObjectRequest>,
         ) -> UnaryCall<'_, super::CommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/LockObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/LockObject",
+                request.into_request(),
+            )
         }
         /// Queues versions of a container for re-encoding under another policy. Each succeeds or fails
         /// independently. Needs feature level 12.
@@ -3135,7 +3212,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ImportSmallRequest>,
         ) -> UnaryCall<'_, super::SmallResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/ImportSmall", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/ImportSmall",
+                request.into_request(),
+            )
         }
         pub fn drop_imported(
             &mut self,
@@ -3175,7 +3256,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::KeepContentRequest>,
         ) -> UnaryCall<'_, super::KeepContentResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/KeepContent", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/KeepContent",
+                request.into_request(),
+            )
         }
         /// Reports chunks that a reader found missing or damaged. They are verified before any repair.
         pub fn report_damage(
@@ -3195,16 +3280,17 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CheckChunksRequest>,
         ) -> UnaryCall<'_, super::CheckChunksResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/CheckChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/CheckChunks",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod metadata_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Metadata: Send + Sync + 'static {
         async fn create_account(
@@ -3484,7 +3570,10 @@ pub mod metadata_server {
     }
     impl MetadataServer {
         pub fn new(inner: impl Metadata) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -3552,7 +3641,9 @@ pub mod metadata_server {
                     call.unary(|service, request| service.delete_container(request))
                 }
                 "/cairn.v1.Metadata/DeleteEmptyContainer" => {
-                    call.unary(|service, request| service.delete_empty_container(request))
+                    call.unary(|service, request| {
+                        service.delete_empty_container(request)
+                    })
                 }
                 "/cairn.v1.Metadata/LockContainer" => {
                     call.unary(|service, request| service.lock_container(request))
@@ -3587,7 +3678,9 @@ pub mod metadata_server {
                 "/cairn.v1.Metadata/StoreSmall" => {
                     call.unary(|service, request| service.store_small(request))
                 }
-                "/cairn.v1.Metadata/Abort" => call.unary(|service, request| service.abort(request)),
+                "/cairn.v1.Metadata/Abort" => {
+                    call.unary(|service, request| service.abort(request))
+                }
                 "/cairn.v1.Metadata/ShowObject" => {
                     call.unary(|service, request| service.show_object(request))
                 }
@@ -3765,7 +3858,17 @@ pub struct VerifyChunkResponse {
 }
 /// Nested message and enum types in `VerifyChunkResponse`.
 pub mod verify_chunk_response {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Verdict {
         Unspecified = 0,
@@ -3997,37 +4100,55 @@ pub mod volumes_client {
     }
     impl<T: Transport> VolumesClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         pub fn list_volumes(
             &mut self,
             request: impl tonic::IntoRequest<super::ListVolumesRequest>,
         ) -> UnaryCall<'_, super::ListVolumesResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/ListVolumes", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/ListVolumes",
+                request.into_request(),
+            )
         }
         /// Deletes chunks durably before it responds. Chunks that do not exist count as deleted.
         pub fn delete_chunks(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteChunksRequest>,
         ) -> UnaryCall<'_, super::DeleteChunksResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/DeleteChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/DeleteChunks",
+                request.into_request(),
+            )
         }
         /// Reads a chunk from its disk and verifies every block.
         pub fn verify_chunk(
             &mut self,
             request: impl tonic::IntoRequest<super::VerifyChunkRequest>,
         ) -> UnaryCall<'_, super::VerifyChunkResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/VerifyChunk", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/VerifyChunk",
+                request.into_request(),
+            )
         }
         /// Durably rebuilds a lost chunk on this server from the remaining chunks. Also succeeds if the
         /// chunk exists and is intact, so a retry changes nothing.
@@ -4035,21 +4156,33 @@ pub mod volumes_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RebuildChunkRequest>,
         ) -> UnaryCall<'_, super::RebuildChunkResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/RebuildChunk", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/RebuildChunk",
+                request.into_request(),
+            )
         }
         /// Lists the chunk names on a volume in byte order, from its index.
         pub fn list_chunks(
             &mut self,
             request: impl tonic::IntoRequest<super::ListChunksRequest>,
         ) -> UnaryCall<'_, super::ListChunksResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/ListChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/ListChunks",
+                request.into_request(),
+            )
         }
         /// Reconciles a volume's index with its files, so that listings match the disk.
         pub fn check_files(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckFilesRequest>,
         ) -> UnaryCall<'_, super::CheckFilesResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/CheckFiles", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/CheckFiles",
+                request.into_request(),
+            )
         }
         /// Returns a chunk's size and the object information in its footer, without reading the whole
         /// chunk.
@@ -4068,35 +4201,55 @@ pub mod volumes_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CheckFootersRequest>,
         ) -> UnaryCall<'_, super::CheckFootersResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/CheckFooters", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/CheckFooters",
+                request.into_request(),
+            )
         }
         /// Returns the sizes of a page of the files in one directory of a volume.
         pub fn measure_files(
             &mut self,
             request: impl tonic::IntoRequest<super::MeasureFilesRequest>,
         ) -> UnaryCall<'_, super::MeasureFilesResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/MeasureFiles", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/MeasureFiles",
+                request.into_request(),
+            )
         }
         /// Moves chunks into the volume's trash, where reads, copies and deletions still find them.
         pub fn trash_chunks(
             &mut self,
             request: impl tonic::IntoRequest<super::TrashRequest>,
         ) -> UnaryCall<'_, super::TrashResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/TrashChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/TrashChunks",
+                request.into_request(),
+            )
         }
         /// Restores chunks from the trash.
         pub fn return_chunks(
             &mut self,
             request: impl tonic::IntoRequest<super::TrashRequest>,
         ) -> UnaryCall<'_, super::TrashResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/ReturnChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/ReturnChunks",
+                request.into_request(),
+            )
         }
         /// Deletes chunks that are in the trash, and no others.
         pub fn purge_trash(
             &mut self,
             request: impl tonic::IntoRequest<super::TrashRequest>,
         ) -> UnaryCall<'_, super::TrashResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/PurgeTrash", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/PurgeTrash",
+                request.into_request(),
+            )
         }
         /// Lists the chunk names in the trash, by blob. The marker is the last name of the previous page,
         /// or a blob id.
@@ -4104,7 +4257,11 @@ pub mod volumes_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ListChunksRequest>,
         ) -> UnaryCall<'_, super::ListChunksResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/ListTrash", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/ListTrash",
+                request.into_request(),
+            )
         }
         /// Offers the generation of a restored cluster, and returns the generation that the volumes belong
         /// to. Deletions, rebuilds and trash operations of any other generation are rejected.
@@ -4112,16 +4269,17 @@ pub mod volumes_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Era>,
         ) -> UnaryCall<'_, super::Era> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/Follow", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/Follow",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod volumes_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Volumes: Send + Sync + 'static {
         async fn list_volumes(
@@ -4205,7 +4363,10 @@ pub mod volumes_server {
     }
     impl VolumesServer {
         pub fn new(inner: impl Volumes) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -4689,17 +4850,23 @@ pub mod directory_client {
     }
     impl<T: Transport> DirectoryClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Returns the map with the latest scores. Any metadata node responds from its replica, which may
         /// lag; with `leader`, only the leader of the directory partition does.
@@ -4707,7 +4874,11 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetMapRequest>,
         ) -> UnaryCall<'_, super::ClusterMap> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/GetMap", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/GetMap",
+                request.into_request(),
+            )
         }
         /// Deprecated: use RegisterVolumeKind. Kept for metadata nodes and chunk servers of release 0.1.
         pub fn register_volume(
@@ -4736,7 +4907,11 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::HeartbeatRequest>,
         ) -> UnaryCall<'_, super::HeartbeatResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/Heartbeat", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/Heartbeat",
+                request.into_request(),
+            )
         }
         /// Succeeds if a user may delete a chunk, because no version will ever need it. Aborts the chunk's
         /// upload, unless that is committed. Served by the leader of the blob's partition.
@@ -4754,13 +4929,21 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetVolumeRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/SetVolume", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/SetVolume",
+                request.into_request(),
+            )
         }
         pub fn set_policy(
             &mut self,
             request: impl tonic::IntoRequest<super::SetPolicyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/SetPolicy", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/SetPolicy",
+                request.into_request(),
+            )
         }
         /// Like SetPolicy, but also sets or removes the policy's volume class, which SetPolicy keeps.
         pub fn set_policy_class(
@@ -4778,7 +4961,11 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetStatusRequest>,
         ) -> UnaryCall<'_, super::NodeStatus> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/GetStatus", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/GetStatus",
+                request.into_request(),
+            )
         }
         /// Lists a page of one partition's objects that have too few chunks left to be read. Served by the
         /// partition's leader.
@@ -4798,16 +4985,17 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RaiseLevelRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/RaiseLevel", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/RaiseLevel",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod directory_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Directory: Send + Sync + 'static {
         /// Returns the map with the latest scores. Any metadata node responds from its replica, which may
@@ -4875,7 +5063,10 @@ pub mod directory_server {
     }
     impl DirectoryServer {
         pub fn new(inner: impl Directory) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -4964,7 +5155,10 @@ pub struct Circle {
     pub halves: ::prost::alloc::vec::Vec<circle::Voters>,
     /// The addresses of voters and learners.
     #[prost(btree_map = "uint64, string", tag = "4")]
-    pub nodes: ::prost::alloc::collections::BTreeMap<u64, ::prost::alloc::string::String>,
+    pub nodes: ::prost::alloc::collections::BTreeMap<
+        u64,
+        ::prost::alloc::string::String,
+    >,
 }
 /// Nested message and enum types in `Circle`.
 pub mod circle {
@@ -5163,24 +5357,34 @@ pub mod peer_client {
     }
     impl<T: Transport> PeerClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Returns the node's id, and whether it already belongs to a cluster.
         pub fn identify(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentifyRequest>,
         ) -> UnaryCall<'_, super::IdentifyResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/Identify", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/Identify",
+                request.into_request(),
+            )
         }
         /// Requests admission after a start. The receiver compares the request with its boot record of the
         /// sender, which detects a data directory that was rolled back.
@@ -5188,13 +5392,21 @@ pub mod peer_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AdmitRequest>,
         ) -> UnaryCall<'_, super::AdmitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/Admit", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/Admit",
+                request.into_request(),
+            )
         }
         pub fn append_entries(
             &mut self,
             request: impl tonic::IntoRequest<super::RaftMessage>,
         ) -> UnaryCall<'_, super::RaftMessage> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/AppendEntries", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/AppendEntries",
+                request.into_request(),
+            )
         }
         pub fn vote(
             &mut self,
@@ -5208,23 +5420,36 @@ pub mod peer_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RaftMessage>,
         ) -> UnaryCall<'_, super::RaftMessage> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/PreVote", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/PreVote",
+                request.into_request(),
+            )
         }
         /// Announces the leader's successor, which starts an election at once.
         pub fn transfer_leader(
             &mut self,
             request: impl tonic::IntoRequest<super::RaftMessage>,
         ) -> UnaryCall<'_, super::RaftMessage> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/TransferLeader", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/TransferLeader",
+                request.into_request(),
+            )
         }
         /// Sends a snapshot in order. The first part carries `header`, and all parts carry data.
         pub async fn install_snapshot(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::SnapshotPart>,
         ) -> tonic::Result<tonic::Response<super::RaftMessage>> {
-            let path = client::ready(&mut self.inner, "/cairn.v1.Peer/InstallSnapshot").await?;
+            let path = client::ready(&mut self.inner, "/cairn.v1.Peer/InstallSnapshot")
+                .await?;
             self.inner
-                .client_streaming(request.into_streaming_request(), path, crate::Codec::default())
+                .client_streaming(
+                    request.into_streaming_request(),
+                    path,
+                    crate::Codec::default(),
+                )
                 .await
         }
         /// Sends the absolute counters of containers to the partition of their accounts.
@@ -5232,23 +5457,28 @@ pub mod peer_client {
             &mut self,
             request: impl tonic::IntoRequest<super::UpdateAccountStatesRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/UpdateAccount", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/UpdateAccount",
+                request.into_request(),
+            )
         }
         /// Returns a log index that covers all acknowledged writes. Served by the partition's leader.
         pub fn read_index(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadIndexRequest>,
         ) -> UnaryCall<'_, super::ReadIndexResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/ReadIndex", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/ReadIndex",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod peer_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Peer: Send + Sync + 'static {
         /// Returns the node's id, and whether it already belongs to a cluster.
@@ -5304,7 +5534,10 @@ pub mod peer_server {
     }
     impl PeerServer {
         pub fn new(inner: impl Peer) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -5335,11 +5568,15 @@ pub mod peer_server {
                 "/cairn.v1.Peer/Identify" => {
                     call.unary(|service, request| service.identify(request))
                 }
-                "/cairn.v1.Peer/Admit" => call.unary(|service, request| service.admit(request)),
+                "/cairn.v1.Peer/Admit" => {
+                    call.unary(|service, request| service.admit(request))
+                }
                 "/cairn.v1.Peer/AppendEntries" => {
                     call.unary(|service, request| service.append_entries(request))
                 }
-                "/cairn.v1.Peer/Vote" => call.unary(|service, request| service.vote(request)),
+                "/cairn.v1.Peer/Vote" => {
+                    call.unary(|service, request| service.vote(request))
+                }
                 "/cairn.v1.Peer/PreVote" => {
                     call.unary(|service, request| service.pre_vote(request))
                 }
@@ -5347,7 +5584,9 @@ pub mod peer_server {
                     call.unary(|service, request| service.transfer_leader(request))
                 }
                 "/cairn.v1.Peer/InstallSnapshot" => {
-                    call.client_streaming(|service, request| service.install_snapshot(request))
+                    call.client_streaming(|service, request| {
+                        service.install_snapshot(request)
+                    })
                 }
                 "/cairn.v1.Peer/UpdateAccount" => {
                     call.unary(|service, request| service.update_account(request))
@@ -5635,30 +5874,44 @@ pub mod uploads_client {
     }
     impl<T: Transport> UploadsClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         pub fn create_upload(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateUploadRequest>,
         ) -> UnaryCall<'_, super::CreateUploadResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/CreateUpload", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/CreateUpload",
+                request.into_request(),
+            )
         }
         /// Commits a part whose chunks were written after a Prepare. Replaces any part with that number.
         pub fn store_part(
             &mut self,
             request: impl tonic::IntoRequest<super::StorePartRequest>,
         ) -> UnaryCall<'_, super::Part> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/StorePart", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/StorePart",
+                request.into_request(),
+            )
         }
         /// Rejected as a conflict if a listed part is missing or was replaced.
         pub fn complete_upload(
@@ -5675,20 +5928,32 @@ pub mod uploads_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AbortUploadRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/AbortUpload", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/AbortUpload",
+                request.into_request(),
+            )
         }
         /// Also works for a completed upload, as long as its version exists.
         pub fn list_parts(
             &mut self,
             request: impl tonic::IntoRequest<super::ListPartsRequest>,
         ) -> UnaryCall<'_, super::ListPartsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/ListParts", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/ListParts",
+                request.into_request(),
+            )
         }
         pub fn list_uploads(
             &mut self,
             request: impl tonic::IntoRequest<super::ListUploadsRequest>,
         ) -> UnaryCall<'_, super::ListUploadsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/ListUploads", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/ListUploads",
+                request.into_request(),
+            )
         }
         /// Returns a page of the parts of a version. They outlive the version by the deletion grace
         /// period.
@@ -5696,16 +5961,17 @@ pub mod uploads_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LocatePartsRequest>,
         ) -> UnaryCall<'_, super::LocatePartsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/LocateParts", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/LocateParts",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod uploads_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Uploads: Send + Sync + 'static {
         async fn create_upload(
@@ -5749,7 +6015,10 @@ pub mod uploads_server {
     }
     impl UploadsServer {
         pub fn new(inner: impl Uploads) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -6011,55 +6280,85 @@ pub mod users_client {
     }
     impl<T: Transport> UsersClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Exchanges a user's key for a token, which later calls send as `authorization: Bearer <token>`.
         pub fn login(
             &mut self,
             request: impl tonic::IntoRequest<super::LoginRequest>,
         ) -> UnaryCall<'_, super::LoginResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/Login", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/Login",
+                request.into_request(),
+            )
         }
         pub fn put_user(
             &mut self,
             request: impl tonic::IntoRequest<super::PutUserRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/PutUser", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/PutUser",
+                request.into_request(),
+            )
         }
         pub fn show_user(
             &mut self,
             request: impl tonic::IntoRequest<super::UserRequest>,
         ) -> UnaryCall<'_, super::User> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/ShowUser", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/ShowUser",
+                request.into_request(),
+            )
         }
         pub fn list_users(
             &mut self,
             request: impl tonic::IntoRequest<super::ListUsersRequest>,
         ) -> UnaryCall<'_, super::ListUsersResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/ListUsers", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/ListUsers",
+                request.into_request(),
+            )
         }
         pub fn delete_user(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteUserRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/DeleteUser", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/DeleteUser",
+                request.into_request(),
+            )
         }
         /// Suspends a user or an account, or lifts the suspension. From feature level 13 on.
         pub fn set_suspended(
             &mut self,
             request: impl tonic::IntoRequest<super::SetSuspendedRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/SetSuspended", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/SetSuspended",
+                request.into_request(),
+            )
         }
         /// Lists the suspended accounts, in byte order.
         pub fn list_suspended_accounts(
@@ -6087,10 +6386,7 @@ pub mod users_client {
 }
 pub mod users_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Users: Send + Sync + 'static {
         /// Exchanges a user's key for a token, which later calls send as `authorization: Bearer <token>`.
@@ -6137,7 +6433,10 @@ pub mod users_server {
     }
     impl UsersServer {
         pub fn new(inner: impl Users) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -6165,7 +6464,9 @@ pub mod users_server {
         fn call(&mut self, request: http::Request<Body>) -> ResponseFuture {
             let call = IncomingCall::new(self.inner.clone(), request, self.limits);
             match call.path() {
-                "/cairn.v1.Users/Login" => call.unary(|service, request| service.login(request)),
+                "/cairn.v1.Users/Login" => {
+                    call.unary(|service, request| service.login(request))
+                }
                 "/cairn.v1.Users/PutUser" => {
                     call.unary(|service, request| service.put_user(request))
                 }
@@ -6182,7 +6483,9 @@ pub mod users_server {
                     call.unary(|service, request| service.set_suspended(request))
                 }
                 "/cairn.v1.Users/ListSuspendedAccounts" => {
-                    call.unary(|service, request| service.list_suspended_accounts(request))
+                    call.unary(|service, request| {
+                        service.list_suspended_accounts(request)
+                    })
                 }
                 "/cairn.v1.Users/IsAccountSuspended" => {
                     call.unary(|service, request| service.is_account_suspended(request))
@@ -6361,76 +6664,118 @@ pub mod keys_client {
     }
     impl<T: Transport> KeysClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         pub fn create_access_key(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateAccessKeyRequest>,
         ) -> UnaryCall<'_, super::AccessKey> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/CreateAccessKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/CreateAccessKey",
+                request.into_request(),
+            )
         }
         pub fn update_access_key(
             &mut self,
             request: impl tonic::IntoRequest<super::UpdateAccessKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/UpdateAccessKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/UpdateAccessKey",
+                request.into_request(),
+            )
         }
         pub fn delete_access_key(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteAccessKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/DeleteAccessKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/DeleteAccessKey",
+                request.into_request(),
+            )
         }
         pub fn list_access_keys(
             &mut self,
             request: impl tonic::IntoRequest<super::ListAccessKeysRequest>,
         ) -> UnaryCall<'_, super::ListAccessKeysResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/ListAccessKeys", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/ListAccessKeys",
+                request.into_request(),
+            )
         }
         /// Compares a secret with the stored one, which operators cannot read.
         pub fn check_secret_key(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckSecretKeyRequest>,
         ) -> UnaryCall<'_, super::CheckSecretKeyResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/CheckSecretKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/CheckSecretKey",
+                request.into_request(),
+            )
         }
         /// Replaces a key's secret, and keeps its restrictions. From feature level 12 on.
         pub fn set_secret_key(
             &mut self,
             request: impl tonic::IntoRequest<super::SetSecretKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/SetSecretKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/SetSecretKey",
+                request.into_request(),
+            )
         }
         /// Returns a key with its sealed secret, for gateways.
         pub fn find_access_key(
             &mut self,
             request: impl tonic::IntoRequest<super::FindAccessKeyRequest>,
         ) -> UnaryCall<'_, super::FindAccessKeyResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/FindAccessKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/FindAccessKey",
+                request.into_request(),
+            )
         }
         /// Records that keys were just used, for gateways. Does nothing below feature level 13.
         pub fn report_key_uses(
             &mut self,
             request: impl tonic::IntoRequest<super::ReportKeyUsesRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/ReportKeyUses", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/ReportKeyUses",
+                request.into_request(),
+            )
         }
         /// The first call creates the master key.
         pub fn get_master_key(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::MasterKey> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/GetMasterKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/GetMasterKey",
+                request.into_request(),
+            )
         }
         /// Rejected unless the leader's cluster secret opens the new seals. If that secret also opens the
         /// old seals, both must contain the same key.
@@ -6438,16 +6783,17 @@ pub mod keys_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PutMasterKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/PutMasterKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/PutMasterKey",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod keys_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Keys: Send + Sync + 'static {
         async fn create_access_key(
@@ -6505,7 +6851,10 @@ pub mod keys_server {
     }
     impl KeysServer {
         pub fn new(inner: impl Keys) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -6834,30 +7183,44 @@ pub mod buckets_client {
     }
     impl<T: Transport> BucketsClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// The leader of the slot of the bucket name serves the next three calls.
         pub fn claim_bucket(
             &mut self,
             request: impl tonic::IntoRequest<super::ClaimBucketRequest>,
         ) -> UnaryCall<'_, super::Claim> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ClaimBucket", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ClaimBucket",
+                request.into_request(),
+            )
         }
         pub fn show_claim(
             &mut self,
             request: impl tonic::IntoRequest<super::ShowClaimRequest>,
         ) -> UnaryCall<'_, super::ShowClaimResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ShowClaim", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ShowClaim",
+                request.into_request(),
+            )
         }
         pub fn release_bucket(
             &mut self,
@@ -6874,37 +7237,61 @@ pub mod buckets_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PutDocumentRequest>,
         ) -> UnaryCall<'_, super::StepResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/PutDocument", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/PutDocument",
+                request.into_request(),
+            )
         }
         pub fn get_document(
             &mut self,
             request: impl tonic::IntoRequest<super::GetDocumentRequest>,
         ) -> UnaryCall<'_, super::GetDocumentResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/GetDocument", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/GetDocument",
+                request.into_request(),
+            )
         }
         pub fn show_jobs(
             &mut self,
             request: impl tonic::IntoRequest<super::ShowJobsRequest>,
         ) -> UnaryCall<'_, super::Jobs> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ShowJobs", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ShowJobs",
+                request.into_request(),
+            )
         }
         pub fn record_job(
             &mut self,
             request: impl tonic::IntoRequest<super::RecordJobRequest>,
         ) -> UnaryCall<'_, super::Job> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/RecordJob", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/RecordJob",
+                request.into_request(),
+            )
         }
         pub fn list_events(
             &mut self,
             request: impl tonic::IntoRequest<super::ListEventsRequest>,
         ) -> UnaryCall<'_, super::ListEventsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ListEvents", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ListEvents",
+                request.into_request(),
+            )
         }
         pub fn events_done(
             &mut self,
             request: impl tonic::IntoRequest<super::EventsDoneRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/EventsDone", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/EventsDone",
+                request.into_request(),
+            )
         }
         /// The leader of the directory partition serves the next two calls from its own replicas of all
         /// partitions, which may lag.
@@ -6912,22 +7299,27 @@ pub mod buckets_client {
             &mut self,
             request: impl tonic::IntoRequest<super::DueJobsRequest>,
         ) -> UnaryCall<'_, super::Jobs> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/DueJobs", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/DueJobs",
+                request.into_request(),
+            )
         }
         pub fn list_jobs(
             &mut self,
             request: impl tonic::IntoRequest<super::ListJobsRequest>,
         ) -> UnaryCall<'_, super::Jobs> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ListJobs", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ListJobs",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod buckets_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Buckets: Send + Sync + 'static {
         /// The leader of the slot of the bucket name serves the next three calls.
@@ -6986,7 +7378,10 @@ pub mod buckets_server {
     }
     impl BucketsServer {
         pub fn new(inner: impl Buckets) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -7394,7 +7789,10 @@ pub mod census {
         #[prost(message, optional, tag = "6")]
         pub now: ::core::option::Option<Margin>,
         #[prost(btree_map = "string, message", tag = "7")]
-        pub without: ::prost::alloc::collections::BTreeMap<::prost::alloc::string::String, Margin>,
+        pub without: ::prost::alloc::collections::BTreeMap<
+            ::prost::alloc::string::String,
+            Margin,
+        >,
     }
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Load {
@@ -7430,7 +7828,17 @@ pub mod census {
         #[prost(uint64, tag = "10")]
         pub locked_bytes: u64,
     }
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Plain = 0,
@@ -7513,7 +7921,17 @@ pub mod passes {
         #[prost(btree_map = "uint32, uint64", tag = "13")]
         pub held: ::prost::alloc::collections::BTreeMap<u32, u64>,
     }
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Stage {
         Walk = 0,
@@ -7710,24 +8128,34 @@ pub mod upkeep_client {
     }
     impl<T: Transport> UpkeepClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Reports on a node's workers, and on the census of the partitions that it leads.
         pub fn get_upkeep(
             &mut self,
             request: impl tonic::IntoRequest<super::GetUpkeepRequest>,
         ) -> UnaryCall<'_, super::UpkeepReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetUpkeep", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetUpkeep",
+                request.into_request(),
+            )
         }
         /// Reports a gateway's check of a Vault. The gateway calls every node, which keeps the report in
         /// memory.
@@ -7735,7 +8163,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::VaultStatus>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportVault", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportVault",
+                request.into_request(),
+            )
         }
         /// Reports the remotes in a gateway's settings. The gateway calls every node, which keeps the
         /// report in memory.
@@ -7743,7 +8175,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ReportRemotesRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportRemotes", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportRemotes",
+                request.into_request(),
+            )
         }
         /// Reports the servers that a daemon reaches poorly or not at all. The daemon calls every node,
         /// which keeps the report in memory.
@@ -7751,7 +8187,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LinkReport>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportLinks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportLinks",
+                request.into_request(),
+            )
         }
         /// Reports the state of a gateway's workers, and returns their limits. Served by the leader of the
         /// directory partition, which keeps the report in memory.
@@ -7759,7 +8199,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ReportWorkersRequest>,
         ) -> UnaryCall<'_, super::ReportWorkersResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportWorkers", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportWorkers",
+                request.into_request(),
+            )
         }
         /// Reports a gateway's requests, and returns a list of `Watch`. The gateway calls one node, which
         /// keeps the counts in memory.
@@ -7778,7 +8222,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetActivityRequest>,
         ) -> UnaryCall<'_, super::ActivityResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetActivity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetActivity",
+                request.into_request(),
+            )
         }
         /// Creates or renews a watch, and returns its `TraceBatch` without waiting. The client calls every
         /// node, because a gateway gets the watches only of the node that it reports to.
@@ -7786,7 +8234,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetTraceRequest>,
         ) -> UnaryCall<'_, super::ActivityResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetTrace", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetTrace",
+                request.into_request(),
+            )
         }
         /// Pauses a worker, sets its rate or period, or requests a pass. Served by the leader of the
         /// directory partition.
@@ -7794,7 +8246,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetWorkerRequest>,
         ) -> UnaryCall<'_, super::SetWorkerResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/SetWorker", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/SetWorker",
+                request.into_request(),
+            )
         }
         /// Sets the redundancy goal of a policy, together with the policy's code. Served by the leader of
         /// the directory partition.
@@ -7802,21 +8258,33 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetGoalRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/SetGoal", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/SetGoal",
+                request.into_request(),
+            )
         }
         /// Sets the least parity that new data may have. Served by the leader of the directory partition.
         pub fn set_min_parity(
             &mut self,
             request: impl tonic::IntoRequest<super::SetMinParityRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/SetMinParity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/SetMinParity",
+                request.into_request(),
+            )
         }
         /// Counts the time that the clock has skipped as passed. Served by the partition's leader.
         pub fn confirm_clock(
             &mut self,
             request: impl tonic::IntoRequest<super::ConfirmClockRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ConfirmClock", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ConfirmClock",
+                request.into_request(),
+            )
         }
         /// Pauses a volume, or allows the deletion of its garbage. Served by the leader of the directory
         /// partition.
@@ -7824,7 +8292,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::MarkVolumeRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/MarkVolume", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/MarkVolume",
+                request.into_request(),
+            )
         }
         /// Lists a page of a partition's unreferenced chunks on one volume. Served by the partition's
         /// leader.
@@ -7832,14 +8304,22 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ListGarbageRequest>,
         ) -> UnaryCall<'_, super::ListGarbageResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ListGarbage", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ListGarbage",
+                request.into_request(),
+            )
         }
         /// Lists the largest accounts and buckets. Served by the leader of the directory partition.
         pub fn get_usage(
             &mut self,
             request: impl tonic::IntoRequest<super::GetUsageRequest>,
         ) -> UnaryCall<'_, super::UsageReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetUsage", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetUsage",
+                request.into_request(),
+            )
         }
         /// Lists the largest buckets of an account. Served by the leader of the account's partition.
         pub fn get_account_usage(
@@ -7858,23 +8338,28 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::SpaceReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetSpace", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetSpace",
+                request.into_request(),
+            )
         }
         /// Like GetSpace, but first starts a measurement of all chunk files, unless one is running.
         pub fn measure_space(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::SpaceReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/MeasureSpace", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/MeasureSpace",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod upkeep_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Upkeep: Send + Sync + 'static {
         /// Reports on a node's workers, and on the census of the partitions that it leads.
@@ -7986,7 +8471,10 @@ pub mod upkeep_server {
     }
     impl UpkeepServer {
         pub fn new(inner: impl Upkeep) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -8186,24 +8674,34 @@ pub mod membership_client {
     }
     impl<T: Transport> MembershipClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Adds a new node as a learner.
         pub fn join(
             &mut self,
             request: impl tonic::IntoRequest<super::JoinRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Membership/Join", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Membership/Join",
+                request.into_request(),
+            )
         }
         pub fn get_members(
             &mut self,
@@ -8251,10 +8749,7 @@ pub mod membership_client {
 }
 pub mod membership_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Membership: Send + Sync + 'static {
         /// Adds a new node as a learner.
@@ -8288,7 +8783,10 @@ pub mod membership_server {
     }
     impl MembershipServer {
         pub fn new(inner: impl Membership) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -8316,7 +8814,9 @@ pub mod membership_server {
         fn call(&mut self, request: http::Request<Body>) -> ResponseFuture {
             let call = IncomingCall::new(self.inner.clone(), request, self.limits);
             match call.path() {
-                "/cairn.v1.Membership/Join" => call.unary(|service, request| service.join(request)),
+                "/cairn.v1.Membership/Join" => {
+                    call.unary(|service, request| service.join(request))
+                }
                 "/cairn.v1.Membership/GetMembers" => {
                     call.unary(|service, request| service.get_members(request))
                 }
@@ -8447,25 +8947,34 @@ pub mod recoveries_client {
     }
     impl<T: Transport> RecoveriesClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Streams a backup file that contains every write acknowledged before the call.
         pub async fn backup(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> tonic::Result<tonic::Response<tonic::Streaming<super::BackupPart>>> {
-            let path = client::ready(&mut self.inner, "/cairn.v1.Recoveries/Backup").await?;
-            self.inner.server_streaming(request.into_request(), path, crate::Codec::default()).await
+            let path = client::ready(&mut self.inner, "/cairn.v1.Recoveries/Backup")
+                .await?;
+            self.inner
+                .server_streaming(request.into_request(), path, crate::Codec::default())
+                .await
         }
         /// The partition's leader serves this call and the next two.
         pub fn get_recovery(
@@ -8515,17 +9024,16 @@ pub mod recoveries_client {
 }
 pub mod recoveries_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Recoveries: Send + Sync + 'static {
         /// Streams a backup file that contains every write acknowledged before the call.
         async fn backup(
             &self,
             request: tonic::Request<super::Empty>,
-        ) -> tonic::Result<tonic::Response<tonic::codegen::BoxStream<super::BackupPart>>>;
+        ) -> tonic::Result<
+            tonic::Response<tonic::codegen::BoxStream<super::BackupPart>>,
+        >;
         /// The partition's leader serves this call and the next two.
         async fn get_recovery(
             &self,
@@ -8554,7 +9062,10 @@ pub mod recoveries_server {
     }
     impl RecoveriesServer {
         pub fn new(inner: impl Recoveries) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -8672,8 +9183,10 @@ pub struct Identity {
     #[prost(message, optional, tag = "12")]
     pub limits: ::core::option::Option<identity::Limits>,
     #[prost(btree_map = "string, message", tag = "13")]
-    pub key_limits:
-        ::prost::alloc::collections::BTreeMap<::prost::alloc::string::String, identity::Limits>,
+    pub key_limits: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        identity::Limits,
+    >,
     #[prost(uint64, optional, tag = "14")]
     pub login_profile: ::core::option::Option<u64>,
     #[prost(string, optional, tag = "15")]
@@ -8949,38 +9462,56 @@ pub mod iam_client {
     }
     impl<T: Transport> IamClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Decides a request of a user or IAM role without making it.
         pub fn check_access(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckAccessRequest>,
         ) -> UnaryCall<'_, super::CheckAccessResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/CheckAccess", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/CheckAccess",
+                request.into_request(),
+            )
         }
         /// Returns the identity, or an empty list.
         pub fn get_identity(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentityName>,
         ) -> UnaryCall<'_, super::IdentityPage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/GetIdentity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/GetIdentity",
+                request.into_request(),
+            )
         }
         /// Lists the identities of the request's account and kind after its name, which may be empty.
         pub fn list_identities(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentityName>,
         ) -> UnaryCall<'_, super::IdentityPage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListIdentities", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListIdentities",
+                request.into_request(),
+            )
         }
         /// Like ListIdentities, with only the name and the path of each.
         pub fn list_identity_names(
@@ -8998,34 +9529,54 @@ pub mod iam_client {
             &mut self,
             request: impl tonic::IntoRequest<super::IdentityName>,
         ) -> UnaryCall<'_, super::IdentityNames> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListHolders", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListHolders",
+                request.into_request(),
+            )
         }
         /// Lists one page of identities or of holders, from any name on. Needs feature level 13.
         pub fn list_name_page(
             &mut self,
             request: impl tonic::IntoRequest<super::ListNamePageRequest>,
         ) -> UnaryCall<'_, super::NamePage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListNamePage", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListNamePage",
+                request.into_request(),
+            )
         }
         /// Creates an identity, or replaces the one with the same revision.
         pub fn put_identity(
             &mut self,
             request: impl tonic::IntoRequest<super::PutIdentityRequest>,
         ) -> UnaryCall<'_, super::Identity> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/PutIdentity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/PutIdentity",
+                request.into_request(),
+            )
         }
         pub fn delete_identity(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteIdentityRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/DeleteIdentity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/DeleteIdentity",
+                request.into_request(),
+            )
         }
         /// Returns everything that decides the rights of a user or IAM role, from one snapshot.
         pub fn resolve_principal(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentityName>,
         ) -> UnaryCall<'_, super::ResolvePrincipalResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ResolvePrincipal", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ResolvePrincipal",
+                request.into_request(),
+            )
         }
         /// Lists the accounts that ever had a user, an identity or a KMS key, by rising number.
         pub fn list_numbered_accounts(
@@ -9043,43 +9594,60 @@ pub mod iam_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetPoliciesBindRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/SetPoliciesBind", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/SetPoliciesBind",
+                request.into_request(),
+            )
         }
         /// Returns the key, or an empty list.
         pub fn get_kms_key(
             &mut self,
             request: impl tonic::IntoRequest<super::GetKmsKeyRequest>,
         ) -> UnaryCall<'_, super::KmsKeyPage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/GetKmsKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/GetKmsKey",
+                request.into_request(),
+            )
         }
         pub fn list_kms_keys(
             &mut self,
             request: impl tonic::IntoRequest<super::ListKmsKeysRequest>,
         ) -> UnaryCall<'_, super::KmsKeyPage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListKmsKeys", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListKmsKeys",
+                request.into_request(),
+            )
         }
         /// Creates a key, or replaces the one with the same revision.
         pub fn put_kms_key(
             &mut self,
             request: impl tonic::IntoRequest<super::PutKmsKeyRequest>,
         ) -> UnaryCall<'_, super::KmsKey> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/PutKmsKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/PutKmsKey",
+                request.into_request(),
+            )
         }
         /// Deletes a key of which Vault has generated no version. Needs feature level 13.
         pub fn delete_kms_key(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteKmsKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/DeleteKmsKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/DeleteKmsKey",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod iam_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     /// The calls with RIGHT_KNOWN serve operators. Other users reach only their own account, and need the
     /// actions of IAM (`crates/meta/src/service/auth/service_needs.rs`).
     #[tonic::async_trait]
@@ -9167,7 +9735,10 @@ pub mod iam_server {
     }
     impl IamServer {
         pub fn new(inner: impl Iam) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -9223,7 +9794,9 @@ pub mod iam_server {
                     call.unary(|service, request| service.resolve_principal(request))
                 }
                 "/cairn.v1.Iam/ListNumberedAccounts" => {
-                    call.unary(|service, request| service.list_numbered_accounts(request))
+                    call.unary(|service, request| {
+                        service.list_numbered_accounts(request)
+                    })
                 }
                 "/cairn.v1.Iam/SetPoliciesBind" => {
                     call.unary(|service, request| service.set_policies_bind(request))
@@ -9291,24 +9864,34 @@ pub mod data_keys_client {
     }
     impl<T: Transport> DataKeysClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Opens the data key of a version. The response is empty if the version is not encrypted.
         pub fn get_data_key(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
         ) -> UnaryCall<'_, super::DataKey> {
-            client::unary(&mut self.inner, "/cairn.v1.DataKeys/GetDataKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.DataKeys/GetDataKey",
+                request.into_request(),
+            )
         }
         /// Returns the key of one new object or part, which opens no existing data. From feature level 12
         /// on.
@@ -9326,10 +9909,7 @@ pub mod data_keys_client {
 }
 pub mod data_keys_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait DataKeys: Send + Sync + 'static {
         /// Opens the data key of a version. The response is empty if the version is not encrypted.
@@ -9351,7 +9931,10 @@ pub mod data_keys_server {
     }
     impl DataKeysServer {
         pub fn new(inner: impl DataKeys) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -9812,17 +10395,23 @@ pub mod replicas_client {
     }
     impl<T: Transport> ReplicasClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Makes a container a replica. Incremental.
         pub fn accept_replica(
@@ -9851,14 +10440,22 @@ pub mod replicas_client {
             &mut self,
             request: impl tonic::IntoRequest<super::OpenSessionRequest>,
         ) -> UnaryCall<'_, super::OpenSessionResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Replicas/OpenSession", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Replicas/OpenSession",
+                request.into_request(),
+            )
         }
         /// Rejected as a conflict if the session has ended.
         pub fn show_session(
             &mut self,
             request: impl tonic::IntoRequest<super::SessionRef>,
         ) -> UnaryCall<'_, super::ReplicaStatus> {
-            client::unary(&mut self.inner, "/cairn.v1.Replicas/ShowSession", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Replicas/ShowSession",
+                request.into_request(),
+            )
         }
         pub fn update_session(
             &mut self,
@@ -9875,14 +10472,22 @@ pub mod replicas_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SyncObjectRequest>,
         ) -> UnaryCall<'_, super::SmallResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Replicas/SyncObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Replicas/SyncObject",
+                request.into_request(),
+            )
         }
         /// Replaces the data of a version, or of one of its parts, with equal bytes. Needs feature level 13.
         pub fn heal_data(
             &mut self,
             request: impl tonic::IntoRequest<super::HealDataRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Replicas/HealData", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Replicas/HealData",
+                request.into_request(),
+            )
         }
         /// Records the hash that checks the healing of a version that has none of its own. Needs feature level 13.
         pub fn record_mirror_hash(
@@ -9931,10 +10536,7 @@ pub mod replicas_client {
 }
 pub mod replicas_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Replicas: Send + Sync + 'static {
         /// Makes a container a replica. Incremental.
@@ -9998,7 +10600,10 @@ pub mod replicas_server {
     }
     impl ReplicasServer {
         pub fn new(inner: impl Replicas) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -10196,7 +10801,17 @@ pub struct ListReplicationsRequest {
 }
 /// Nested message and enum types in `ListReplicationsRequest`.
 pub mod list_replications_request {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Sources = 0,
@@ -10325,7 +10940,10 @@ pub struct RecordReplicationRequest {
     /// 16 bytes
     #[prost(bytes = "vec", tag = "4")]
     pub holder: ::prost::alloc::vec::Vec<u8>,
-    #[prost(oneof = "record_replication_request::Step", tags = "5, 6, 7, 8, 9, 10, 11, 12, 13")]
+    #[prost(
+        oneof = "record_replication_request::Step",
+        tags = "5, 6, 7, 8, 9, 10, 11, 12, 13"
+    )]
     pub step: ::core::option::Option<record_replication_request::Step>,
 }
 /// Nested message and enum types in `RecordReplicationRequest`.
@@ -10423,17 +11041,23 @@ pub mod replication_client {
     }
     impl<T: Transport> ReplicationClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Returns a container's status as a source or as a replica, or neither.
         pub fn show_replication(
@@ -10503,10 +11127,7 @@ pub mod replication_client {
 }
 pub mod replication_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Replication: Send + Sync + 'static {
         /// Returns a container's status as a source or as a replica, or neither.
@@ -10545,7 +11166,10 @@ pub mod replication_server {
     }
     impl ReplicationServer {
         pub fn new(inner: impl Replication) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -10589,7 +11213,9 @@ pub mod replication_server {
                     call.unary(|service, request| service.record_replication(request))
                 }
                 "/cairn.v1.Replication/ShowReplicationState" => {
-                    call.unary(|service, request| service.show_replication_state(request))
+                    call.unary(|service, request| {
+                        service.show_replication_state(request)
+                    })
                 }
                 _ => call.unimplemented(),
             }
@@ -10695,30 +11321,44 @@ pub mod sites_client {
     }
     impl<T: Transport> SitesClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Returns a `SiteList`.
         pub fn list_sites(
             &mut self,
             request: impl tonic::IntoRequest<super::ListSitesRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ListSites", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ListSites",
+                request.into_request(),
+            )
         }
         pub fn set_remote(
             &mut self,
             request: impl tonic::IntoRequest<super::SetRemoteRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/SetRemote", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/SetRemote",
+                request.into_request(),
+            )
         }
         /// Orders a role, or removes the mirror.
         pub fn set_account_mirror(
@@ -10747,57 +11387,82 @@ pub mod sites_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ListSharedRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ListShared", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ListShared",
+                request.into_request(),
+            )
         }
         /// Takes a `SharedName`, and returns a `SharedChange`.
         pub fn export_shared(
             &mut self,
             request: impl tonic::IntoRequest<super::SharedRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ExportShared", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ExportShared",
+                request.into_request(),
+            )
         }
         /// At a replica. Takes a `SharedChange`, and returns a `SharedOutcome`.
         pub fn import_shared(
             &mut self,
             request: impl tonic::IntoRequest<super::SharedRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ImportShared", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ImportShared",
+                request.into_request(),
+            )
         }
         /// At a source. Takes the `SharedState` that the replica has got.
         pub fn mark_shared(
             &mut self,
             request: impl tonic::IntoRequest<super::SharedRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/MarkShared", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/MarkShared",
+                request.into_request(),
+            )
         }
         /// Returns a `BucketSite`.
         pub fn show_bucket_site(
             &mut self,
             request: impl tonic::IntoRequest<super::ShowBucketSiteRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ShowBucketSite", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ShowBucketSite",
+                request.into_request(),
+            )
         }
         /// Incremental.
         pub fn set_bucket_site(
             &mut self,
             request: impl tonic::IntoRequest<super::SetBucketSiteRequest>,
         ) -> UnaryCall<'_, super::StepResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/SetBucketSite", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/SetBucketSite",
+                request.into_request(),
+            )
         }
         pub fn unfence(
             &mut self,
             request: impl tonic::IntoRequest<super::UnfenceRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/Unfence", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/Unfence",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod sites_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Sites: Send + Sync + 'static {
         /// Returns a `SiteList`.
@@ -10861,7 +11526,10 @@ pub mod sites_server {
     }
     impl SitesServer {
         pub fn new(inner: impl Sites) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]

@@ -2167,159 +2167,122 @@ impl ResourceNames for crate::v1::VerifyChunkRequest {}
 #[macro_export]
 macro_rules! impl_for_requests_without_extra_checks {
     ($name:ident) => {
-        impl $name for $crate::v1::AbortRequest {}
-        impl $name for $crate::v1::AbortUploadRequest {}
-        impl $name for $crate::v1::AcceptReplicaRequest {}
-        impl $name for $crate::v1::AccountRequest {}
-        impl $name for $crate::v1::AccountStepRequest {}
-        impl $name for $crate::v1::AdmitRequest {}
-        impl $name for $crate::v1::ChangeMembersRequest {}
-        impl $name for $crate::v1::ChangePoliciesRequest {}
-        impl $name for $crate::v1::CheckAccessRequest {}
-        impl $name for $crate::v1::CheckFilesRequest {}
-        impl $name for $crate::v1::CheckFootersRequest {}
-        impl $name for $crate::v1::CheckSecretKeyRequest {}
-        impl $name for $crate::v1::ClaimBucketRequest {}
-        impl $name for $crate::v1::ClaimRecoveredRequest {}
-        impl $name for $crate::v1::CommitRequest {}
-        impl $name for $crate::v1::ConfirmClockRequest {}
-        impl $name for $crate::v1::CreateAccessKeyRequest {}
-        impl $name for $crate::v1::CreateTokenRequest {}
-        impl $name for $crate::v1::DeleteAccessKeyRequest {}
-        impl $name for $crate::v1::DeleteAccountRequest {}
-        impl $name for $crate::v1::DeleteChunksRequest {}
-        impl $name for $crate::v1::DeleteContainerRequest {}
-        impl $name for $crate::v1::DeleteEmptyContainerRequest {}
-        impl $name for $crate::v1::DeleteIdentityRequest {}
-        impl $name for $crate::v1::DeleteKmsKeyRequest {}
-        impl $name for $crate::v1::DeleteObjectRequest {}
-        impl $name for $crate::v1::DeleteObjectsRequest {}
-        impl $name for $crate::v1::DeleteUserRequest {}
-        impl $name for $crate::v1::DiscardSnapshotRequest {}
-        impl $name for $crate::v1::DrainObjectRequest {}
-        impl $name for $crate::v1::DropImportedRequest {}
-        impl $name for $crate::v1::DueJobsRequest {}
-        impl $name for $crate::v1::Empty {}
-        impl $name for $crate::v1::Era {}
-        impl $name for $crate::v1::EventsDoneRequest {}
-        impl $name for $crate::v1::FindAccessKeyRequest {}
-        impl $name for $crate::v1::FindContainersRequest {}
-        impl $name for $crate::v1::FinishRecoveryRequest {}
-        impl $name for $crate::v1::FlushContainerRequest {}
-        impl $name for $crate::v1::GenerateDataKeyRequest {}
-        impl $name for $crate::v1::GetAccountUsageRequest {}
-        impl $name for $crate::v1::GetDocumentRequest {}
-        impl $name for $crate::v1::GetKmsKeyRequest {}
-        impl $name for $crate::v1::GetMapRequest {}
-        impl $name for $crate::v1::GetRecoveryRequest {}
-        impl $name for $crate::v1::GetStatusRequest {}
-        impl $name for $crate::v1::GetUpkeepRequest {}
-        impl $name for $crate::v1::GetUsageRequest {}
-        impl $name for $crate::v1::HealDataRequest {}
-        impl $name for $crate::v1::HeartbeatRequest {}
-        impl $name for $crate::v1::IdentifyRequest {}
-        impl $name for $crate::v1::IdentityName {}
-        impl $name for $crate::v1::ImportSmallRequest {}
-        impl $name for $crate::v1::ImportVersionRequest {}
-        impl $name for $crate::v1::IsAccountSuspendedRequest {}
-        impl $name for $crate::v1::JoinRequest {}
-        impl $name for $crate::v1::KeepContentRequest {}
-        impl $name for $crate::v1::LinkReport {}
-        impl $name for $crate::v1::ListAccessKeysRequest {}
-        impl $name for $crate::v1::ListAccountsRequest {}
-        impl $name for $crate::v1::ListChangesRequest {}
-        impl $name for $crate::v1::ListChunksRequest {}
-        impl $name for $crate::v1::ListContainersRequest {}
-        impl $name for $crate::v1::ListEventsRequest {}
-        impl $name for $crate::v1::ListGarbageRequest {}
-        impl $name for $crate::v1::ListJobsRequest {}
-        impl $name for $crate::v1::ListKmsKeysRequest {}
-        impl $name for $crate::v1::ListLostObjectsRequest {}
-        impl $name for $crate::v1::ListNamePageRequest {}
-        impl $name for $crate::v1::ListNumberedAccountsRequest {}
-        impl $name for $crate::v1::ListObjectsRequest {}
-        impl $name for $crate::v1::ListPartsRequest {}
-        impl $name for $crate::v1::ListReplicationsRequest {}
-        impl $name for $crate::v1::ListSharedRequest {}
-        impl $name for $crate::v1::ListSitesRequest {}
-        impl $name for $crate::v1::ListSnapshotRequest {}
-        impl $name for $crate::v1::ListSuspendedAccountsRequest {}
-        impl $name for $crate::v1::ListUnclaimedRequest {}
-        impl $name for $crate::v1::ListUploadsRequest {}
-        impl $name for $crate::v1::ListUsersRequest {}
-        impl $name for $crate::v1::ListVersionDetailsRequest {}
-        impl $name for $crate::v1::ListVolumesRequest {}
-        impl $name for $crate::v1::LocatePartsRequest {}
-        impl $name for $crate::v1::LocateRequest {}
-        impl $name for $crate::v1::LockObjectRequest {}
-        impl $name for $crate::v1::LoginRequest {}
-        impl $name for $crate::v1::LookUpAliasesRequest {}
-        impl $name for $crate::v1::MakeCurrentRequest {}
-        impl $name for $crate::v1::MarkVolumeRequest {}
-        impl $name for $crate::v1::MeasureFilesRequest {}
-        impl $name for $crate::v1::OpenSessionRequest {}
-        impl $name for $crate::v1::PrepareRequest {}
-        impl $name for $crate::v1::PromoteReplicaRequest {}
-        impl $name for $crate::v1::PublishSnapshotRequest {}
-        impl $name for $crate::v1::PurgeContainerRequest {}
-        impl $name for $crate::v1::PutDocumentRequest {}
-        impl $name for $crate::v1::PutIdentityRequest {}
-        impl $name for $crate::v1::PutKmsKeyRequest {}
-        impl $name for $crate::v1::PutMasterKeyRequest {}
-        impl $name for $crate::v1::PutUserRequest {}
-        impl $name for $crate::v1::RaftMessage {}
-        impl $name for $crate::v1::RaiseLevelRequest {}
-        impl $name for $crate::v1::ReadIndexRequest {}
-        impl $name for $crate::v1::RebuildChunkRequest {}
-        impl $name for $crate::v1::RecordDataCheckRequest {}
-        impl $name for $crate::v1::RecordJobRequest {}
-        impl $name for $crate::v1::RecordMirrorHashRequest {}
-        impl $name for $crate::v1::RecordReplicationRequest {}
-        impl $name for $crate::v1::RedeemTokenRequest {}
-        impl $name for $crate::v1::RefreshContainerRequest {}
-        impl $name for $crate::v1::RegisterVolumeRequest {}
-        impl $name for $crate::v1::ReleaseBucketRequest {}
-        impl $name for $crate::v1::ReleaseChunkRequest {}
-        impl $name for $crate::v1::ReportActivityRequest {}
-        impl $name for $crate::v1::ReportDamageRequest {}
-        impl $name for $crate::v1::ReportKeyUsesRequest {}
-        impl $name for $crate::v1::ReportRemotesRequest {}
-        impl $name for $crate::v1::ReportWorkersRequest {}
-        impl $name for $crate::v1::ResolveContentRequest {}
-        impl $name for $crate::v1::SessionRef {}
-        impl $name for $crate::v1::SetAccountMirrorRequest {}
-        impl $name for $crate::v1::SetBucketSiteRequest {}
-        impl $name for $crate::v1::SetGoalRequest {}
-        impl $name for $crate::v1::SetMinParityRequest {}
-        impl $name for $crate::v1::SetPoliciesBindRequest {}
-        impl $name for $crate::v1::SetPolicyClassRequest {}
-        impl $name for $crate::v1::SetPolicyRequest {}
-        impl $name for $crate::v1::SetRemoteRequest {}
-        impl $name for $crate::v1::SetReplicationRequest {}
-        impl $name for $crate::v1::SetSecretKeyRequest {}
-        impl $name for $crate::v1::SetSuspendedRequest {}
-        impl $name for $crate::v1::SetVolumeRequest {}
-        impl $name for $crate::v1::SetWorkerRequest {}
-        impl $name for $crate::v1::SharedRequest {}
-        impl $name for $crate::v1::ShowBucketSiteRequest {}
-        impl $name for $crate::v1::ShowClaimRequest {}
-        impl $name for $crate::v1::ShowJobsRequest {}
-        impl $name for $crate::v1::ShowPolicyChangeRequest {}
-        impl $name for $crate::v1::ShowReplicationRequest {}
-        impl $name for $crate::v1::ShowReplicationStateRequest {}
-        impl $name for $crate::v1::SnapshotPart {}
-        impl $name for $crate::v1::StagePageRequest {}
-        impl $name for $crate::v1::StorePartRequest {}
-        impl $name for $crate::v1::SyncObjectRequest {}
-        impl $name for $crate::v1::TrashRequest {}
-        impl $name for $crate::v1::TruncateObjectRequest {}
-        impl $name for $crate::v1::UnfenceRequest {}
-        impl $name for $crate::v1::UpdateAccessKeyRequest {}
-        impl $name for $crate::v1::UpdateAccountStatesRequest {}
-        impl $name for $crate::v1::UpdateObjectRequest {}
-        impl $name for $crate::v1::UpdateSessionRequest {}
-        impl $name for $crate::v1::UserRequest {}
-        impl $name for $crate::v1::VaultStatus {}
-        impl $name for $crate::v1::VerifyChunkRequest {}
+        impl $name for $crate::v1::AbortRequest {} impl $name for
+        $crate::v1::AbortUploadRequest {} impl $name for $crate::v1::AcceptReplicaRequest
+        {} impl $name for $crate::v1::AccountRequest {} impl $name for
+        $crate::v1::AccountStepRequest {} impl $name for $crate::v1::AdmitRequest {} impl
+        $name for $crate::v1::ChangeMembersRequest {} impl $name for
+        $crate::v1::ChangePoliciesRequest {} impl $name for
+        $crate::v1::CheckAccessRequest {} impl $name for $crate::v1::CheckFilesRequest {}
+        impl $name for $crate::v1::CheckFootersRequest {} impl $name for
+        $crate::v1::CheckSecretKeyRequest {} impl $name for
+        $crate::v1::ClaimBucketRequest {} impl $name for
+        $crate::v1::ClaimRecoveredRequest {} impl $name for $crate::v1::CommitRequest {}
+        impl $name for $crate::v1::ConfirmClockRequest {} impl $name for
+        $crate::v1::CreateAccessKeyRequest {} impl $name for
+        $crate::v1::CreateTokenRequest {} impl $name for
+        $crate::v1::DeleteAccessKeyRequest {} impl $name for
+        $crate::v1::DeleteAccountRequest {} impl $name for
+        $crate::v1::DeleteChunksRequest {} impl $name for
+        $crate::v1::DeleteContainerRequest {} impl $name for
+        $crate::v1::DeleteEmptyContainerRequest {} impl $name for
+        $crate::v1::DeleteIdentityRequest {} impl $name for
+        $crate::v1::DeleteKmsKeyRequest {} impl $name for $crate::v1::DeleteObjectRequest
+        {} impl $name for $crate::v1::DeleteObjectsRequest {} impl $name for
+        $crate::v1::DeleteUserRequest {} impl $name for
+        $crate::v1::DiscardSnapshotRequest {} impl $name for
+        $crate::v1::DrainObjectRequest {} impl $name for $crate::v1::DropImportedRequest
+        {} impl $name for $crate::v1::DueJobsRequest {} impl $name for $crate::v1::Empty
+        {} impl $name for $crate::v1::Era {} impl $name for $crate::v1::EventsDoneRequest
+        {} impl $name for $crate::v1::FindAccessKeyRequest {} impl $name for
+        $crate::v1::FindContainersRequest {} impl $name for
+        $crate::v1::FinishRecoveryRequest {} impl $name for
+        $crate::v1::FlushContainerRequest {} impl $name for
+        $crate::v1::GenerateDataKeyRequest {} impl $name for
+        $crate::v1::GetAccountUsageRequest {} impl $name for
+        $crate::v1::GetDocumentRequest {} impl $name for $crate::v1::GetKmsKeyRequest {}
+        impl $name for $crate::v1::GetMapRequest {} impl $name for
+        $crate::v1::GetRecoveryRequest {} impl $name for $crate::v1::GetStatusRequest {}
+        impl $name for $crate::v1::GetUpkeepRequest {} impl $name for
+        $crate::v1::GetUsageRequest {} impl $name for $crate::v1::HealDataRequest {} impl
+        $name for $crate::v1::HeartbeatRequest {} impl $name for
+        $crate::v1::IdentifyRequest {} impl $name for $crate::v1::IdentityName {} impl
+        $name for $crate::v1::ImportSmallRequest {} impl $name for
+        $crate::v1::ImportVersionRequest {} impl $name for
+        $crate::v1::IsAccountSuspendedRequest {} impl $name for $crate::v1::JoinRequest
+        {} impl $name for $crate::v1::KeepContentRequest {} impl $name for
+        $crate::v1::LinkReport {} impl $name for $crate::v1::ListAccessKeysRequest {}
+        impl $name for $crate::v1::ListAccountsRequest {} impl $name for
+        $crate::v1::ListChangesRequest {} impl $name for $crate::v1::ListChunksRequest {}
+        impl $name for $crate::v1::ListContainersRequest {} impl $name for
+        $crate::v1::ListEventsRequest {} impl $name for $crate::v1::ListGarbageRequest {}
+        impl $name for $crate::v1::ListJobsRequest {} impl $name for
+        $crate::v1::ListKmsKeysRequest {} impl $name for
+        $crate::v1::ListLostObjectsRequest {} impl $name for
+        $crate::v1::ListNamePageRequest {} impl $name for
+        $crate::v1::ListNumberedAccountsRequest {} impl $name for
+        $crate::v1::ListObjectsRequest {} impl $name for $crate::v1::ListPartsRequest {}
+        impl $name for $crate::v1::ListReplicationsRequest {} impl $name for
+        $crate::v1::ListSharedRequest {} impl $name for $crate::v1::ListSitesRequest {}
+        impl $name for $crate::v1::ListSnapshotRequest {} impl $name for
+        $crate::v1::ListSuspendedAccountsRequest {} impl $name for
+        $crate::v1::ListUnclaimedRequest {} impl $name for $crate::v1::ListUploadsRequest
+        {} impl $name for $crate::v1::ListUsersRequest {} impl $name for
+        $crate::v1::ListVersionDetailsRequest {} impl $name for
+        $crate::v1::ListVolumesRequest {} impl $name for $crate::v1::LocatePartsRequest
+        {} impl $name for $crate::v1::LocateRequest {} impl $name for
+        $crate::v1::LockObjectRequest {} impl $name for $crate::v1::LoginRequest {} impl
+        $name for $crate::v1::LookUpAliasesRequest {} impl $name for
+        $crate::v1::MakeCurrentRequest {} impl $name for $crate::v1::MarkVolumeRequest {}
+        impl $name for $crate::v1::MeasureFilesRequest {} impl $name for
+        $crate::v1::OpenSessionRequest {} impl $name for $crate::v1::PrepareRequest {}
+        impl $name for $crate::v1::PromoteReplicaRequest {} impl $name for
+        $crate::v1::PublishSnapshotRequest {} impl $name for
+        $crate::v1::PurgeContainerRequest {} impl $name for
+        $crate::v1::PutDocumentRequest {} impl $name for $crate::v1::PutIdentityRequest
+        {} impl $name for $crate::v1::PutKmsKeyRequest {} impl $name for
+        $crate::v1::PutMasterKeyRequest {} impl $name for $crate::v1::PutUserRequest {}
+        impl $name for $crate::v1::RaftMessage {} impl $name for
+        $crate::v1::RaiseLevelRequest {} impl $name for $crate::v1::ReadIndexRequest {}
+        impl $name for $crate::v1::RebuildChunkRequest {} impl $name for
+        $crate::v1::RecordDataCheckRequest {} impl $name for $crate::v1::RecordJobRequest
+        {} impl $name for $crate::v1::RecordMirrorHashRequest {} impl $name for
+        $crate::v1::RecordReplicationRequest {} impl $name for
+        $crate::v1::RedeemTokenRequest {} impl $name for
+        $crate::v1::RefreshContainerRequest {} impl $name for
+        $crate::v1::RegisterVolumeRequest {} impl $name for
+        $crate::v1::ReleaseBucketRequest {} impl $name for
+        $crate::v1::ReleaseChunkRequest {} impl $name for
+        $crate::v1::ReportActivityRequest {} impl $name for
+        $crate::v1::ReportDamageRequest {} impl $name for
+        $crate::v1::ReportKeyUsesRequest {} impl $name for
+        $crate::v1::ReportRemotesRequest {} impl $name for
+        $crate::v1::ReportWorkersRequest {} impl $name for
+        $crate::v1::ResolveContentRequest {} impl $name for $crate::v1::SessionRef {}
+        impl $name for $crate::v1::SetAccountMirrorRequest {} impl $name for
+        $crate::v1::SetBucketSiteRequest {} impl $name for $crate::v1::SetGoalRequest {}
+        impl $name for $crate::v1::SetMinParityRequest {} impl $name for
+        $crate::v1::SetPoliciesBindRequest {} impl $name for
+        $crate::v1::SetPolicyClassRequest {} impl $name for $crate::v1::SetPolicyRequest
+        {} impl $name for $crate::v1::SetRemoteRequest {} impl $name for
+        $crate::v1::SetReplicationRequest {} impl $name for
+        $crate::v1::SetSecretKeyRequest {} impl $name for $crate::v1::SetSuspendedRequest
+        {} impl $name for $crate::v1::SetVolumeRequest {} impl $name for
+        $crate::v1::SetWorkerRequest {} impl $name for $crate::v1::SharedRequest {} impl
+        $name for $crate::v1::ShowBucketSiteRequest {} impl $name for
+        $crate::v1::ShowClaimRequest {} impl $name for $crate::v1::ShowJobsRequest {}
+        impl $name for $crate::v1::ShowPolicyChangeRequest {} impl $name for
+        $crate::v1::ShowReplicationRequest {} impl $name for
+        $crate::v1::ShowReplicationStateRequest {} impl $name for
+        $crate::v1::SnapshotPart {} impl $name for $crate::v1::StagePageRequest {} impl
+        $name for $crate::v1::StorePartRequest {} impl $name for
+        $crate::v1::SyncObjectRequest {} impl $name for $crate::v1::TrashRequest {} impl
+        $name for $crate::v1::TruncateObjectRequest {} impl $name for
+        $crate::v1::UnfenceRequest {} impl $name for $crate::v1::UpdateAccessKeyRequest
+        {} impl $name for $crate::v1::UpdateAccountStatesRequest {} impl $name for
+        $crate::v1::UpdateObjectRequest {} impl $name for
+        $crate::v1::UpdateSessionRequest {} impl $name for $crate::v1::UserRequest {}
+        impl $name for $crate::v1::VaultStatus {} impl $name for
+        $crate::v1::VerifyChunkRequest {}
     };
 }
