@@ -82,6 +82,12 @@ pub struct S3Config {
     pub website_domains: Vec<String>,
     /// Whether new buckets block public access and have ACLs disabled, as at AWS since 2023.
     pub private_buckets: bool,
+    /// Whether the public grants of a new ACL are left out.
+    pub ignore_public_acls: bool,
+    /// Whether ListBuckets shows a user who may not list all buckets those that the user may list.
+    pub filter_bucket_list: bool,
+    /// Whether AssumeRole for a role that does not exist starts a session with the caller's own rights.
+    pub ignore_unknown_roles: bool,
     /// The webhooks that bucket notifications can use.
     pub webhooks: Vec<WebhookConfig>,
     /// The object stores that replication rules can use.
@@ -132,6 +138,9 @@ impl Default for S3Config {
             domains: Vec::new(),
             website_domains: Vec::new(),
             private_buckets: false,
+            ignore_public_acls: false,
+            filter_bucket_list: false,
+            ignore_unknown_roles: false,
             webhooks: Vec::new(),
             remotes: Vec::new(),
             replication: ReplicationTuning::default(),

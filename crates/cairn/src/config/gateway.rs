@@ -118,6 +118,11 @@ section! {
         /// Public URL of the web console, if it is behind a proxy
         #[arg(long, value_name = "URL", variable = "CAIRN_CONSOLE_URL")]
         console_url: Option<String>,
+        /// Let the key pair in CAIRN_S3_ACCESS_KEY and CAIRN_S3_SECRET_KEY log in to the console as
+        /// the user `operator`
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_CONSOLE_KEY_IS_OPERATOR", switch(),
+              help_default = false)]
+        console_key_is_operator: Option<bool>,
         /// Certificate chain (PEM), with the gateway's own certificate first; enables HTTPS for
         /// clients
         #[arg(long, value_name = "FILE", variable = "CAIRN_TLS_CERT")]

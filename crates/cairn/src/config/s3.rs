@@ -61,6 +61,23 @@ section! {
         #[arg(long, value_name = "BOOL", variable = "CAIRN_PRIVATE_BUCKETS", switch(),
               help_default = S3Config::default().private_buckets)]
         private_buckets: Option<bool>,
+        /// Accept public ACLs such as public-read, but do not store their public grants
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_IGNORE_PUBLIC_ACLS", switch(),
+              help_default = S3Config::default().ignore_public_acls)]
+        ignore_public_acls: Option<bool>,
+        /// Origin whose pages may use buckets that have no CORS rules, or `*` for any; may be
+        /// repeated; `none` allows no origin [default: none]
+        #[arg(long = "s3-cors-origin", value_name = "ORIGIN", variable = "CAIRN_S3_CORS_ORIGINS",
+              list())]
+        cors_origins: Vec<String>,
+        /// Show a user who may not list all buckets those that the user's policies allow listing
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_FILTER_BUCKET_LIST", switch(),
+              help_default = S3Config::default().filter_bucket_list)]
+        filter_bucket_list: Option<bool>,
+        /// Answer AssumeRole for a role that does not exist with the caller's own rights
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_IGNORE_UNKNOWN_ROLES", switch(),
+              help_default = S3Config::default().ignore_unknown_roles)]
+        ignore_unknown_roles: Option<bool>,
         /// Length of a day in lifecycle rules. For testing only: a shorter day deletes objects
         /// early
         #[arg(long, value_name = "TIME", variable = "CAIRN_LIFECYCLE_DAY",
@@ -100,6 +117,9 @@ impl S3Section {
             domains: check_domains(domains)?,
             website_domains: check_domains(self.website_domains.clone())?,
             private_buckets: self.private_buckets.unwrap_or(default.private_buckets),
+            ignore_public_acls: self.ignore_public_acls.unwrap_or(default.ignore_public_acls),
+            filter_bucket_list: self.filter_bucket_list.unwrap_or(default.filter_bucket_list),
+            ignore_unknown_roles: self.ignore_unknown_roles.unwrap_or(default.ignore_unknown_roles),
             webhooks: self.webhooks()?,
             remotes: remote::resolve(&self.remote)?,
             outbound: OutboundNetwork::new(std::sync::Arc::new(Internet::from_environment())),
