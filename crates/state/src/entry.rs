@@ -59,7 +59,7 @@ impl Command {
         }
     }
 
-    /// Whether the command adds a revision, or changes a version in place, in the name of its sender.
+    /// Whether the command can make a change that a rewind of its sender's key must revert or report.
     pub fn records_writer(&self) -> bool {
         match self {
             Self::Commit(_)
@@ -71,6 +71,18 @@ impl Command {
             | Self::UpdateObject(_)
             | Self::LockObject(_)
             | Self::Truncate(_)
+            | Self::CreateUpload(_)
+            | Self::StorePart(_)
+            | Self::AbortUpload(_)
+            | Self::Purge(_)
+            | Self::Flush(_)
+            | Self::FlushUnlocked(_)
+            | Self::SyncObject(_)
+            | Self::PutDocument(_)
+            | Self::LockContainer(_)
+            | Self::UpdateContainer(_)
+            | Self::DeleteContainer { .. }
+            | Self::DeleteEmptyContainer { .. }
             | Self::Drain(_) => true,
             Self::WithinQuota(within) => within.command.records_writer(),
             _ => false,

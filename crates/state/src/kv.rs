@@ -196,6 +196,10 @@ kinds! {
     BucketSite = 0x97,
     /// The last recorded use of an access key.
     AccessKeyUse = 0x98,
+    /// The changes to a container that a rewind of one key cannot revert.
+    IrreversibleChanges = 0x99,
+    /// The last deletion of a container in a slot.
+    ContainerDeletion = 0x9A,
 }
 
 /// A type that is stored as the value of a key.

@@ -7,6 +7,7 @@ pub(crate) mod admin;
 pub(crate) mod chunks;
 pub(crate) mod containers;
 mod dates;
+mod irreversible;
 pub(crate) mod multipart;
 pub(crate) mod objects;
 pub(crate) mod packs;

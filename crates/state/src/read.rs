@@ -32,6 +32,7 @@ mod upload;
 mod user;
 mod worker;
 
+pub use crate::kv::containers::irreversible::IrreversibleChange;
 pub use crate::kv::{
     admin::goal::FormerCode,
     chunks::{owner::BlobOwner, repair::RepairRecord, scan::VolumeScan},
@@ -45,8 +46,9 @@ pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{cluster_map, former_codes, goals, map_epoch, volume_by_identity, volume_starts};
 pub use container::{
-    bucket_usage, bucket_usages, find_container, find_containers, list_objects,
-    list_snapshot_target, lost_history, policies_in_use, show_container, show_snapshot_target,
+    bucket_usage, bucket_usages, find_container, find_containers, irreversible_changes,
+    list_objects, list_snapshot_target, lost_history, policies_in_use, show_container,
+    show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use iam::{

@@ -92,6 +92,12 @@ impl Writer {
         }
     }
 
+    /// A key and its sessions count as one writer.
+    #[doc(hidden)]
+    pub fn is_same(&self, other: &Self) -> bool {
+        self == other || (self.key().is_some() && self.key() == other.key())
+    }
+
     fn key_and_user(&self) -> Option<(&str, &str)> {
         self.0.strip_prefix('k')?.split_once(' ')
     }
@@ -111,7 +117,7 @@ impl fmt::Display for Writer {
 }
 
 /// The last change of a version in place: of its tags, ACL, lock or metadata, an append, a truncation, or the
-/// discarding of its data.
+/// discarding of its data. The other writers of a multipart upload count as having changed its version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct VersionEdit {
@@ -154,13 +160,11 @@ impl Authorship {
         Self::new(Writer::unknown())
     }
 
-    /// Records a change in place. A key and its sessions count as one writer.
+    /// Records a change in place.
     #[doc(hidden)]
     pub fn record_edit(&mut self, writer: Writer, date: u64) {
-        let is_same =
-            |last: &Writer| *last == writer || (last.key().is_some() && last.key() == writer.key());
         let other_writer_date = match &self.edit {
-            Some(last) if is_same(&last.writer) => last.other_writer_date,
+            Some(last) if last.writer.is_same(&writer) => last.other_writer_date,
             Some(last) => last.date,
             None => 0,
         };

@@ -4,4 +4,5 @@ pub(crate) mod configuration;
 pub(crate) mod container;
 pub(crate) mod event;
 pub(crate) mod history;
+pub(crate) mod irreversible;
 pub(crate) mod job;

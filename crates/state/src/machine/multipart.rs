@@ -3,3 +3,4 @@
 pub(crate) mod assembly;
 pub(crate) mod orphan_parts;
 pub(crate) mod upload;
+mod writers;

@@ -8,7 +8,10 @@ use crate::{
     compat::format1,
     kv::{
         self,
-        containers::container::{self, ContainerRecord},
+        containers::{
+            container::{self, ContainerRecord},
+            irreversible::{self, ChangeKind, IrreversibleChange},
+        },
         key::RecordKey,
         partition::PartitionRecord,
         properties,
@@ -37,6 +40,20 @@ pub fn show_container(view: &dyn Read, id: &ContainerId) -> Result<Container, Fa
 /// The periods for which permanent deletions have removed a part of a container's history, in microseconds since 1970.
 pub fn lost_history(view: &dyn Read, id: &ContainerId) -> Result<Vec<Range<u64>>, Failure> {
     Ok(container::existing(view, id)?.lost_history.0)
+}
+
+/// The changes to a container that a rewind of one key cannot revert: the last of each writer and kind.
+pub fn irreversible_changes(
+    view: &dyn Read,
+    id: &ContainerId,
+) -> Result<Vec<IrreversibleChange>, Failure> {
+    let mut changes = irreversible::read(view, id)?.into_list();
+    if let Some(deleted) = irreversible::last_deletion(view, id)? {
+        // A later deletion in the slot was that of another container.
+        let date = deleted.min(container::existing(view, id)?.created);
+        changes.push(IrreversibleChange::by_unknown_writer(ChangeKind::ContainerDeletion, date));
+    }
+    Ok(changes)
 }
 
 /// A container without its properties, if it exists. Needs a single small read.

@@ -70,7 +70,7 @@ fn record_from_version(object: Object) -> upload::UploadRecord {
         description,
         protection: Protection { owner: entry.owner, grants, encryption },
         lock: entry.lock,
-        reserved: None,
+        writers: None,
     }
 }
 

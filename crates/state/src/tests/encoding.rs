@@ -330,6 +330,8 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::suspension::SuspensionRecord>(key, value);
     let _ = kv::decode::<kv::admin::access_key::DeletedKey>(key, value);
     let _ = kv::decode::<kv::admin::access_key::KeyUse>(key, value);
+    let _ = kv::decode::<kv::containers::irreversible::IrreversibleChanges>(key, value);
+    let _ = kv::decode::<kv::containers::irreversible::ContainerDeletion>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<IndexEntry>(key, value);
 }
@@ -350,6 +352,7 @@ fn the_samples_write_every_kind_of_record() {
             kinds.extend(partition.memory.0.keys().map(|key| key[0]));
         }
     }
+    kinds.extend(super::writers::kinds_written_by_deletions());
     let all = RecordKind::ALL.iter().map(|k| *k as u8);
     assert_eq!(kinds.into_iter().collect::<Vec<_>>(), {
         let mut all: Vec<_> = all.collect();

@@ -36,6 +36,19 @@ fn written_by(writer: &str) -> Option<Authorship> {
     Some(Authorship::new(Writer::from_encoded(writer)))
 }
 
+/// The kinds of records after the deletion of a version, and after that of its container. Some need a writer.
+pub(super) fn kinds_written_by_deletions() -> Vec<u8> {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    let version = store_as(&mut partition, BOB);
+    let removal: Command = remove(Rules::S3, Which::Number(version)).into();
+    let mut kinds = Vec::new();
+    for command in [removal, Command::DeleteContainer { container: container() }] {
+        apply_as(&mut partition, ANN, command);
+        kinds.extend(partition.memory.0.keys().map(|key| key[0]));
+    }
+    kinds
+}
+
 #[test]
 fn an_entry_has_its_writer_in_a_prefix_from_level_13_on() {
     let plain = Entry {
@@ -97,4 +110,36 @@ fn a_change_in_place_keeps_the_date_of_the_last_other_writer() {
     assert_eq!(anns.other_writer_date, 0);
     assert_eq!(edit_as(BOB, touch(None).into()).other_writer_date, anns.date);
     assert_eq!(edit_as(BOB, discard_data(None).into()).other_writer_date, anns.date);
+}
+
+#[test]
+fn the_oldest_of_too_many_deleters_becomes_unknown() {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    let mut delete_as = |writer: &str| {
+        let version = store_as(&mut partition, BOB);
+        apply_as(&mut partition, writer, remove(Rules::S3, Which::Number(version)));
+        read::irreversible_changes(&partition.memory, &container()).unwrap()
+    };
+    assert!(delete_as("c").is_empty());
+    delete_as(ANN);
+    let anns = delete_as(ANNS_SESSION);
+    assert_eq!(anns.len(), 1);
+    assert_eq!(anns[0].object, Some(object()));
+    for number in 0..63 {
+        delete_as(&format!("kKEY{number} a:bob"));
+    }
+    let evicted = delete_as(BOB).pop().unwrap();
+    assert_eq!(evicted.writer, Writer::unknown());
+    assert_eq!(evicted.date, anns[0].date);
+}
+
+#[test]
+fn overwrites_record_no_deleter() {
+    for versioning in [Versioning::OFF, Versioning::Paused, Versioning::Newest(2)] {
+        let mut partition = TestPartition::at_highest_level(versioning);
+        for _ in 0..4 {
+            store_as(&mut partition, ANN);
+        }
+        assert!(read::irreversible_changes(&partition.memory, &container()).unwrap().is_empty());
+    }
 }

@@ -1,13 +1,14 @@
-//! Open uploads, in the order in which they are listed. A record never changes; the counters of an
+//! Open uploads, in the order in which they are listed. Only the writers in a record change; the counters of an
 //! upload are in its layout.
 
 use crate::{
-    Fatal, Reserved,
+    Fatal,
     kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
     reason::Reason,
 };
 use model::{
-    ContainerId, Description, Lock, ObjectName, PolicyName, Protection, UploadId, UserName,
+    Authorship, ContainerId, Description, Lock, ObjectName, PolicyName, Protection, UploadId,
+    UserName,
 };
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +20,9 @@ pub(crate) struct UploadRecord {
     pub(crate) description: Description,
     pub(crate) protection: Protection,
     pub(crate) lock: Lock,
-    pub(crate) reserved: Option<Reserved>,
+    /// The creator, and as the change in place the last other writer.
+    #[serde(with = "crate::added")]
+    pub(crate) writers: Option<Authorship>,
 }
 
 impl Record for UploadRecord {}

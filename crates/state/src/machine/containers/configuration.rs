@@ -12,6 +12,7 @@ use crate::{
         containers::{
             configuration::{self, ConfigurationRecord},
             container::ContainerRecord,
+            irreversible::ChangeKind,
         },
     },
     machine::ApplyContext,
@@ -38,6 +39,10 @@ pub(crate) fn put(
         container.configurations.remove(&kind);
     }
     kv::put(&mut cx.txn, kv::containers::container::key(id), &container)?;
+    let acts_on_objects = matches!(kind, DocumentKind::Lifecycle | DocumentKind::Encryption);
+    if acts_on_objects {
+        cx.record_irreversible(id, ChangeKind::Settings, None)?;
+    }
     job::settings_changed(cx, id, setting_of(kind))?;
     Ok(CommandResponse::DocumentPut { complete: true })
 }

@@ -201,6 +201,7 @@ fn set_versioning(
             return Err(Reason::ReplicaReadOnly { container: container.name.clone() }.into());
         }
         source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
+        cx.record_end_of_versioning(id, container.versioning)?;
     }
     container.versioning = versioning;
     Ok(lock::check_versioning(container)?)
@@ -220,6 +221,7 @@ pub(crate) fn delete(
     if complete {
         kv::sites::update_bucket(&mut cx.txn, id, |site| *site = Default::default())?;
         remove(cx, id);
+        cx.record_container_deletion(id)?;
         outbox::announce_deleted(cx, &container.account, &container.name)?;
     }
     Ok(CommandResponse::ContainerDeleted { complete })

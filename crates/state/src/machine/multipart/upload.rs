@@ -2,7 +2,7 @@
 
 use super::{
     assembly::{self, PartAssembly},
-    orphan_parts,
+    orphan_parts, writers,
 };
 use crate::{
     AbortUpload, CommandResponse, CompleteUpload, CreateUpload, PartId, StoreExtras, StoreObject,
@@ -33,7 +33,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{BlobId, ContainerId, Description, JobId, MAX_PARTS, UploadId, level};
+use model::{Authorship, BlobId, ContainerId, Description, JobId, MAX_PARTS, UploadId, level};
 
 /// The length of the longest ETag that S3 gives a multipart object.
 const ETAG_BYTES: usize = 32 + "-10000".len();
@@ -55,8 +55,15 @@ pub(crate) fn create(
 
     let created = cx.date();
     let authenticated = cx.is_authenticated(&protection);
-    let record =
-        UploadRecord { created, initiator, policy, description, protection, lock, reserved: None };
+    let record = UploadRecord {
+        created,
+        initiator,
+        policy,
+        description,
+        protection,
+        lock,
+        writers: cx.writer.clone().map(Authorship::new),
+    };
     kv::put(&mut cx.txn, upload::key(&container, object.as_str(), &id), &record)?;
     // The id becomes the blob of the version, so no other commit may use it.
     let owner = BlobOwner { container, object: object.clone(), version: NO_VERSION, part: None };
@@ -136,6 +143,9 @@ pub(crate) fn store_part(
     let mut container = upload_container(cx, object.container, command.job)?;
     let mut layout = assembly::open(cx, object, &upload)?;
     check_part(command, &layout)?;
+    if command.job.is_none() {
+        writers::record_sender(cx, object.container, object.name, &upload)?;
+    }
     let added = extents::check_data(cx, object.container, &blob, command.extent.as_slice(), size)?;
     let id = PartId { upload, number };
     make_room_for_part(cx, &mut container, &mut layout, id, size)?;
@@ -215,7 +225,12 @@ pub(crate) fn complete(
         validate::description(&store.description)?;
         let is_overwrite = commit::admit(cx, &store, revisions)?.is_some();
         let data = VersionData::Parts(Box::new(assembly));
-        commit::create(cx, &store, revisions, is_overwrite, data).map(CommandResponse::Stored)
+        let shared = writers::record_sender(cx, object.container, object.name, &command.upload)?;
+        let stored = commit::create(cx, &store, revisions, is_overwrite, data)?;
+        if let Some(upload_writers) = shared {
+            revisions.record_upload_writers(cx, stored.version, upload_writers)?;
+        }
+        Ok(CommandResponse::Stored(stored))
     })
 }
 
@@ -282,6 +297,7 @@ pub(crate) fn abort(
     let mut container = container::writable(cx, object.container)?;
     // Rejects an upload that is not open, or belongs to another object.
     assembly::open(cx, object, &command.upload)?;
+    writers::record_sender(cx, object.container, object.name, &command.upload)?;
     orphan_parts::abort(cx, &mut container, &command.upload)?;
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
     Ok(CommandResponse::Done)

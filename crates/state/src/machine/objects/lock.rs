@@ -9,7 +9,7 @@ use crate::{
     CommandResponse, LockContainer, LockObject,
     error::ApplyError,
     kv::{
-        containers::container::ContainerRecord,
+        containers::{container::ContainerRecord, irreversible::ChangeKind},
         objects::version::{LaterRetention, VersionRecord},
         replication::source,
     },
@@ -222,6 +222,9 @@ fn set_container_lock(
     if container.lock != Some(lock) {
         // Replication must send the new setting before any later object.
         source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
+    }
+    if container.lock.and_then(|old| old.default) != lock.default {
+        cx.record_irreversible(id, ChangeKind::Settings, None)?;
     }
     container.lock = Some(lock);
     container.modified = cx.latest_date(&container);

@@ -345,6 +345,7 @@ impl<'a> ObjectRevisions<'a> {
         let (version, record) = revision;
         let links = self.links_without(cx, version, next)?;
         self.record_loss(cx, version, &record)?;
+        self.record_deleter(cx, &record)?;
         self.removed_alias.clone_from(&record.foreign.id);
         self.erase(cx, version, &record, grace)?;
         self.upgrade_uncovered(cx)?;

@@ -4,7 +4,7 @@ use crate::{
     CommandResponse, ImportBody, MAX_REMOVED, SyncObject, SyncedVersion,
     error::ApplyError,
     kv::{
-        containers::container::ContainerRecord,
+        containers::{container::ContainerRecord, irreversible::ChangeKind},
         objects::version::{StoredRevision, VersionRecord},
         replication::alias,
     },
@@ -38,6 +38,7 @@ pub(crate) fn sync(
     if command.remove.len() > MAX_REMOVED as usize {
         return Err(Reason::TooManySyncedRemovals.into());
     }
+    cx.record_irreversible(object.container, ChangeKind::ReplicaWrite, Some(object.name))?;
     let used_before = commit::quota_bytes(&container);
     let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
     // Governance retentions yield to the source.
