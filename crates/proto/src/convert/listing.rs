@@ -17,7 +17,8 @@ impl TryFrom<v1::ListObjectsResponse> for Listing<ObjectEntry> {
     type Error = Error;
     fn try_from(m: v1::ListObjectsResponse) -> Result<Self, Error> {
         use v1::listed_object::Item;
-        let v1::ListObjectsResponse { items, next_marker, next_version } = m;
+        let v1::ListObjectsResponse { items, next_marker, next_version, irreversible_changes: _ } =
+            m;
         let item = |v1::ListedObject { item, .. }| match item {
             Some(Item::Entry(entry)) => Ok(ListedName::Entry(entry.try_into()?)),
             Some(Item::Prefix(prefix)) => Ok(ListedName::Prefix(prefix)),
@@ -46,6 +47,7 @@ impl From<Listing<ObjectEntry>> for v1::ListObjectsResponse {
                 .collect(),
             next_marker,
             next_version: next_version.flatten().map(|v| v.0),
+            irreversible_changes: Vec::new(),
         }
     }
 }

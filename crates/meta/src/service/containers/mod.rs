@@ -338,6 +338,19 @@ impl Services {
         for (item, authorship) in response.items.iter_mut().zip(authorships) {
             item.authorship = authorship.map(v1::Authorship::from);
         }
+        // A policy may confine the caller to current versions, to one folder or to a prefix.
+        if query.versions && query.delimiter.is_empty() {
+            for change in state::read::irreversible_changes(&*view, &id).map_err(read_failed)? {
+                let object = change.object.as_ref().map(|name| name.as_str().to_owned());
+                response.irreversible_changes.push(v1::IrreversibleChange {
+                    writer: change.writer.encoded().to_owned(),
+                    action: change.action().to_owned(),
+                    date: change.date,
+                    object: object.filter(|name| name.starts_with(&query.prefix)),
+                    is_deletion: change.is_deletion(),
+                });
+            }
+        }
         Ok(response)
     }
 }

@@ -167,6 +167,7 @@ fn listings_of_objects_round_trip() {
         items: items.map(|item| v1::ListedObject { item: Some(item), authorship: None }).into(),
         next_marker: Some("next".into()),
         next_version: Some(1),
+        irreversible_changes: Vec::new(),
     });
 }
 
