@@ -217,7 +217,9 @@ pub use api::{
     repair::{ChunkCheck, RepairObject, Repaired},
     replica::{ReplicaSession, SyncData, SyncObject},
     revision::{DescribeObject, MakeCurrent},
-    rewind::{EditedObject, KeptObject, RewindContainer, RewindFailure, RewindReport},
+    rewind::{
+        EditedObject, IrreversibleChange, KeptObject, RewindContainer, RewindFailure, RewindReport,
+    },
     snapshot::{Snapshot, SnapshotContainer},
     truncate::{TruncateObject, Truncated},
     usage::{FolderSize, FolderSizes},

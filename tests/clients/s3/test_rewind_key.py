@@ -121,7 +121,7 @@ def test_only_the_keys_last_changes_are_reverted_and_a_second_run_changes_nothin
     printed = store.cairn(*bucket.command(then)).decode().partition("Apply: cairn")[2]
     output = store.cairn(*shlex.split(printed)).decode()
     assert f"KG: {writer}" in output and "Undo:" not in output
-    assert all(limit in output for limit in ("somebody else's upload", "already noncurrent", "with a password"))
+    assert "with a password" in output and "irreversible" not in output
     assert bucket.contents() == dict.fromkeys(["G", "GK", "Gk", "KG", "KGK"], b"G") | {"K": b"old", "kK": b"old"}
     versions = version_ids(bucket.good.s3, bucket.name)
     assert counts(bucket.rewind(then, "--apply")) == {"kept": 2, "unchanged": 7, "matched": 8}
@@ -213,3 +213,65 @@ def test_a_login_with_the_secret_of_the_first_key_is_unresolved():
         assert counts(store.json(*command, "app")) == {"unchanged": 2, "unattributed": 1}
         store.cairn(*command, "app", "--apply", code=1)
         assert counts(store.json(*command, other.access_key)) == {"unchanged": 1, "marked": 1, "matched": 1}
+
+
+def assert_irreversible(bucket: Bucket, then: int, words: str, last_object: str | None) -> None:
+    """The words are in the only irreversible change, which fails a rewind that restores another object."""
+    bucket.put(bucket.leaked, "junk", b"bad")
+    (change,) = bucket.rewind(then)["irreversible"]
+    assert words in change["reason"] and change["last_object"] == last_object
+    bucket.store.cairn(*bucket.command(then), "--apply", code=1)
+    assert "junk" not in bucket.contents()
+
+
+@pytest.mark.parametrize("steps", ["GK", "GKG", "GGK", "KGK", "GGk"])
+def test_an_upload_that_the_key_shares_fails_the_command(bucket: Bucket, steps: str) -> None:
+    # The letters say who creates the upload, who puts a part, and who completes it. A small letter aborts it.
+    clients = [(bucket.good if step == "G" else bucket.leaked).s3 for step in steps]
+    then = bucket.now()
+    upload = {"Bucket": bucket.name, "Key": "shared"}
+    upload["UploadId"] = clients[0].create_multipart_upload(**upload)["UploadId"]
+    etag = clients[1].upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]
+    if steps[2:].isupper():
+        clients[2].complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+        assert [one["object"] for one in bucket.rewind(then)["failures"]] == ["shared"]
+    elif steps[2:]:
+        clients[2].abort_multipart_upload(**upload)
+    assert_irreversible(bucket, then, "multipart uploads", "shared")
+    bucket.store.cairn(*bucket.command(then), "--apply", "--accept-loss", code=1)
+
+
+def test_only_the_keys_deletion_of_a_noncurrent_version_fails_the_command(bucket: Bucket) -> None:
+    versions = [bucket.put(bucket.good, "ledger", b"good") for _ in range(5)]
+    bucket.delete(bucket.leaked, "ledger", VersionId=versions[0])
+    then = bucket.now()
+    bucket.delete(bucket.good, "ledger", VersionId=versions[1])
+    assert bucket.rewind(then)["irreversible"] == []
+    bucket.delete(bucket.leaked, "ledger", VersionId=versions[2])
+    assert_irreversible(bucket, then, "the key deleted", "ledger")
+    assert bucket.rewind(then, "--prefix", "junk")["irreversible"][0]["last_object"] is None
+    assert bucket.rewind(then, "--apply", "--accept-loss")["incomplete"]
+
+    then = bucket.now()
+    bucket.tag(bucket.leaked, "ledger", VersionId=versions[3])
+    bucket.delete(bucket.good, "ledger", VersionId=versions[3])
+    assert_irreversible(bucket, then, "then deleted", "ledger")
+
+
+def test_changes_to_the_bucket_that_can_delete_versions_fail_the_command(bucket: Bucket) -> None:
+    s3 = bucket.leaked.s3
+    then = bucket.now()
+    s3.delete_bucket(Bucket=bucket.name)
+    s3.create_bucket(Bucket=bucket.name)
+    s3.put_bucket_versioning(Bucket=bucket.name, VersioningConfiguration={"Status": "Enabled"})
+    assert_irreversible(bucket, then, "earlier bucket", None)
+
+    then = bucket.now()
+    for status in "Suspended", "Enabled":
+        s3.put_bucket_versioning(Bucket=bucket.name, VersioningConfiguration={"Status": status})
+    assert_irreversible(bucket, then, "did not keep every version", None)
+
+    then = bucket.now()
+    rule = {"Status": "Enabled", "Filter": {"Prefix": "logs/"}, "Expiration": {"Days": 1}}
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket.name, LifecycleConfiguration={"Rules": [rule]})
+    assert_irreversible(bucket, then, "lifecycle rules", None)

@@ -94,6 +94,13 @@ impl ListObjects {
         Box::pin(pages.try_flatten())
     }
 
+    /// The changes to the whole container that a rewind of one key cannot revert.
+    pub(crate) async fn irreversible_changes(self) -> Result<Vec<v1::IrreversibleChange>, Error> {
+        let list = self.versions(true).limit(1);
+        let request = v1::ListObjectsRequest { writers: true, ..list.request() };
+        Ok(list.send(request).await?.irreversible_changes)
+    }
+
     async fn page(&self) -> Result<Listing<ObjectEntry>, Error> {
         let mut page: Listing<ObjectEntry> = self.send(self.request()).await?.try_into()?;
         for item in &mut page.items {

@@ -6,10 +6,11 @@ mod history;
 mod logins;
 mod object;
 mod report;
+mod verify;
 
-pub use report::{EditedObject, KeptObject, RewindFailure, RewindReport};
+pub use report::{EditedObject, IrreversibleChange, KeptObject, RewindFailure, RewindReport};
 
-use crate::{Client, Error, builder::awaitable};
+use crate::{Client, Error, ListObjects, builder::awaitable};
 use boxed::boxed;
 use futures::{StreamExt, stream::FuturesUnordered};
 use history::Histories;
@@ -19,9 +20,7 @@ use model::{
     clock::is_future,
 };
 use object::{ObjectRewind, Outcome};
-use report::{
-    INCOMPLETE, INCOMPLETE_SINCE, KEY_LIMITS, KEY_UNNOTICED, LOGINS, UNRECORDED, warnings,
-};
+use report::{CONTINUED, INCOMPLETE, INCOMPLETE_SINCE, KEY_LIMITS, LOGINS, UNRECORDED, warnings};
 use std::{ops::Range, time::Duration};
 use tokio::time::Instant;
 
@@ -116,6 +115,7 @@ impl RewindContainer {
     /// afterwards is kept. [`Self::began`] then has no effect: to continue an interrupted rewind, run it again.
     ///
     /// Any [lost history](Client::lost_history) since that time fails the rewind, unless [`Self::accept_loss`] is set.
+    /// [`RewindReport::has_unresolved`] tells whether changes of the key remain.
     pub fn key(mut self, key: AccessKeyId) -> Self {
         self.key = Some(key);
         self
@@ -159,21 +159,24 @@ impl RewindContainer {
             RewindReport { to, began, applied, warnings, key: key.cloned(), ..Default::default() };
         if key.is_some() {
             report.warn(KEY_LIMITS);
-            report.warn(KEY_UNNOTICED);
+            if applied && !self.after.is_empty() {
+                report.warn(CONTINUED);
+            }
         }
         let recorded = self.client.handle(&self.account, &self.container).fetch().await?;
         let history_needed_since = to.max(container.created);
         if recorded.history_since.is_none_or(|since| history_needed_since < since) {
             report.warn(UNRECORDED);
+            if key.is_some() {
+                report.irreversible.push(IrreversibleChange::unrecorded(recorded.history_since));
+            }
         }
         self.check_history(&mut report).await?;
         (self.on_progress)(&report);
 
         let rewind =
             ObjectRewind { client: &self.client, container: &container, to, began, applied, key };
-        let listing = self.client.list_objects(&self.account, &self.container);
-        let listing = listing.prefix(&self.prefix).marker(&self.after);
-        let mut histories = Histories::new(&self.client, listing, to, key);
+        let mut histories = Histories::new(&self.client, self.listing(), to, key);
         let mut logins = LoginChanges::default();
         let mut running = FuturesUnordered::new();
         let mut result = async {
@@ -212,9 +215,23 @@ impl RewindContainer {
             report.unattributed += logins.unattributed();
             report.warn(LOGINS);
         }
+        if let Some(key) = key {
+            if applied && !report.has_unresolved_objects() {
+                verify::find_concurrent_changes(&rewind, self.listing(), &mut report).await?;
+            }
+            let changes = self.listing().irreversible_changes().await?;
+            report.irreversible.extend(verify::irreversible_changes(changes, key, to, &logins));
+            let has_deletions = report.irreversible.iter().any(|change| change.is_deletion);
+            report.incomplete |= has_deletions && self.accepts_loss;
+        }
         // Versions may have been deleted before the listing reached them.
         self.check_history(&mut report).await?;
         Ok(report)
+    }
+
+    fn listing(&self) -> ListObjects {
+        let listing = self.client.list_objects(&self.account, &self.container);
+        listing.prefix(&self.prefix).marker(&self.after)
     }
 
     async fn check_history(&self, report: &mut RewindReport) -> Result<(), Error> {

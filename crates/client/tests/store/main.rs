@@ -29,6 +29,7 @@ mod reencoding;
 mod replication;
 mod retries;
 mod revisions;
+mod rewind;
 mod small;
 mod snapshots;
 mod truncates;

@@ -6,16 +6,21 @@
 use super::logins::LoginChanges;
 use model::{AccessKeyId, AuthoredEntry, ObjectEntry, Version, Writer, WriterKind};
 
-const CURRENT_EDITED: &str = "the key changed its tags, ACL, lock or metadata in place";
-const BASE_EDITED: &str =
-    "the key changed the tags, ACL, lock or metadata of the earlier version in place";
+const CURRENT_EDITED: &str =
+    "the key changed its tags, ACL, lock or metadata in place, or took part in its upload";
+const BASE_EDITED: &str = "the key changed the tags, ACL, lock or metadata of the earlier version in place, or took part in its upload";
 const BASE_DRAINED: &str = "the data of the earlier version was discarded";
 const BASE_UNCLEAR: &str = "the version before the key's change is unknown, because a version had been made current \
     or had a time limit";
 const DATES_UNCLEAR: &str =
     "a wrong clock has dated one of its versions, so the key's changes since that time are unknown";
 const MADE_CURRENT: &str = "somebody made the key's version current";
-const RUN_EDITED: &str = "somebody else changed the key's version in place";
+const RUN_EDITED: &str =
+    "somebody else changed the key's version in place, or took part in its upload";
+const RUN_EDIT_COVERED: &str =
+    "somebody else changed the key's version in place, and a rewind may have covered that change";
+const BASE_REPEATS_KEY: &str = "the earlier version repeats a write or deletion by the key, perhaps through another \
+    rewind: restore a version by hand";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum KeyDecision {
@@ -38,12 +43,14 @@ pub(super) struct KeyHistory {
     /// May be a delete marker.
     current: Option<AuthoredEntry>,
     run: Option<Run>,
+    /// Whether a rewind may have added the revision just above the run.
+    may_rewind_cover_run: bool,
     /// Whether the key added any revision, even one that is dated before the time.
     has_key_written: bool,
     /// The newest noncurrent version that is not the key's, and that the key changed in place.
     pub(super) edited_noncurrent: Option<Version>,
-    /// Whether the current version has the same data as one of the key's versions.
-    pub(super) is_key_data_current: bool,
+    /// Whether the current revision repeats one of the key's revisions.
+    pub(super) is_key_change_current: bool,
     pub(super) has_unclear_dates: bool,
     /// Whether a change since the time has no known writer.
     pub(super) is_unattributed: bool,
@@ -56,6 +63,8 @@ struct Run {
     /// Whether another version than the base may have been current before the key's change.
     is_base_unclear: bool,
     is_edited_by_others: bool,
+    /// Whether the base may be a rewind's copy of one of the key's older revisions.
+    may_base_repeat_key: bool,
 }
 
 impl KeyHistory {
@@ -66,9 +75,10 @@ impl KeyHistory {
             newest: newest.clone(),
             current: None,
             run: None,
+            may_rewind_cover_run: false,
             has_key_written: false,
             edited_noncurrent: None,
-            is_key_data_current: false,
+            is_key_change_current: false,
             has_unclear_dates: false,
             is_unattributed: false,
             logins: LoginChanges::default(),
@@ -91,16 +101,18 @@ impl KeyHistory {
         }
         if let Some(current) = &self.current
             && self.is_added_by_key(revision)
-            && have_same_data(&current.entry, entry)
+            && repeats(current, entry)
         {
-            self.is_key_data_current = true;
+            self.is_key_change_current = true;
         }
 
-        let has_run_ended = self.base().is_some();
-        if has_run_ended {
+        let is_added_by_key = self.is_added_by_key(revision);
+        if let Some(Run { base: Some(base), may_base_repeat_key, .. }) = &mut self.run {
+            *may_base_repeat_key |=
+                is_added_by_key && may_be_from_rewind(base) && repeats(base, entry);
             return;
         }
-        if self.is_added_by_key(revision) {
+        if is_added_by_key {
             let edit = authorship.edit.as_ref();
             let is_edited_by_others =
                 edit.is_some_and(|edit| !self.is_key(&edit.writer) || edit.other_writer_date > 0);
@@ -109,6 +121,8 @@ impl KeyHistory {
             run.is_base_unclear |= authorship.replaced_current_link;
         } else if let Some(run) = &mut self.run {
             run.base = Some(revision.clone());
+        } else {
+            self.may_rewind_cover_run = may_be_from_rewind(revision);
         }
     }
 
@@ -133,6 +147,9 @@ impl KeyHistory {
         let Some(run) = &self.run else { return KeyDecision::Untouched };
         let is_run_on_top = self.is_added_by_key(&self.newest);
         if !current.is_some_and(|current| self.is_added_by_key(current)) {
+            if run.is_edited_by_others && self.may_rewind_cover_run {
+                return KeyDecision::Fail(RUN_EDIT_COVERED);
+            }
             // Making an older version current records no writer.
             let writer = if is_run_on_top {
                 Writer::unknown()
@@ -150,6 +167,8 @@ impl KeyHistory {
             KeyDecision::Fail(RUN_EDITED)
         } else if self.base().is_some_and(|base| self.is_only_edited_by_key(base)) {
             KeyDecision::Fail(BASE_EDITED)
+        } else if run.may_base_repeat_key {
+            KeyDecision::Fail(BASE_REPEATS_KEY)
         } else if self.target().is_some_and(|target| target.drained) {
             KeyDecision::Fail(BASE_DRAINED)
         } else {
@@ -191,6 +210,16 @@ impl KeyHistory {
             && !self.is_added_by_key(revision);
         may_hide_edit_by_key || (edit.date > self.time && is_unknown(&edit.writer))
     }
+}
+
+/// A rewind uses the native API, which accepts no access keys.
+fn may_be_from_rewind(revision: &AuthoredEntry) -> bool {
+    revision.authorship.writer.key().is_none()
+}
+
+fn repeats(newer: &AuthoredEntry, older: &ObjectEntry) -> bool {
+    let repeats_deletion = newer.entry.marker && older.marker && may_be_from_rewind(newer);
+    repeats_deletion || have_same_data(&newer.entry, older)
 }
 
 fn have_same_data(a: &ObjectEntry, b: &ObjectEntry) -> bool {

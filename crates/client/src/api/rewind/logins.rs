@@ -54,6 +54,16 @@ impl LoginChanges {
     /// The number of objects that a login with the key's secret may have changed. The key may be deleted, so only its
     /// own writes can show that it was another user's.
     pub(super) fn unattributed(&self) -> u64 {
-        if self.is_key_of_other_user && !self.is_key_of_user { 0 } else { self.objects }
+        if self.may_share_secret() { self.objects } else { 0 }
+    }
+
+    /// Whether a writer may have logged in with the key's secret.
+    pub(super) fn may_hold_key(&self, writer: &Writer) -> bool {
+        let is_login = writer.kind() == WriterKind::User;
+        is_login && writer.user() == Some(SHARED_SECRET_USER) && self.may_share_secret()
+    }
+
+    fn may_share_secret(&self) -> bool {
+        self.is_key_of_user || !self.is_key_of_other_user
     }
 }

@@ -111,19 +111,38 @@ impl ObjectRewind<'_> {
             KeyDecision::Untouched => Ok(Outcome::Unchanged),
             KeyDecision::Fail(reason) => Ok(Outcome::Failed { object, reason: reason.to_owned() }),
             // This includes an object whose last writer is an earlier rewind.
-            _ if self.is_unchanged(current, target).await? => Ok(Outcome::Unchanged),
-            KeyDecision::Keep(writer) if by_key.is_key_data_current => {
+            KeyDecision::Keep(_) if self.is_unchanged(current, target).await? => {
+                Ok(Outcome::Unchanged)
+            }
+            KeyDecision::Keep(writer) if by_key.is_key_change_current => {
                 let reason = format!(
-                    "{writer} wrote the key's data again, perhaps by another rewind: restore a version by hand"
+                    "{writer} repeated the key's write or deletion, perhaps by another rewind: restore a version by hand"
                 );
                 Ok(Outcome::Failed { object, reason })
             }
             KeyDecision::Keep(writer) => Ok(Outcome::Kept { object, writer: writer.to_string() }),
+            KeyDecision::Revert { .. } if self.has_no_effect(current, target).await? => {
+                Ok(Outcome::Unchanged)
+            }
             // A delete marker is expected by its number too: `Absent` would undo somebody else's new deletion.
             KeyDecision::Revert { newest } => {
                 self.replace(&object, target, Precondition::Version(newest)).await
             }
         }
+    }
+
+    /// Whether the key's revision may stay current. A copy onto itself can change just the lock or the storage class.
+    pub(super) async fn has_no_effect(
+        &self,
+        current: Option<&ObjectEntry>,
+        earlier: Option<&ObjectEntry>,
+    ) -> Result<bool, Error> {
+        if let (Some(current), Some(earlier)) = (current, earlier)
+            && (current.lock != earlier.lock || current.policy != earlier.policy)
+        {
+            return Ok(false);
+        }
+        self.is_unchanged(current, earlier).await
     }
 
     async fn is_unchanged(

@@ -40,7 +40,7 @@ pub struct RewindReport {
     pub failed: u64,
     /// The first 1,000 of those.
     pub failures: Vec<RewindFailure>,
-    /// The access key whose changes alone are reverted. Without one, the next six fields are zero or empty.
+    /// The access key whose changes alone are reverted. Without one, the next nine fields are zero or empty.
     pub key: Option<AccessKeyId>,
     /// Objects that the key changed since `to`.
     pub matched: u64,
@@ -54,6 +54,13 @@ pub struct RewindReport {
     pub edited_objects: Vec<EditedObject>,
     /// Objects with a change since `to` whose writer is unknown. Such a change stays.
     pub unattributed: u64,
+    /// Objects with an unresolved change that was made during the rewind. They are counted only if `failed`, `edited`
+    /// and `unattributed` are 0.
+    pub concurrent: u64,
+    /// The first 1,000 of those.
+    pub concurrent_objects: Vec<RewindFailure>,
+    /// What else the key did since `to`, or may have done, in the whole container.
+    pub irreversible: Vec<IrreversibleChange>,
     /// What to know before the rewind is applied.
     pub warnings: Vec<String>,
     /// The last object that was examined, if the [time limit](crate::RewindContainer::time_limit) ended the call.
@@ -91,15 +98,46 @@ pub struct EditedObject {
     pub version: Version,
 }
 
+/// Changes of one kind that no rewind reverts, such as permanent deletions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct IrreversibleChange {
+    /// Who did what, for people.
+    pub reason: String,
+    /// The date of the last such change, if known.
+    pub last_date: Option<u64>,
+    /// The object of the last such change, if it has the rewind's prefix.
+    pub last_object: Option<ObjectName>,
+    /// Whether [`accept_loss`](crate::RewindContainer::accept_loss) accepts these changes.
+    pub is_deletion: bool,
+}
+
+impl IrreversibleChange {
+    pub(super) fn unrecorded(upgrade_date: Option<u64>) -> Self {
+        let reason = "the key may have deleted versions or changed their tags before the upgrade to feature level 13";
+        Self {
+            reason: reason.to_owned(),
+            last_date: upgrade_date,
+            last_object: None,
+            is_deletion: false,
+        }
+    }
+}
+
 impl RewindReport {
     /// Whether changes remain that the rewind should, or perhaps should, have reverted.
     pub fn has_unresolved(&self) -> bool {
-        self.failed > 0 || self.edited > 0 || self.unattributed > 0
+        let is_accepted = |change: &IrreversibleChange| change.is_deletion && self.incomplete;
+        self.has_unresolved_objects() || !self.irreversible.iter().all(is_accepted)
+    }
+
+    pub(super) fn has_unresolved_objects(&self) -> bool {
+        self.failed > 0 || self.edited > 0 || self.unattributed > 0 || self.concurrent > 0
     }
 
     /// Whether the rewind has a key, and no record shows that the key changed an object, or may have.
     pub fn is_key_unused(&self) -> bool {
-        self.key.is_some() && self.matched == 0 && self.unattributed == 0 && !self.incomplete
+        self.key.is_some() && self.matched == 0 && !self.has_unresolved() && !self.incomplete
     }
 
     /// Records what an object's history shows, whatever the outcome of its rewind.
@@ -158,6 +196,13 @@ impl RewindReport {
         }
     }
 
+    pub(super) fn record_concurrent(&mut self, object: ObjectName, reason: &str) {
+        self.concurrent += 1;
+        if self.concurrent_objects.len() < MAX_LISTED {
+            self.concurrent_objects.push(RewindFailure { object, reason: reason.to_owned() });
+        }
+    }
+
     pub(super) fn warn(&mut self, warning: &str) {
         if !self.warnings.iter().any(|known| known == warning) {
             self.warnings.push(warning.to_owned());
@@ -174,12 +219,11 @@ pub(super) const UNRECORDED: &str = "permanent deletions were not recorded befor
 pub(super) const INCOMPLETE_SINCE: &str = "versions that were current since that time were deleted permanently, so \
     some objects can only get an older version, or stay missing";
 
-pub(super) const KEY_LIMITS: &str = "disable the key first; the rewind does not undo its permanent deletions, \
-    its changes to bucket settings, users or keys, or the writes of keys that it created";
+pub(super) const KEY_LIMITS: &str = "disable the key first; the rewind covers objects, not bucket settings, users or \
+    keys; writes with a password or with another key count as somebody else's, even if this key created them";
 
-pub(super) const KEY_UNNOTICED: &str = "the rewind cannot see parts that the key put into somebody else's upload, \
-    its permanent deletions of versions that were already noncurrent, or changes in place during the rewind; writes \
-    with a password that the key's holder knows or has set count as somebody else's";
+pub(super) const CONTINUED: &str = "the rewind took several rounds, and each checked only its own objects: if the key \
+    was still enabled, disable it and rewind again";
 
 pub(super) const LOGINS: &str = "logins of default:s3-admin changed objects since that time, and those changes are \
     kept: the secret of CAIRN_S3_ACCESS_KEY is that user's login key, so if this is that key, change \

@@ -130,6 +130,7 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
         ("kept", &mut report.kept),
         ("edited", &mut report.edited),
         ("unattributed", &mut report.unattributed),
+        ("concurrent", &mut report.concurrent),
     ] {
         *count = count.saturating_add(request.optional(field)?.unwrap_or(0));
         fields.push((field, count.to_string()));
@@ -186,7 +187,25 @@ fn lists(report: &RewindReport) -> Vec<ObjectList> {
         let id = s3::version::text(VersionId::Number(it.version));
         (name(it.object.as_str()), name(&format!("version {id}")))
     });
+    let concurrent =
+        report.concurrent_objects.iter().map(|it| (name(it.object.as_str()), name(&it.reason)));
+    let irreversible = report.irreversible.iter().map(|it| {
+        let object = it.last_object.as_ref().map_or("(bucket)", |object| object.as_str());
+        (name(object), name(&it.reason))
+    });
     let lists = [
+        ObjectList {
+            heading: "Irreversible changes, each with its last object",
+            is_problem: true,
+            objects: irreversible.collect(),
+            total: report.irreversible.len() as u64,
+        },
+        ObjectList {
+            heading: "Changed during the rewind",
+            is_problem: true,
+            objects: concurrent.take(MAX_LISTED_OBJECTS).collect(),
+            total: report.concurrent,
+        },
         ObjectList {
             heading: "Cannot be rewound",
             is_problem: true,

@@ -8,7 +8,7 @@ use crate::{
     identity::now_micros,
     output::{Output, printable, words},
 };
-use client::{Client, Error, RewindReport};
+use client::{Client, Error, IrreversibleChange, RewindReport};
 use jiff::Timestamp;
 use model::{AccountName, ObjectName, Subject};
 use parking_lot::Mutex;
@@ -96,7 +96,11 @@ fn progress(command: String, output: Output) -> impl Fn(&RewindReport) + Send + 
 }
 
 fn text(report: &RewindReport, command: &str, is_continued: bool) -> String {
-    let title = if report.applied { "Rewound to" } else { "Plan for a rewind to" };
+    let title = match report.applied {
+        true if report.key.is_some() && report.has_unresolved() => "Partly rewound to",
+        true => "Rewound to",
+        false => "Plan for a rewind to",
+    };
     let limit = if report.incomplete { ", without the permanently deleted versions" } else { "" };
     let scope = match &report.key {
         Some(key) => format!(", only the changes of key {}", key.as_str()),
@@ -152,7 +156,24 @@ fn counts(report: &RewindReport) -> String {
     for edited in &report.edited_objects {
         text += &item(&edited.object, &format!("version {}", edited.version));
     }
-    text + &row("writer unknown", report.unattributed, "")
+    text += &row("writer unknown", report.unattributed, "");
+    text += &row("changed meanwhile", report.concurrent, "");
+    for changed in &report.concurrent_objects {
+        text += &item(&changed.object, &changed.reason);
+    }
+    text.extend(report.irreversible.iter().map(irreversible_row));
+    text
+}
+
+fn irreversible_row(change: &IrreversibleChange) -> String {
+    let mut row = format!("  irreversible       {}", printable(&change.reason));
+    if let Some(date) = change.last_date {
+        row += &format!(", until {}", exact(date));
+    }
+    if let Some(object) = &change.last_object {
+        row += &format!("; last object: {}", printable(object.as_str()));
+    }
+    row + "\n"
 }
 
 /// A time with its fraction of a second.

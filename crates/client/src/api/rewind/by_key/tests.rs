@@ -6,6 +6,7 @@ const TIME: u64 = 100;
 fn writer(letter: char) -> Writer {
     match letter {
         '?' => Writer::unknown(),
+        'R' => Writer::cluster(),
         _ => Writer::from_encoded(&format!("kKEY{letter} a:ann")),
     }
 }
@@ -93,6 +94,8 @@ fn later_writes_and_changes_in_place_are_not_reverted() {
         ("BK K", KeyDecision::Fail(BASE_EDITED)),
         ("B KB K", KeyDecision::Fail(RUN_EDITED)),
         ("B KBK", KeyDecision::Fail(RUN_EDITED)),
+        ("B KB R", KeyDecision::Fail(RUN_EDIT_COVERED)),
+        ("B KB C R", KeyDecision::Keep(writer('R'))),
     ] {
         assert_eq!(summarize(&revisions(words)).decide(), decision, "{words}");
     }
@@ -140,4 +143,17 @@ fn a_version_that_was_made_current_is_not_replaced() {
     let mut covered = revisions("B B K");
     covered[2].authorship.replaced_current_link = true;
     assert_eq!(summarize(&covered).decide(), KeyDecision::Fail(BASE_UNCLEAR));
+}
+
+#[test]
+fn a_deletion_that_another_rewind_repeated_is_still_the_keys() {
+    let with_markers = |words: &str| {
+        let mut revisions = revisions(words);
+        revisions[1].entry.marker = true;
+        revisions[3].entry.marker = true;
+        summarize(&revisions)
+    };
+    assert!(with_markers("B K C R").is_key_change_current);
+    assert!(!with_markers("B K C C").is_key_change_current);
+    assert_eq!(with_markers("B K C R K").decide(), KeyDecision::Fail(BASE_REPEATS_KEY));
 }
