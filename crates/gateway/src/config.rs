@@ -10,7 +10,7 @@ use crate::http::{outbound::OutboundNetwork, tls::TlsCertificate};
 use audit::AuditLog;
 use client::AccountName;
 use model::Limits;
-use s3::access::CidrRange;
+use s3::{access::CidrRange, cors::DefaultCors};
 use std::{fmt, num::NonZeroU32, path::PathBuf, time::Duration};
 use transport::{Budget, Keys};
 
@@ -84,6 +84,8 @@ pub struct S3Config {
     pub private_buckets: bool,
     /// Whether the public grants of a new ACL are left out.
     pub ignore_public_acls: bool,
+    /// The origins that may use the S3 port where no bucket has CORS rules.
+    pub default_cors: Option<DefaultCors>,
     /// Whether ListBuckets shows a user who may not list all buckets those that the user may list.
     pub filter_bucket_list: bool,
     /// Whether AssumeRole for a role that does not exist starts a session with the caller's own rights.
@@ -139,6 +141,7 @@ impl Default for S3Config {
             website_domains: Vec::new(),
             private_buckets: false,
             ignore_public_acls: false,
+            default_cors: None,
             filter_bucket_list: false,
             ignore_unknown_roles: false,
             webhooks: Vec::new(),

@@ -19,7 +19,7 @@ use crate::{
 };
 use ::s3::route::OtherApi;
 use boxed::boxed;
-use http::{Request, StatusCode};
+use http::{Request, StatusCode, header::ORIGIN};
 use http_body::Body;
 use model::Protocol;
 use std::{future::Future, time::Duration};
@@ -107,10 +107,16 @@ pub async fn serve(
                     match OtherApi::of(request.method(), request.uri(), request.headers(), domains)
                     {
                         Some(OtherApi::Sts) => {
-                            Box::pin(iam::handle(&gateway, &info, request, |call| {
-                                Box::pin(sts::run(call))
-                            }))
-                            .await
+                            let origin = request.headers().get(ORIGIN).cloned();
+                            let mut response =
+                                Box::pin(iam::handle(&gateway, &info, request, |call| {
+                                    Box::pin(sts::run(call))
+                                }))
+                                .await;
+                            if let Some(cors) = &gateway.config.s3.default_cors {
+                                cors.apply(origin.as_ref(), response.headers_mut());
+                            }
+                            response
                         }
                         other => Box::pin(s3::serve::handle(&gateway, &info, other, request)).await,
                     }

@@ -67,10 +67,7 @@ impl CorsConfig {
 
 /// The headers of the response to a preflight.
 pub fn preflight(rules: Option<&CorsConfig>, request: &HeaderMap) -> Result<HeaderMap> {
-    let needed = [header::ORIGIN, header::ACCESS_CONTROL_REQUEST_METHOD];
-    if let Some(name) = needed.iter().find(|name| !request.contains_key(*name)) {
-        return Err(Code::BadRequest.because(format!("A preflight needs the header {name}.")));
-    }
+    check_preflight(request)?;
     let mut response = HeaderMap::new();
     let reason = match rules {
         Some(rules) if rules.apply(&Method::OPTIONS, request, &mut response) => {
@@ -80,6 +77,86 @@ pub fn preflight(rules: Option<&CorsConfig>, request: &HeaderMap) -> Result<Head
         None => "CORS is not enabled for this bucket. Set rules with PutBucketCors.",
     };
     Err(Code::AccessForbidden.because(reason))
+}
+
+fn check_preflight(request: &HeaderMap) -> Result<()> {
+    let needed = [header::ORIGIN, header::ACCESS_CONTROL_REQUEST_METHOD];
+    if let Some(name) = needed.iter().find(|name| !request.contains_key(*name)) {
+        return Err(Code::BadRequest.because(format!("A preflight needs the header {name}.")));
+    }
+    Ok(())
+}
+
+/// The origins that a gateway allows where no bucket has rules. They may use all methods and headers.
+#[derive(Debug, Clone)]
+pub struct DefaultCors {
+    rule: CorsRule,
+}
+
+impl DefaultCors {
+    /// Fails for an origin that no browser sends.
+    pub fn new(origins: Vec<String>) -> Result<Self> {
+        if let Some(origin) = origins.iter().find(|origin| !is_origin_pattern(origin)) {
+            return Err(Code::InvalidArgument.because(format!(
+                "{origin:?} is not an origin: write * or https://HOST[:PORT], with at most one * \
+                 and no final slash"
+            )));
+        }
+        let rule = CorsRule {
+            id: None,
+            origins,
+            methods: METHODS.map(str::to_owned).to_vec(),
+            headers: vec!["*".to_owned()],
+            exposed: Vec::new(),
+            max_age_seconds: None,
+        };
+        Ok(Self { rule })
+    }
+
+    /// The headers of the response to a preflight, which [`apply`](Self::apply) completes.
+    pub fn preflight(&self, request: &HeaderMap) -> Result<HeaderMap> {
+        check_preflight(request)?;
+        let method = Method::OPTIONS;
+        let cors = CorsRequest::of(&method, request);
+        let Some(cors) = cors.filter(|cors| self.rule.allows(cors)) else {
+            return Err(Code::AccessForbidden.because(
+                "The gateway's cors_origins do not allow this origin and method. Add the origin, or \
+                 set rules with PutBucketCors.",
+            ));
+        };
+        let mut response = HeaderMap::new();
+        self.rule.grant(&cors, &mut response);
+        Ok(response)
+    }
+
+    /// Lets an allowed origin read a response with all its headers. The origin and the headers are named, because
+    /// browsers reject `*` if a request has `withCredentials`.
+    pub fn apply(&self, origin: Option<&HeaderValue>, response: &mut HeaderMap) {
+        response.insert(header::VARY, HeaderValue::from_static(VARY));
+        let Some(origin) = origin else { return };
+        let Ok(text) = origin.to_str() else { return };
+        if !self.rule.origins.iter().any(|pattern| matches_pattern(pattern, text)) {
+            return;
+        }
+        // The server adds the date later. SDKs correct their clock by it.
+        let names = Vec::from_iter(response.keys().map(HeaderName::as_str).chain(["date"]));
+        let exposed = names.join(", ");
+        if let Ok(exposed) = HeaderValue::from_str(&exposed) {
+            response.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
+        }
+        response.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+        response.insert(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
+    }
+}
+
+fn is_origin_pattern(pattern: &str) -> bool {
+    let host = match pattern.split_once("://") {
+        Some((_, host)) => host,
+        None if pattern.starts_with('*') => pattern,
+        None => return false,
+    };
+    let is_host_character = |c: char| c.is_ascii_alphanumeric() || "*.-_:[]".contains(c);
+    !host.is_empty() && host.chars().all(is_host_character) && pattern.matches('*').count() <= 1
 }
 
 /// The origin, method and headers of a cross-origin request.
@@ -253,6 +330,17 @@ mod tests {
         };
         assert_eq!(send(2).unwrap()[header::ACCESS_CONTROL_ALLOW_HEADERS], "a, a");
         assert_eq!(send(MAX_REQUESTED_HEADERS + 1).unwrap_err().code, Code::AccessForbidden);
+    }
+
+    #[test]
+    fn default_origins_must_be_able_to_match() {
+        let is_valid = |origin: &str| DefaultCors::new(vec![origin.to_owned()]).is_ok();
+        for origin in ["*", "*.a.test", "https://*.a.test", "http://[::1]:3000"] {
+            assert!(is_valid(origin), "{origin}");
+        }
+        for origin in ["", "a.test", "https://a.test/", "https://*.*", "http://${HOST}"] {
+            assert!(!is_valid(origin), "{origin}");
+        }
     }
 
     #[test]

@@ -11,6 +11,7 @@ use anyhow::Context;
 use gateway::{OutboundNetwork, S3Config, WebhookConfig};
 use model::AccountName;
 use provider::api::Internet;
+use s3::cors::DefaultCors;
 use serde::Deserialize;
 use std::{fmt, path::PathBuf, time::Duration};
 
@@ -120,12 +121,21 @@ impl S3Section {
             ignore_public_acls: self.ignore_public_acls.unwrap_or(default.ignore_public_acls),
             filter_bucket_list: self.filter_bucket_list.unwrap_or(default.filter_bucket_list),
             ignore_unknown_roles: self.ignore_unknown_roles.unwrap_or(default.ignore_unknown_roles),
+            default_cors: self.default_cors()?,
             webhooks: self.webhooks()?,
             remotes: remote::resolve(&self.remote)?,
             outbound: OutboundNetwork::new(std::sync::Arc::new(Internet::from_environment())),
             lifecycle_day,
             ..default
         })
+    }
+
+    fn default_cors(&self) -> anyhow::Result<Option<DefaultCors>> {
+        if self.cors_origins.is_empty() || self.cors_origins == ["none"] {
+            return Ok(None);
+        }
+        let cors = DefaultCors::new(self.cors_origins.clone());
+        cors.map(Some).map_err(|error| usage!("--s3-cors-origin (cors_origins): {}", error.message))
     }
 
     fn webhooks(&self) -> anyhow::Result<Vec<WebhookConfig>> {

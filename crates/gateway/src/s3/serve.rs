@@ -24,7 +24,7 @@ use crate::{
 };
 use audit::{Event, Outcome};
 use client::ObjectName;
-use http::{HeaderMap, Method, Request, Response, header};
+use http::{HeaderMap, Method, Request, Response, StatusCode, header};
 use s3::{
     Code,
     access::S3Caller,
@@ -129,6 +129,11 @@ pub async fn handle(
         cors::add_headers(bucket, &method, &request_headers, response.headers_mut());
     }
     headers::set(response.headers_mut(), "x-amz-request-id", &info.transaction_id);
+    if let Some(default) = &gateway.config.s3.default_cors
+        && bucket.as_ref().is_none_or(|bucket| bucket.settings.cors.is_none())
+    {
+        default.apply(request_headers.get(header::ORIGIN), response.headers_mut());
+    }
     if must_close {
         headers::set(response.headers_mut(), "connection", "close");
     }
@@ -200,6 +205,13 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
         return Box::pin(form::post(call, resolved_bucket)).await;
     }
     call.gateway.admit()?;
+    if call.route.operation == Operation::Preflight
+        && let Some(headers) = Box::pin(cors::default_preflight(call)).await?
+    {
+        let mut response = response::empty(StatusCode::OK);
+        *response.headers_mut() = headers;
+        return Ok(response);
+    }
     let Some(name) = call.route.bucket.clone() else {
         if call.route.operation == Operation::Preflight {
             return Err(Code::AccessForbidden
