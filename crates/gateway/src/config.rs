@@ -82,7 +82,7 @@ pub struct S3Config {
     pub website_domains: Vec<String>,
     /// Whether new buckets block public access and have ACLs disabled, as at AWS since 2023.
     pub private_buckets: bool,
-    /// Whether the public grants of a new ACL are left out.
+    /// Whether uploads lose their public grants, and new buckets get IgnorePublicAcls.
     pub ignore_public_acls: bool,
     /// The origins that may use the S3 port where no bucket has CORS rules.
     pub default_cors: Option<DefaultCors>,

@@ -114,6 +114,11 @@ pub fn public_access_block(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
     declare(bucket, S3BucketConfig::PublicAccess(PublicAccess::BLOCKED))
 }
 
+pub fn public_acls_ignored(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
+    let config = declare(bucket, S3BucketConfig::PublicAccess(PublicAccess::ACLS_IGNORED))?;
+    Ok(DeclaredConfig { summary: "public ACLs ignored".to_owned(), ..config })
+}
+
 pub fn acls_disabled(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
     declare(bucket, S3BucketConfig::Ownership(ObjectOwnership::BucketOwnerEnforced))
 }

@@ -357,6 +357,21 @@ fn private_defaults_are_completed_after_an_interruption() {
 }
 
 #[test]
+fn a_new_bucket_ignores_public_acls_even_after_an_interruption() {
+    let mut state = store(|_| ());
+    let options = PlanOptions { ignore_public_acls: true, ..Default::default() };
+    let config = bucket_config::public_acls_ignored(&bucket("").unwrap().buckets[0]).unwrap();
+    for text in ["", "public = true"] {
+        assert!(
+            plan_with(bucket(text), &state, &options).unwrap().concat().contains(&config.summary)
+        );
+    }
+    assert!(plan_with(bucket("block_public_access = false"), &state, &options).unwrap().is_empty());
+    logs(&mut state).configs.insert(config.parsed.kind(), config.stored.unwrap());
+    assert!(plan_with(bucket(""), &state, &options).unwrap().is_empty());
+}
+
+#[test]
 fn declarations_that_the_state_rules_out_fail_the_plan() {
     let state = store(|logs| logs.lock = Some(ContainerLock::default()));
     for (declarations, expected) in [

@@ -17,7 +17,7 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
     }
     let confirmed = command.confirm.iter().map(|name| declared_bucket(&declarations, name));
     let options =
-        PlanOptions { confirmed: confirmed.collect::<Result<_, _>>()?, private_buckets: false };
+        PlanOptions { confirmed: confirmed.collect::<Result<_, _>>()?, ..PlanOptions::default() };
     if command.connection.secret_file.is_none() {
         session::wait_for_credentials(&command.connection.access).await;
     }

@@ -62,7 +62,7 @@ section! {
         #[arg(long, value_name = "BOOL", variable = "CAIRN_PRIVATE_BUCKETS", switch(),
               help_default = S3Config::default().private_buckets)]
         private_buckets: Option<bool>,
-        /// Accept public ACLs such as public-read, but do not store their public grants
+        /// Keep uploads with a public ACL private, and create buckets that ignore public ACLs
         #[arg(long, value_name = "BOOL", variable = "CAIRN_IGNORE_PUBLIC_ACLS", switch(),
               help_default = S3Config::default().ignore_public_acls)]
         ignore_public_acls: Option<bool>,

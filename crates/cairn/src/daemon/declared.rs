@@ -92,8 +92,11 @@ impl Declared {
             self.publish(client, &[]).await;
             return Ok(());
         }
-        let options =
-            PlanOptions { confirmed: Vec::new(), private_buckets: gateway.s3.private_buckets };
+        let options = PlanOptions {
+            confirmed: Vec::new(),
+            private_buckets: gateway.s3.private_buckets,
+            ignore_public_acls: gateway.s3.ignore_public_acls,
+        };
         let run = StartRun {
             client: client.clone(),
             options,

@@ -20,7 +20,7 @@ use model::{ClusterFeatures, PoliciesBind, Right};
 use quick_cache::sync::Cache;
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
-    settings::BucketSettings,
+    settings::{BucketSettings, PublicAccess, S3BucketConfig},
 };
 use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc};
 use tokio::time::Instant;
@@ -263,7 +263,16 @@ impl UserRequest {
             AccessRequest::new(self.context(), "s3:CreateBucket", account, Some(container));
         self.gateway.decide(&creation, &BucketSettings::default())?;
         self.wait_for_rate_limit(account, None).await?;
-        self.client().create_container(account, container).await?;
+        let is_new = self.client().create_container(account, container).await?;
+        if is_new && self.gateway.config.s3.ignore_public_acls {
+            // A user who may create buckets need not have the right to configure them.
+            let access = ClusterAccess::of_gateway(&self.gateway).for_follow_up();
+            let created = access.client().show_container(account, container).await?;
+            let block = S3BucketConfig::PublicAccess(PublicAccess::ACLS_IGNORED);
+            let stored = block.to_stored_form(account)?;
+            access.client().put_document(&created, block.kind(), stored).await?;
+            self.gateway.invalidate_container(account, container);
+        }
         Ok(())
     }
 

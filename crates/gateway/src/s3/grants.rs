@@ -33,7 +33,13 @@ impl S3Call {
         if self.follows_minio(bucket) {
             return Ok(None);
         }
-        Ok(acl::from_headers(&self.headers, self.new_owner(bucket), bucket.account())?)
+        let grants = acl::from_headers(&self.headers, self.new_owner(bucket), bucket.account())?;
+        let bucket_rejects_public = bucket.settings.public_access_block().block_acls;
+        if self.gateway.config.s3.ignore_public_acls && !bucket_rejects_public {
+            // A grant that is not stored cannot take effect once the setting is off.
+            return Ok(grants.and_then(acl::without_public));
+        }
+        Ok(grants)
     }
 
     /// The owner and ACL of the object that the request stores.
@@ -71,6 +77,11 @@ impl S3Call {
             return Err(Code::AccessDenied.because(message).into());
         }
         bucket.settings.check_new_acl(&grants)?;
+        if self.gateway.config.s3.ignore_public_acls && acl::is_public(&grants) {
+            let message = "The gateway has ignore_public_acls set, so an ACL cannot publish anything. \
+                Use a bucket policy.";
+            return Err(Code::NotImplemented.because(message).into());
+        }
         self.check_grantees(&grants, owner).await?;
         Ok(grants)
     }

@@ -36,9 +36,17 @@ pub fn to_stored_form(grants: Vec<Grant>, owner: &AccountName) -> Option<Vec<Gra
 
 /// Whether an ACL grants something to AllUsers or AuthenticatedUsers.
 pub fn is_public(grants: &[Grant]) -> bool {
-    grants
-        .iter()
-        .any(|grant| matches!(grant.grantee, Grantee::AllUsers | Grantee::AuthenticatedUsers))
+    grants.iter().any(is_public_grant)
+}
+
+fn is_public_grant(grant: &Grant) -> bool {
+    matches!(grant.grantee, Grantee::AllUsers | Grantee::AuthenticatedUsers)
+}
+
+/// An ACL without its public grants; `None` if it has no others.
+pub fn without_public(mut grants: Vec<Grant>) -> Option<Vec<Grant>> {
+    grants.retain(|grant| !is_public_grant(grant));
+    (!grants.is_empty()).then_some(grants)
 }
 
 /// Whether an ACL has a grantee other than `accounts`.

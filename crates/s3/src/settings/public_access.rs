@@ -28,6 +28,10 @@ impl PublicAccess {
     pub const BLOCKED: Self =
         Self { block_acls: true, ignore_acls: true, block_policy: true, restrict_buckets: true };
 
+    /// Public ACLs grant nothing, and nothing is rejected.
+    pub const ACLS_IGNORED: Self =
+        Self { block_acls: false, ignore_acls: true, block_policy: false, restrict_buckets: false };
+
     pub(super) fn from_xml(root: &XmlElement) -> Result<Self> {
         root.named(ROOT)?.only(&NAMES)?;
         let flag = |index: usize| root.value_of(NAMES[index]).map(|flag| flag.unwrap_or(false));

@@ -35,6 +35,7 @@ impl<'a> Planner<'a, '_> {
         }
         let steps_before = self.steps.len();
         self.private_defaults(bucket, observed)?;
+        self.ignore_public_acls(bucket, observed)?;
         self.versions(bucket, container)?;
         self.storage(bucket, container)?;
         self.replication(bucket, observed)?;
@@ -88,6 +89,26 @@ impl<'a> Planner<'a, '_> {
             self.config(bucket, observed, &bucket_config::public_access_block(bucket)?)?;
         }
         self.config(bucket, observed, &bucket_config::acls_disabled(bucket)?)
+    }
+
+    /// An empty bucket without configurations counts as new, so that an interrupted run completes.
+    fn ignore_public_acls(
+        &mut self,
+        bucket: &'a DeclaredBucket,
+        observed: &ObservedBucket,
+    ) -> Result<()> {
+        let is_wanted = self.options.ignore_public_acls
+            && !self.options.private_buckets
+            && !bucket.configs.contains_key(&DocumentKind::PublicAccess);
+        let is_unused =
+            |container: &Container| container.objects == 0 && container.frozen != Frozen::Forever;
+        let is_new = observed.container.as_ref().is_none_or(is_unused)
+            && observed.configs.is_empty()
+            && observed.replica.is_none();
+        if is_wanted && is_new {
+            self.config(bucket, observed, &bucket_config::public_acls_ignored(bucket)?)?;
+        }
+        Ok(())
     }
 
     fn versions(

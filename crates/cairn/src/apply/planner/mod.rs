@@ -24,6 +24,8 @@ pub struct PlanOptions {
     pub confirmed: Vec<ContainerName>,
     /// The gateway's setting: new buckets block public access and have ACLs disabled.
     pub private_buckets: bool,
+    /// The gateway's setting: new buckets ignore public ACLs.
+    pub ignore_public_acls: bool,
 }
 
 struct Planner<'a, 's> {

@@ -16,7 +16,7 @@ use http::StatusCode;
 use model::ContainerRole;
 use s3::{
     Code,
-    access::AccessRequest,
+    access::{AccessRequest, acl},
     settings::{
         BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig, creation::CreateBucketParams,
     },
@@ -46,6 +46,10 @@ pub async fn create(call: &mut S3Call, name: &ContainerName) -> S3Result {
     if call.caller.follows_minio() {
         params.acl = None;
     }
+    if ignores_public_acls(&call.gateway) {
+        let grants = params.acl.take().and_then(acl::without_public);
+        params.acl = grants.and_then(|grants| acl::to_stored_form(grants, account));
+    }
     for action in params.actions() {
         authorize(call, action)?;
     }
@@ -73,7 +77,10 @@ struct NewBucket<'a> {
 impl NewBucket<'_> {
     async fn create(&self, params: &CreateBucketParams) -> Result<()> {
         let Self { gateway, account, name, .. } = *self;
-        let configs = params.configs(account, gateway.config.s3.private_buckets)?;
+        let mut configs = params.configs(account, gateway.config.s3.private_buckets)?;
+        if ignores_public_acls(gateway) {
+            configs.insert(0, S3BucketConfig::PublicAccess(PublicAccess::ACLS_IGNORED));
+        }
         for config in &configs {
             let stored = config.to_stored_form(account)?;
             gateway.note_change(&s3::describe::configuration(config.kind(), stored.as_deref()));
@@ -92,7 +99,8 @@ impl NewBucket<'_> {
             let bucket = bucket_lookup::uncached(gateway, account, name).await?;
             params.check_existing(&bucket.container, &bucket.settings)?;
             // An earlier request may have ended between the creation and the configuration.
-            if gateway.config.s3.private_buckets && is_unconfigured(&bucket) {
+            let has_defaults = gateway.config.s3.private_buckets || ignores_public_acls(gateway);
+            if has_defaults && is_unconfigured(&bucket) {
                 let stored = &bucket.container.documents;
                 let is_missing = |config: &S3BucketConfig| {
                     only_restricts(config) && !stored.contains_key(&config.kind())
@@ -143,6 +151,11 @@ impl NewBucket<'_> {
         let message = "Another account has a bucket with this name. Choose another name.";
         Err(Code::BucketAlreadyExists.because(message).detail("BucketName", self.name).into())
     }
+}
+
+/// Whether new buckets ignore public ACLs. Private buckets reject them instead.
+fn ignores_public_acls(gateway: &Gateway) -> bool {
+    gateway.config.s3.ignore_public_acls && !gateway.config.s3.private_buckets
 }
 
 fn only_restricts(config: &S3BucketConfig) -> bool {
