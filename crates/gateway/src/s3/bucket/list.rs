@@ -77,13 +77,14 @@ fn page_size(query: &Query) -> Result<Option<usize>> {
     ))
 }
 
-/// The account's containers that have valid bucket names. A user from MinIO who may not list them all sees those that
-/// it may list or locate, and is denied if there are none.
+/// The account's containers that have valid bucket names. With `filter_bucket_list`, or if imported from MinIO, a user
+/// who may not list them all sees those that it may list or locate, and is denied if there are none.
 async fn entries(call: &S3Call, account: &AccountName, max: usize) -> Result<Vec<ContainerEntry>> {
     let request = AccessRequest::new(call.context(), call.action(), account, None);
     let no_settings = BucketSettings::default();
     let authorize = || ClusterAccess::authorize_s3(&call.gateway, &request, &no_settings);
-    let is_filtered = call.caller.follows_minio() && decide(&request, &no_settings).is_err();
+    let may_filter = call.gateway.config.s3.filter_bucket_list || call.caller.follows_minio();
+    let is_filtered = may_filter && decide(&request, &no_settings).is_err();
     let access = if is_filtered { ClusterAccess::of_gateway(&call.gateway) } else { authorize()? };
     let is_shown = |entry: &ContainerEntry| {
         check_bucket_name(entry.name.as_str()).is_ok()
