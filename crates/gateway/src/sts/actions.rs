@@ -3,8 +3,8 @@
 use crate::{
     iam::call::QueryCall,
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
-    s3::error::Result,
-    sts::assume::{self, DEFAULT_SECONDS, MAX_NAME_BYTES, SessionRequest},
+    s3::error::{Result, S3Error},
+    sts::assume::{self, DEFAULT_SECONDS, HIDDEN_CAUSE, MAX_NAME_BYTES, SessionRequest},
 };
 use model::{AccountNumber, IdentityKind, IdentityName, Session};
 use s3::{
@@ -64,9 +64,23 @@ async fn assume_role(call: &mut QueryCall<'_>, request: &mut SessionRequest) -> 
     request.external_id = call.parameters.optional("ExternalId");
     read_options(&mut call.parameters, request, role.is_some())?;
     let Some(role) = role else { return own_session(call, request).await };
-    let role = role_name(call.gateway, &role, request).await?;
+    let role = RoleArn::resolve(call.gateway, &role).await?;
+    if call.gateway.config.s3.ignore_unknown_roles && !role.exists(call.gateway).await? {
+        return own_session(call, request).await;
+    }
+    let role = role.into_name(request).map_err(with_placeholder_advice)?;
     call.target = Some(role.to_string());
-    request.for_signer(call.gateway, call.context(), Some(&role)).await
+    let session = request.for_signer(call.gateway, call.context(), Some(&role)).await;
+    session.map_err(with_placeholder_advice)
+}
+
+/// All denials with a hidden cause get the advice, so the message does not reveal whether the role exists.
+fn with_placeholder_advice(S3Error(mut error): S3Error) -> S3Error {
+    if error.message == HIDDEN_CAUSE {
+        let advice = format!("For a key with your own rights, use the RoleArn {PLACEHOLDER_ARN}");
+        error.message = format!("{HIDDEN_CAUSE} {advice}").into();
+    }
+    S3Error(error)
 }
 
 async fn own_session(call: &QueryCall<'_>, request: &mut SessionRequest) -> Result<Session> {
@@ -98,7 +112,7 @@ async fn assume_with_token(
     // Nothing is looked up in the cluster for a caller without a valid token.
     let token = provider.verify(&token, gateway.env.now_seconds()).await?;
     call.subject = Some(token.subject.clone());
-    let role = role_name(gateway, &role, request).await?;
+    let role = RoleArn::resolve(gateway, &role).await?.into_name(request)?;
     call.target = Some(role.to_string());
     let (session, audience) = request.for_token(gateway, (provider, &token), &role).await?;
     call.result.text("SubjectFromWebIdentityToken", lossy(&token.subject));
@@ -137,25 +151,50 @@ fn read_options(
     parameters.finish()
 }
 
-/// The role of an ARN. Its name is unique in the account, so the path does not matter.
-async fn role_name(
-    gateway: &Gateway,
-    text: &str,
-    request: &mut SessionRequest,
-) -> Result<IdentityName> {
-    let malformed =
-        || Code::ValidationError.because("RoleArn must look like arn:aws:iam::ACCOUNT:role/NAME.");
-    let arn = arn::IdentityArn::parse(text).filter(|arn| arn.kind == IdentityKind::Role);
-    let arn = arn.ok_or_else(malformed)?;
-    let mut name = IdentityName::new(None, IdentityKind::Role, arn.name);
-    name.check().map_err(|_| malformed())?;
-    if let Ok(number) = arn.account.parse::<AccountNumber>() {
-        let account = ClusterAccess::of_gateway(gateway).client().iam().account_of(number).await?;
-        name.account = Some(account.ok_or_else(|| request.deny("no account has this number"))?);
-    } else if !arn.account.is_empty() {
-        name.account = Some(arn.account.parse().map_err(|_| malformed())?);
+/// What the parameter `RoleArn` refers to.
+enum RoleArn {
+    Malformed,
+    UnknownAccountNumber,
+    /// The role need not exist.
+    Name(IdentityName),
+}
+
+impl RoleArn {
+    /// A role's name is unique in the account, so the path does not matter.
+    async fn resolve(gateway: &Gateway, text: &str) -> Result<Self> {
+        let arn = arn::IdentityArn::parse(text).filter(|arn| arn.kind == IdentityKind::Role);
+        let Some(arn) = arn else { return Ok(Self::Malformed) };
+        let mut name = IdentityName::new(None, IdentityKind::Role, arn.name);
+        if name.check().is_err() {
+            return Ok(Self::Malformed);
+        }
+        if let Ok(number) = arn.account.parse::<AccountNumber>() {
+            let account =
+                ClusterAccess::of_gateway(gateway).client().iam().account_of(number).await?;
+            let Some(account) = account else { return Ok(Self::UnknownAccountNumber) };
+            name.account = Some(account);
+        } else if !arn.account.is_empty() {
+            let Ok(account) = arn.account.parse() else { return Ok(Self::Malformed) };
+            name.account = Some(account);
+        }
+        Ok(Self::Name(name))
     }
-    Ok(name)
+
+    async fn exists(&self, gateway: &Gateway) -> Result<bool> {
+        let Self::Name(name) = self else { return Ok(false) };
+        Ok(gateway.principal_uncached(name).await?.is_some())
+    }
+
+    fn into_name(self, request: &mut SessionRequest) -> Result<IdentityName> {
+        match self {
+            Self::Malformed => {
+                let message = "RoleArn must look like arn:aws:iam::ACCOUNT:role/NAME.";
+                Err(Code::ValidationError.because(message).into())
+            }
+            Self::UnknownAccountNumber => Err(request.deny("no account has this number")),
+            Self::Name(name) => Ok(name),
+        }
+    }
 }
 
 fn assumed_role_id(session: &Session) -> String {
