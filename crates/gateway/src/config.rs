@@ -8,7 +8,7 @@ pub use remote::{RemoteConfig, ReplicationTuning};
 
 use crate::http::{outbound::OutboundNetwork, tls::TlsCertificate};
 use audit::AuditLog;
-use client::AccountName;
+use client::{AccountName, UserKey, UserName};
 use model::Limits;
 use s3::{access::CidrRange, cors::DefaultCors};
 use std::{fmt, num::NonZeroU32, path::PathBuf, time::Duration};
@@ -52,6 +52,21 @@ pub struct Config {
     pub oidc: Vec<OidcConfig>,
     /// The settings of the console, if enabled.
     pub console: Option<ConsoleConfig>,
+    /// The key pair that logs in to the console as an operator, if any.
+    pub operator_pair: Option<OperatorPair>,
+}
+
+/// A key pair of the daemon's own settings, whose holder enters the console as an operator.
+#[derive(Debug, Clone)]
+pub struct OperatorPair {
+    /// The access key ID.
+    pub access_key: String,
+    /// The secret key, which is also the login key of `user`.
+    pub secret: UserKey,
+    /// The user who has the access key.
+    pub user: UserName,
+    /// The user whose session begins.
+    pub operator: UserName,
 }
 
 /// The settings of the console.
@@ -267,6 +282,7 @@ impl Default for Config {
             vaults: Vec::new(),
             oidc: Vec::new(),
             console: None,
+            operator_pair: None,
         }
     }
 }

@@ -38,8 +38,8 @@ pub use crate::http::{
 pub use crate::s3::jobs::run as run_jobs;
 pub use ::s3::access::CidrRange;
 pub use config::{
-    CdnConfig, Config, ConsoleConfig, OidcConfig, RateLimits, RemoteConfig, ReplicationTuning,
-    S3Config, SingleSignOnConfig, VaultConfig, WebhookConfig,
+    CdnConfig, Config, ConsoleConfig, OidcConfig, OperatorPair, RateLimits, RemoteConfig,
+    ReplicationTuning, S3Config, SingleSignOnConfig, VaultConfig, WebhookConfig,
 };
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};

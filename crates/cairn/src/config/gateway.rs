@@ -206,6 +206,8 @@ impl GatewaySection {
             audit: default.audit,
             // Set later: the console needs the cluster's keys.
             console: None,
+            // Set later, from the declarations.
+            operator_pair: None,
             // The port is filled in once the listener is bound.
             cdn: Some(CdnConfig { port: 0, public_url: url(&self.cdn_url)? }),
         })

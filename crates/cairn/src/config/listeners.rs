@@ -43,6 +43,8 @@ pub struct ListenAddresses {
     pub is_console_explicit: bool,
     /// The console's URL behind a proxy.
     pub console_url: Option<String>,
+    /// Whether the key pair of the variables logs in to the console as the operator.
+    pub console_key_is_operator: bool,
 }
 
 impl ListenAddresses {
@@ -70,6 +72,7 @@ impl ListenAddresses {
             is_console_explicit: gateway.console_listen.is_some(),
             console: gateway.console_listen.clone().and_then(enabled_address),
             console_url: gateway.console_url.as_deref().map(base_url).transpose()?,
+            console_key_is_operator: gateway.console_key_is_operator.unwrap_or(false),
             swift,
         })
     }

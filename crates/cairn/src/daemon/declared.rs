@@ -4,11 +4,12 @@
 use crate::{
     apply::{self, Declarations, PlanOptions, StartRun},
     config::host_location,
-    failure::chain,
+    failure::{chain, usage},
     identity::now_micros,
 };
 use client::{Client, ErrorKind};
 use diagnosis::declarations::{REPORT_LIFETIME, expired_reports, report, report_key};
+use gateway::OperatorPair;
 use model::{AccountName, ErrorCondition, SYSTEM_ACCOUNT};
 use parking_lot::Mutex;
 use std::{path::Path, time::Duration};
@@ -78,6 +79,23 @@ impl Declared {
     /// The access key ID in the variables.
     pub fn access_key(&self) -> Option<&str> {
         Some(self.key_pair.users.first()?.keys.first()?.id.as_str())
+    }
+
+    /// The key pair in the variables, for `console_key_is_operator`.
+    pub fn operator_pair(&self) -> anyhow::Result<OperatorPair> {
+        let missing = || {
+            usage!(
+                "--console-key-is-operator (console_key_is_operator) needs a key pair: set \
+                 CAIRN_S3_ACCESS_KEY and CAIRN_S3_SECRET_KEY"
+            )
+        };
+        let user = self.key_pair.users.first().ok_or_else(missing)?;
+        Ok(OperatorPair {
+            access_key: self.access_key().ok_or_else(missing)?.to_owned(),
+            secret: user.password.clone().ok_or_else(missing)?,
+            user: user.name.clone(),
+            operator: super::operator::NAME.parse()?,
+        })
     }
 
     /// Applies the declarations. A failure is an error only for a new store: an existing one must serve its data.

@@ -37,6 +37,9 @@ pub async fn run(
     declared: Declared,
     output: Output,
 ) -> anyhow::Result<()> {
+    if config.listeners.console_key_is_operator {
+        config.gateway.operator_pair = Some(declared.operator_pair()?);
+    }
     let keys = Secret::read(&config.secret)?.keys();
     let (admin, admin_address) = listen::bind(&config.admin, "--admin-listen").await?;
     let metrics = process::record_metrics(config.metrics)?;

@@ -7,7 +7,7 @@ use meta::Node;
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 /// The name of the first operator.
-const NAME: &str = "operator";
+pub const NAME: &str = "operator";
 
 /// How often the addresses in the credentials file are compared with those of the metadata nodes.
 const MEMBER_POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -46,6 +46,9 @@ pub async fn run(
     reload: VolumeReloader,
     output: Output,
 ) -> anyhow::Result<()> {
+    if config.listeners.console_key_is_operator {
+        config.gateway.operator_pair = Some(declared.operator_pair()?);
+    }
     reject_minio_data(&config.data)?;
     let data = DataDir::open(&config.data)?;
     data.restore_private_modes(&["secret", Credentials::FILE]);

@@ -1,7 +1,7 @@
 //! Logging in with a single-use login URL, or with a name and key.
 
 use crate::console::{
-    failure::ConsoleError,
+    failure::{self, ConsoleError},
     format::sentence,
     links::link,
     reply::{self, HandlerResult, Section},
@@ -9,8 +9,10 @@ use crate::console::{
     session::{self, with_timeout},
 };
 use askama::Template;
-use client::{Error, ErrorKind, Role, UserKey, UserName};
+use audit::Event;
+use client::{Error, ErrorKind, Role, User, UserKey, UserName};
 use http::{StatusCode, Uri};
+use model::IdentityName;
 use percent_encoding::percent_decode_str;
 use std::net::IpAddr;
 
@@ -84,7 +86,10 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
         }
     });
     match user.await {
-        Ok(Ok(user)) => session::begin(request, user, "./").await,
+        Ok(Ok(user)) => {
+            let operator = with_timeout(Box::pin(operator_of_pair(request, &user, &key))).await?;
+            session::begin(request, operator.unwrap_or(user), "./").await
+        }
         Ok(Err(suspended)) => form(request, &sentence(&suspended.to_string())),
         Err(ConsoleError { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => {
             wrong_credentials()
@@ -93,6 +98,37 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
             .map(|form| form.with_status(StatusCode::TOO_MANY_REQUESTS)),
         Err(failure) => Err(failure),
     }
+}
+
+/// The operator, if the authenticated `user` has typed the configured pair. The user's name is not enough: an admin of
+/// the account can change that user's login key.
+async fn operator_of_pair(
+    request: &ConsoleRequest,
+    user: &User,
+    key: &UserKey,
+) -> failure::Result<Option<User>> {
+    let gateway = &request.gateway;
+    let Some(pair) = &gateway.config.operator_pair else { return Ok(None) };
+    // Hashes are compared in constant time.
+    let hash = |key: &UserKey| blake3::hash(key.reveal().as_bytes());
+    let is_pair = request.text("user").trim() == pair.access_key && hash(key) == hash(&pair.secret);
+    if !is_pair || user.name != pair.user {
+        return Ok(None);
+    }
+    let Some(operator) = gateway.user_uncached(&pair.operator).await? else { return Ok(None) };
+    let principal = gateway.principal_uncached(&IdentityName::of_user(&pair.operator)).await?;
+    let is_active = principal.is_some_and(|principal| principal.identity.suspension.is_none());
+    if !is_active || operator.role != Role::Operator {
+        return Ok(None);
+    }
+    gateway.audit(Event {
+        action: "cairn:Login",
+        user: Some(&pair.operator),
+        key: Some(pair.access_key.as_str()),
+        reason: Some("console_key_is_operator is set"),
+        ..Event::default()
+    });
+    Ok(Some((*operator).clone()))
 }
 
 /// The user that `name` stands for, if `name` is an access key ID and not a user's name. The login still needs that
