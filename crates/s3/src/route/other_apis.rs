@@ -19,6 +19,31 @@ const APIS: [(&str, &str); 6] = [
     ("/v20180820/", "the S3 Control API"),
 ];
 
+/// Words in the paths of MinIO's admin API, with the commands that do the same. The first match counts.
+const ADMIN_COMMANDS: [(&str, &str); 18] = [
+    ("service-account", "MinIO's admin API: use `cairn key create`, `list`, `set` or `delete`"),
+    ("access-key", "MinIO's admin API: use `cairn key list`"),
+    (
+        "set-user-or-group-policy",
+        "MinIO's admin API: use `cairn iam user set` or `cairn iam group set`",
+    ),
+    ("idp/builtin/policy/", "MinIO's admin API: use `cairn iam user set` or `cairn iam group set`"),
+    ("canned-polic", "MinIO's admin API: use `cairn iam policy put`, `list`, `show` or `delete`"),
+    ("group", "MinIO's admin API: use `cairn iam group create`, `list`, `show`, `set` or `delete`"),
+    ("user", "MinIO's admin API: use `cairn user create`, `list`, `show`, `set` or `delete`"),
+    ("quota", "MinIO's admin API: use `cairn bucket set --quota` or `cairn bucket show`"),
+    ("usage", "MinIO's admin API: use `cairn usage`"),
+    ("import-iam", "MinIO's admin API: use `cairn import`"),
+    ("heal", "MinIO's admin API: use `cairn cluster health`"),
+    ("trace", "MinIO's admin API: use `cairn trace`"),
+    ("rebalance", "MinIO's admin API: use `cairn rebalance`"),
+    ("decommission", "MinIO's admin API: use `cairn host drain`"),
+    ("replication", "MinIO's admin API: use `cairn replication`"),
+    ("remote-target", "MinIO's admin API: use `cairn remote`"),
+    ("kms", "MinIO's admin API: use `cairn kms`"),
+    ("info", "MinIO's admin API: use `cairn cluster status`"),
+];
+
 /// The kind of a health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HealthProbe {
@@ -51,12 +76,13 @@ impl OtherApi {
         let text =
             |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let query = || Query::parse(uri.query().unwrap_or_default()).unwrap_or_default();
-        if let Some((_, api)) = APIS.iter().find(|(start, _)| uri.path().starts_with(start)) {
+        if let Some(&(_, api)) = APIS.iter().find(|(start, _)| uri.path().starts_with(start)) {
             if uri.path().starts_with("/v20180820/tags/")
                 && headers.contains_key("x-amz-account-id")
             {
                 return Some(Self::Sts);
             }
+            let api = admin_command(uri.path()).unwrap_or(api);
             let is_admin_client = text(header::USER_AGENT).contains("madmin-go");
             return Some(if is_admin_client {
                 Self::Unsupported(api)
@@ -86,4 +112,9 @@ impl OtherApi {
         let is_hosted = hosted_bucket(text(header::HOST), domains).is_some();
         (!is_hosted && (kind == Self::Sts || is_check)).then_some(kind)
     }
+}
+
+fn admin_command(path: &str) -> Option<&'static str> {
+    let call = path.strip_prefix("/minio/admin/")?;
+    ADMIN_COMMANDS.iter().find(|(word, _)| call.contains(word)).map(|(_, advice)| *advice)
 }
