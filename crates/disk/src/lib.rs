@@ -128,6 +128,10 @@ pub trait Disk: Send + Sync + 'static {
     /// Creates a hard link; fails with `AlreadyExists` if the target exists.
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()>;
     fn remove_file(&self, path: &Path) -> io::Result<()>;
+    /// Creates a directory in an existing parent, unless the directory exists. The caller must sync the parent.
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.create_dir_all(path)
+    }
     /// Creates a directory and its missing parents, each made durable in its parent.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Makes the names in a directory survive a power loss.
@@ -239,10 +243,24 @@ pub fn can_allocate(disk: &dyn Disk, path: &Path, bytes: u64) -> io::Result<bool
     }
 }
 
+/// Creates directories in an existing `parent`, durably and with one sync. The sync also covers those that an
+/// interrupted call has left.
+pub fn create_dirs(disk: &dyn Disk, parent: &Path, paths: &[PathBuf]) -> io::Result<()> {
+    for path in paths {
+        disk.create_dir(path)?;
+    }
+    disk.sync_dir(parent)
+}
+
 /// Replaces a small file atomically and durably: writes a temporary file, syncs it, renames it, and syncs the
 /// directory.
 pub fn replace_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let dir = path.parent().unwrap_or(Path::new("."));
+    write_and_rename(disk, path, bytes)?;
+    disk.sync_dir(path.parent().unwrap_or(Path::new(".")))
+}
+
+/// Like [`replace_file`], but the caller must sync the directory.
+pub fn write_and_rename(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut temporary = PathBuf::from(path).into_os_string();
     temporary.push(".tmp");
     let temporary = PathBuf::from(temporary);
@@ -252,8 +270,7 @@ pub fn replace_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()
     let file = disk.open(&temporary, OpenMode::CreateNew)?;
     file.write_all_at(&[io::IoSlice::new(bytes)], 0)?;
     file.sync_data()?;
-    disk.rename(&temporary, path)?;
-    disk.sync_dir(dir)
+    disk.rename(&temporary, path)
 }
 
 /// Reads a whole file of at most `limit` bytes.

@@ -195,6 +195,13 @@ impl Disk for OsDisk {
         fs::remove_file(path)
     }
 
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        match fs::create_dir(path) {
+            Err(e) if e.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
+            created => created,
+        }
+    }
+
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         let mut missing: Vec<PathBuf> = Vec::new();
         let mut at = path.to_path_buf();
@@ -205,11 +212,7 @@ impl Disk for OsDisk {
             }
         }
         for dir in missing.iter().rev() {
-            match fs::create_dir(dir) {
-                Ok(()) => {}
-                Err(e) if e.kind() == io::ErrorKind::AlreadyExists && dir.is_dir() => {}
-                Err(e) => return Err(e),
-            }
+            self.create_dir(dir)?;
             match dir.parent() {
                 Some(p) if !p.as_os_str().is_empty() => self.sync_dir(p)?,
                 _ => self.sync_dir(Path::new("."))?,

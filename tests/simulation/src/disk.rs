@@ -391,6 +391,10 @@ impl Disk for SimDisk {
         Ok(())
     }
 
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.begin_write("mkdir", path)?.names.create_dir(path)
+    }
+
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         self.begin_write("mkdir", path)?.names.create_dir_all(path)
     }

@@ -207,6 +207,9 @@ impl Disk for WatchedDisk {
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         self.change(|disk| disk.remove_file(path))
     }
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.change(|disk| disk.create_dir(path))
+    }
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         self.change(|disk| disk.create_dir_all(path))
     }

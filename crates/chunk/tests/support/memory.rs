@@ -233,6 +233,13 @@ impl Disk for MemoryDisk {
         self.change()?;
         self.take(path).map(drop)
     }
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.change()?;
+        if self.directory(path).is_ok() {
+            return Ok(());
+        }
+        self.insert_new(path, MemoryNode::Directory(Default::default()))
+    }
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         self.change()?;
         let mut at = PathBuf::from("/");

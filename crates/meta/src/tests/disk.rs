@@ -103,6 +103,10 @@ impl Disk for NodeDisk {
         self.gate.pass();
         OsDisk.remove_file(path)
     }
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.gate.pass();
+        OsDisk.create_dir(path)
+    }
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         self.gate.pass();
         OsDisk.create_dir_all(path)

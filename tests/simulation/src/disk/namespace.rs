@@ -46,6 +46,11 @@ fn look_up(names: &Directories, path: &Path) -> Option<NameTarget> {
     names.get(dir.as_os_str())?.get(name).copied()
 }
 
+fn has_entry(names: &Directories, path: &Path) -> bool {
+    let Some((dir, name)) = split(path) else { return false };
+    names.get(dir.as_os_str()).is_some_and(|entries| entries.contains_key(name))
+}
+
 fn set(names: &mut Directories, path: &Path, node: Option<NameTarget>) {
     let Some((dir, name)) = split(path) else { return };
     let Some(dir) = names.get_mut(dir.as_os_str()) else { return };
@@ -153,6 +158,18 @@ impl Namespace {
         }
     }
 
+    /// Creates a directory. Until its parent is synced, a power cut may lose the directory with its contents.
+    pub fn create_dir(&mut self, path: &Path) -> io::Result<()> {
+        if self.find(path) == Some(NameTarget::Directory) {
+            return Ok(());
+        }
+        self.create(path, NameTarget::Directory)?;
+        for names in [&mut self.current, &mut self.synced] {
+            names.insert(path.into(), Directory::new());
+        }
+        Ok(())
+    }
+
     /// Creates directories, durably.
     pub fn create_dir_all(&mut self, path: &Path) -> io::Result<()> {
         for dir in path.ancestors() {
@@ -205,7 +222,7 @@ impl Namespace {
 
     /// Keeps the synced state and some unsynced changes. For each path, a prefix of its changes survives.
     pub fn lose_power(&mut self, rng: &mut Rng) {
-        let mut lost = BTreeSet::new();
+        let mut lost = BTreeSet::<PathBuf>::new();
         for change in std::mem::take(&mut self.unsynced) {
             if rng.one_in(2) || change.0.iter().any(|(path, _)| lost.contains(path)) {
                 lost.extend(change.0.into_iter().map(|(path, _)| path));
@@ -213,6 +230,11 @@ impl Namespace {
             }
             for (path, node) in change.0 {
                 set(&mut self.synced, &path, node);
+            }
+        }
+        for path in lost {
+            if self.synced.contains_key(path.as_os_str()) && !has_entry(&self.synced, &path) {
+                self.lose(&path);
             }
         }
         self.current = self.synced.clone();
