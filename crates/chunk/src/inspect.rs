@@ -1,8 +1,8 @@
 //! Determines what a volume's path contains, without changing anything.
 
-use crate::{VolumeOpenError, identity::VolumeIdentity, paths::VolumePaths};
+use crate::{VolumeOpenError, identity::VolumeIdentity, paths::VolumePaths, volume::format};
 use disk::{Disk, offload};
-use std::{path::Path, sync::Arc};
+use std::{io::ErrorKind, path::Path, sync::Arc};
 
 /// The contents of a path.
 pub(crate) enum PathContents {
@@ -45,8 +45,15 @@ pub(crate) fn inspect_path_blocking(
         return Ok(PathContents::HalfFormatted);
     }
     let entries = disk.read_dir(path).map_err(io("list"))?;
-    let empty = entries.iter().all(|entry| disk::is_foreign(&entry.name));
-    Ok(if empty { PathContents::Empty } else { PathContents::Foreign })
+    if entries.iter().all(|entry| disk::is_foreign(&entry.name)) {
+        return Ok(PathContents::Empty);
+    }
+    match format::is_interrupted(disk, &paths) {
+        Ok(true) => Ok(PathContents::HalfFormatted),
+        Ok(false) => Ok(PathContents::Foreign),
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(PathContents::Foreign),
+        Err(error) => Err(io("list")(error)),
+    }
 }
 
 /// Whether an empty file system is mounted at a path; blocking.

@@ -12,8 +12,7 @@ pub struct VolumePaths {
 
 impl VolumePaths {
     /// The hexadecimal digits in the names of a new volume's chunk directories. That gives 256 directories, with about
-    /// 4,000 names each for a million chunks. More would not pay: each takes a disk block, and a sync during
-    /// formatting.
+    /// 4,000 names each for a million chunks. More would not pay: each takes a disk block.
     pub const DIGITS: u8 = 2;
 
     /// The paths of a volume whose chunk directories have `digits` hexadecimal digits, 1 to 3.
@@ -31,7 +30,7 @@ impl VolumePaths {
         self.root.join("volume.json")
     }
 
-    /// The marker that exists while the volume is being formatted.
+    /// The marker that releases up to 0.3 keep while they format the volume.
     pub fn formatting_marker(&self) -> PathBuf {
         self.root.join("formatting")
     }

@@ -1,12 +1,13 @@
 //! The volumes of a server. A [`Volume`] is a storage engine with its identity, health and state file.
 //!
-//! - `open`: identifies, formats and opens one volume; `startup` opens all of them concurrently.
+//! - `format`: creates a volume; `open`: identifies and opens one; `startup` opens all of them concurrently.
 //! - `set`: the volumes that the server serves, and those that failed to open.
 //! - `state`: the state file; `generation`: fencing between the generations of a restored cluster.
 //! - `verify`: verifies a whole chunk; `missing`: detects and reports lost chunk files.
 //! - `activity`: lets an unused disk sleep; `wipe`: erases a volume.
 
 mod activity;
+pub(crate) mod format;
 pub(crate) mod generation;
 mod missing;
 pub(crate) mod open;

@@ -43,12 +43,19 @@ fn formatted_disk() -> MemoryDisk {
 }
 
 async fn open(disk: &MemoryDisk) -> Result<ChunkServer, chunk::VolumeOpenError> {
+    open_or_format(disk, false).await
+}
+
+async fn open_or_format(
+    disk: &MemoryDisk,
+    format: bool,
+) -> Result<ChunkServer, chunk::VolumeOpenError> {
     let config = Config {
         data_dir: "/data".into(),
         volumes: vec![VolumeConfig::disk(ROOT.into(), "disk".parse().unwrap())],
         address: "127.0.0.1:7000".into(),
         cluster: None,
-        format: false,
+        format,
         needs_volume: true,
         disk_sleep_after: None,
         reserve_bytes: None,
@@ -154,4 +161,59 @@ async fn check(
     }
     let paths = VolumePaths::new(Path::new(ROOT), 1);
     assert!(disk.read_dir(&paths.temporaries()).unwrap().is_empty(), "cut at {cut_at}");
+}
+
+/// Starts a server, cuts the power, and expects the same volume with all its directories.
+async fn assert_start_leaves_a_durable_volume(disk: &MemoryDisk, context: &str) {
+    let server = open_or_format(disk, true).await.expect(context);
+    disk.restart(SurvivingChanges { names: false, data: false });
+    let paths = VolumePaths::new(Path::new(ROOT), VolumePaths::DIGITS);
+    let stored = VolumeIdentity::read(disk, &paths.identity()).expect(context);
+    assert_eq!(stored, Some(server.volumes().all()[0].identity()), "{context}");
+    assert_eq!(disk.read_dir(&paths.chunks()).expect(context).len(), 256, "{context}");
+    assert!(disk.exists(&paths.temporaries()).unwrap(), "{context}");
+    assert!(!disk::read_file(disk, &paths.state_file(), 4096).expect(context).is_empty());
+}
+
+#[tokio::test]
+async fn formatting_resumes_after_a_kill_or_a_power_loss_at_any_moment() {
+    let power_loss = |names| Some(SurvivingChanges { names, data: false });
+    for survives in [None, power_loss(false), power_loss(true)] {
+        // The changes in between only create further chunk directories.
+        for cut_at in (0..16).chain(256..) {
+            let disk = MemoryDisk::default();
+            disk.cut_power_after(cut_at);
+            drop(open_or_format(&disk, true).await);
+            let was_cut = disk.is_power_cut();
+            match survives {
+                Some(survives) => disk.restart(survives),
+                // After a kill, the unsynced changes are visible and still not durable.
+                None => disk.cut_power_after(1 << 32),
+            }
+            let context = format!("cut at {cut_at}, {survives:?}");
+            assert_start_leaves_a_durable_volume(&disk, &context).await;
+            if !was_cut {
+                break;
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn formatting_resumes_with_any_subset_of_the_names_that_share_a_sync() {
+    let names = ["volume.json", "standing.json", "chunks", "tmp"];
+    let root = Path::new(ROOT);
+    for subset in 0..16_u32 {
+        let disk = MemoryDisk::default();
+        drop(open_or_format(&disk, true).await.unwrap());
+        disk.restart(SurvivingChanges { names: false, data: false });
+        disk.remove_file(Path::new("/data/volumes.json")).unwrap();
+        for (bit, name) in names.iter().enumerate() {
+            if subset & (1 << bit) == 0 {
+                disk.rename(&root.join(name), Path::new("/lost")).unwrap();
+            }
+        }
+        disk.sync_dir(root).unwrap();
+        assert_start_leaves_a_durable_volume(&disk, &format!("subset {subset:04b}")).await;
+    }
 }

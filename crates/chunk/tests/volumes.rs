@@ -63,6 +63,19 @@ async fn a_directory_with_unrelated_files_is_not_formatted() {
 }
 
 #[tokio::test]
+async fn files_with_the_names_of_a_volume_are_not_taken_for_interrupted_formatting() {
+    for name in ["tmp/0", "tmp", "chunks/00/data", "chunks/data", "standing.json", "lock"] {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("v1").join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(&file, "{}").unwrap();
+        let error = open_error(config_with_format(dir.path(), &["v1"])).await;
+        assert!(matches!(error, VolumeOpenError::NotEmpty { .. }), "{name}: {error}");
+        assert_eq!(fs::read(&file).unwrap(), b"{}");
+    }
+}
+
+#[tokio::test]
 async fn interrupted_formatting_is_restarted() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir_all(dir.path().join("v1/chunks/000")).unwrap();

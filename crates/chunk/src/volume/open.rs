@@ -1,6 +1,6 @@
 //! Identifies, formats, locks and opens one volume.
 
-use super::{Volume, state::VolumeStateFile};
+use super::{Volume, format, state::VolumeStateFile};
 use crate::{
     ChunkDependencies, RemoteConfig, VolumeConfig, VolumeOpenError,
     engine::{
@@ -8,13 +8,13 @@ use crate::{
         files::{CachedFileCount, FileEngine},
         health::{HealthMonitor, PANICKED},
         remote::{self, MAX_UPLOADS, RemoteEngine},
-        temporaries, watchdog,
+        watchdog,
     },
     identity::{KnownVolumes, VOLUME_FORMAT, VolumeIdentity},
     inspect::{PathContents, inspect_path},
     paths::VolumePaths,
 };
-use disk::{Disk, OpenMode, offload};
+use disk::offload;
 use model::{ClusterId, Drive};
 use parking_lot::{Mutex, RwLock};
 use std::{
@@ -34,6 +34,8 @@ pub(crate) struct OpenContext {
     pub(crate) known: KnownVolumes,
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) may_format: bool,
+    /// The first start number of the volumes that this process formats.
+    pub(crate) first_start: u64,
     pub(crate) reserve_bytes: Option<u64>,
     pub(crate) disk_sleep_after: Option<std::time::Duration>,
     pub(crate) cached_files: CachedFileCount,
@@ -111,8 +113,15 @@ impl OpenContext {
         let identity =
             VolumeIdentity::new(VOLUME_FORMAT, (self.dependencies.random)(), self.cluster);
         tracing::info!(path = %path.display(), identity = identity.identity, "formatting a volume");
-        format(&self.dependencies.disk, path, &identity).await?;
-        Ok(identity)
+        let state = VolumeStateFile {
+            starts: vec![self.first_start],
+            created: (self.dependencies.now)() * 1000,
+            ..VolumeStateFile::default()
+        };
+        let disk = self.dependencies.disk.clone();
+        let path = path.to_owned();
+        let write = move || format::write(&*disk, &path, &identity, &state).map(|()| identity);
+        offload(&*self.dependencies.disk, write).await
     }
 
     /// Identifies and opens a remote volume.
@@ -142,6 +151,7 @@ impl OpenContext {
         let disk = watchdog::watch_disk(self.dependencies.disk.clone(), health.calls());
         let dependencies = ChunkDependencies { disk: disk.clone(), ..self.dependencies.clone() };
         let (path, engine_health) = (config.path.clone(), health.clone());
+        let first_start = self.first_start;
         let cached_files = self.cached_files.clone();
         let (raw_disk, bucket, engine_identity) =
             (self.dependencies.disk.clone(), config.remote.clone(), identity.clone());
@@ -156,13 +166,7 @@ impl OpenContext {
                 Some(remote) => Drive { path: remote.bucket.settings().url(), ..Drive::default() },
                 None => Drive { path: path.display().to_string(), device, model, serial },
             };
-            let start_number = u128::from_le_bytes((dependencies.random)()) as u64;
-            let state = VolumeStateFile::start(
-                &*dependencies.disk,
-                &paths.state_file(),
-                start_number,
-                (dependencies.now)() * 1000,
-            );
+            let state = record_start(&dependencies, &paths, &engine_identity, first_start)?;
             let open = || match bucket {
                 Some(bucket) => RemoteEngine::open(dependencies, &path, bucket, engine_identity)
                     .map(|remote| {
@@ -202,53 +206,21 @@ impl OpenContext {
     }
 }
 
-/// Concurrent tasks that create directories during formatting. Each directory is synced separately, and
-/// concurrent syncs share the disk's work.
-const FORMAT_TASKS: u32 = 8;
-
-/// Formats a directory as a volume. The identity is written last, because it makes the directory a volume.
-async fn format(
-    disk: &Arc<dyn Disk>,
-    path: &Path,
+/// Records a start in a locked volume's state file, unless formatting has just done so.
+fn record_start(
+    dependencies: &ChunkDependencies,
+    paths: &VolumePaths,
     identity: &VolumeIdentity,
-) -> Result<(), VolumeOpenError> {
-    let paths = VolumePaths::new(path, identity.fan_out_digits);
-    let format_error =
-        |source| VolumeOpenError::Io { action: "format the volume", path: path.into(), source };
-    let (task_disk, task_paths) = (disk.clone(), paths.clone());
-    let begin = move || {
-        task_disk.create_dir_all(task_paths.root())?;
-        if !task_disk.exists(&task_paths.formatting_marker())? {
-            task_disk.open(&task_paths.formatting_marker(), OpenMode::CreateNew)?;
-            task_disk.sync_dir(task_paths.root())?;
+    first_start: u64,
+) -> Result<VolumeStateFile, VolumeOpenError> {
+    let disk = &*dependencies.disk;
+    let file = paths.state_file();
+    if identity.id.is_none() && !identity.is_remote() {
+        match VolumeStateFile::read(disk, &file) {
+            Some(state) if state.starts == [first_start] => return Ok(state),
+            _ => format::complete(disk, paths)?,
         }
-        task_disk.create_dir_all(&task_paths.temporaries())?;
-        temporaries::check_renames(&*task_disk, &task_paths.temporaries())
-    };
-    offload(&**disk, begin).await.map_err(format_error)?;
-    let workers = (0..FORMAT_TASKS).map(|worker| {
-        let (task_disk, task_paths) = (disk.clone(), paths.clone());
-        let mut directories = (worker..paths.chunk_dir_count()).step_by(FORMAT_TASKS as usize);
-        offload(&**disk, move || {
-            directories.try_for_each(|n| task_disk.create_dir_all(&task_paths.nth_chunk_dir(n)))
-        })
-    });
-    futures::future::try_join_all(workers).await.map_err(format_error)?;
-    let (task_disk, task_paths, identity) = (disk.clone(), paths, identity.clone());
-    offload(&**disk, move || {
-        identity.write(&*task_disk, &task_paths.identity())?;
-        let unmark = |mark: PathBuf| {
-            if task_disk.exists(&mark)? { task_disk.remove_file(&mark) } else { Ok(()) }
-        };
-        let cleanup = [task_paths.wiped_marker(), task_paths.formatting_marker()]
-            .into_iter()
-            .try_for_each(unmark);
-        let cleanup = cleanup.and_then(|()| task_disk.sync_dir(task_paths.root()));
-        cleanup.map_err(|source| VolumeOpenError::Io {
-            action: "format",
-            path: task_paths.root().into(),
-            source,
-        })
-    })
-    .await
+    }
+    let start_number = u128::from_le_bytes((dependencies.random)()) as u64;
+    Ok(VolumeStateFile::start(disk, &file, start_number, (dependencies.now)() * 1000))
 }

@@ -24,7 +24,7 @@ use tokio::time::{error::Elapsed, timeout};
 /// How long startup waits for a known volume. A slower volume is served once it is open.
 pub(crate) const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The timeout for formatting a volume, which creates and syncs a few hundred directories.
+/// The timeout for formatting a volume, which creates a few hundred directories.
 pub(crate) const FORMAT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A volume that is being opened: its path, and the outcome.
@@ -93,6 +93,7 @@ pub(crate) async fn open(
         data_dir: config.data_dir.clone(),
         cluster: None,
         may_format: config.format,
+        first_start: u128::from_le_bytes((dependencies.random)()) as u64,
         reserve_bytes: config.reserve_bytes,
         disk_sleep_after: config.disk_sleep_after,
         cached_files: Default::default(),

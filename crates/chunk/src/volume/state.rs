@@ -46,12 +46,15 @@ pub(crate) struct ScrubPass {
 }
 
 impl VolumeStateFile {
+    /// `None` if the file is missing or damaged.
+    pub(crate) fn read(disk: &dyn Disk, path: &Path) -> Option<Self> {
+        serde_json::from_slice(&read_file(disk, path, MAX_FILE_BYTES).ok()?).ok()
+    }
+
     /// Reads the file, and records a start. A lost or damaged file is recreated, and the volume is then
     /// reconciled and scrubbed again.
     pub(crate) fn start(disk: &dyn Disk, path: &Path, start_number: u64, now: u64) -> Self {
-        let bytes = read_file(disk, path, MAX_FILE_BYTES).unwrap_or_default();
-        let before =
-            serde_json::from_slice(&bytes).unwrap_or(Self { created: now, ..Self::default() });
+        let before = Self::read(disk, path).unwrap_or(Self { created: now, ..Self::default() });
         let mut started = before.clone();
         started.starts.push(start_number);
         started.starts.drain(..started.starts.len().saturating_sub(MAX_STARTS));
