@@ -81,9 +81,14 @@ impl FjallDatabase {
     /// [`Error::Open`] means damage: move the directory aside and rebuild its contents. If a process dies while
     /// opening, the next start detects that. After a few such starts in a row, the database counts as damaged.
     pub fn open(directory: &Path, config: Config) -> Result<Self, Error> {
+        let is_new = matches!(directory.try_exists(), Ok(false));
         let database = opening::open(directory, config)?;
-        // The batches that recovery found in the journal may not have reached the disk.
-        database.persist(PersistMode::SyncData).map_err(|error| Error::engine("sync", error))?;
+        if !is_new {
+            // The batches that recovery found in the journal may not have reached the disk.
+            database
+                .persist(PersistMode::SyncData)
+                .map_err(|error| Error::engine("sync", error))?;
+        }
         let third = config.memtables_bytes / 3;
         let shared = DatabaseState {
             database,
@@ -120,6 +125,8 @@ impl FjallDatabase {
 impl DatabaseState {
     /// Creates a keyspace so that it survives a loss of power.
     fn create_keyspace(&self, name: &str) -> Result<Keyspace, ::fjall::Error> {
+        // Opened first, because the engine would recreate the directories of a database that has vanished.
+        let parent = File::open(self.directory.join("keyspaces"))?;
         let keyspace = self.database.keyspace(name, || {
             KeyspaceCreateOptions::default()
                 // `BufferFlusher::write_journal` rotates memtables instead. The engine queues a request for its
@@ -135,7 +142,7 @@ impl DatabaseState {
                 ))
         })?;
         // The engine syncs the keyspace's own directory, but not its entry in the parent.
-        sync_directory(&self.directory.join("keyspaces"))?;
+        parent.sync_all()?;
         Ok(keyspace)
     }
 

@@ -35,27 +35,31 @@ struct StoreLayers {
     active: Arc<RwLock<WriteBuffer>>,
     /// The buffer that is being written to the keyspace. It shadows the half-written batch there.
     sealed: Option<Arc<RwLock<WriteBuffer>>>,
-    keyspace: Keyspace,
+    /// `None` until the first sync that has changes.
+    keyspace: Option<Keyspace>,
     /// The suffix of the keyspace's name. It lets `clear` create a new keyspace before it deletes the old one.
     generation: u64,
 }
 
 impl StoreLayers {
-    fn new(keyspace: Keyspace, generation: u64) -> Self {
+    fn new(keyspace: Option<Keyspace>, generation: u64) -> Self {
         Self { active: Arc::default(), sealed: None, keyspace, generation }
     }
 
     /// Whether a key has a value below the active buffer.
     fn exists_below(&self, key: &[u8]) -> Result<bool, Error> {
-        match self.sealed.as_ref().and_then(|sealed| sealed.read().entries().get(key).cloned()) {
-            Some(value) => Ok(value.is_some()),
-            None => self.keyspace.contains_key(key).map_err(|error| Error::engine("read", error)),
+        let sealed =
+            self.sealed.as_ref().and_then(|sealed| sealed.read().entries().get(key).cloned());
+        if let Some(value) = sealed {
+            return Ok(value.is_some());
         }
+        let Some(keyspace) = &self.keyspace else { return Ok(false) };
+        keyspace.contains_key(key).map_err(|error| Error::engine("read", error))
     }
 }
 
 impl PartitionStore {
-    /// Opens the partition's latest generation, or creates the first. Deletes older generations that an interrupted
+    /// Opens the partition's latest generation, if there is one. Deletes older generations that an interrupted
     /// `clear` left behind.
     pub fn open(shared: Arc<DatabaseState>, name: &str) -> Result<Self, Error> {
         let mut generations: Vec<u64> = shared
@@ -65,9 +69,9 @@ impl PartitionStore {
             .filter_map(|keyspace| generation(keyspace, name))
             .collect();
         generations.sort_unstable();
-        let latest = generations.pop().unwrap_or(0);
+        let latest = generations.pop();
         let open = |generation| shared.create_keyspace(&keyspace_name(name, generation));
-        let opened = open(latest).and_then(|keyspace| {
+        let opened = latest.map(open).transpose().and_then(|keyspace| {
             for stale in generations {
                 shared.database.delete_keyspace(open(stale)?)?;
             }
@@ -77,7 +81,7 @@ impl PartitionStore {
         Ok(Self {
             name: name.to_owned(),
             flusher: Mutex::new(BufferFlusher::new(shared.clone())),
-            layers: RwLock::new(StoreLayers::new(keyspace, latest)),
+            layers: RwLock::new(StoreLayers::new(keyspace, latest.unwrap_or(0))),
             record_share: shared.record_budget.share(),
             large_value_share: shared.large_value_budget.share(),
             failure: OnceLock::new(),
@@ -114,11 +118,25 @@ impl PartitionStore {
         Error::engine("sync", self.failure.get_or_init(|| Arc::new(cause)).clone())
     }
 
+    /// Returns the keyspace, and creates it if there are changes to store. The caller must hold `flusher`.
+    fn keyspace_for_flush(&self) -> Result<Option<Keyspace>, Error> {
+        let layers = self.layers.read();
+        if layers.keyspace.is_some() || layers.active.read().entries().is_empty() {
+            return Ok(layers.keyspace.clone());
+        }
+        let name = keyspace_name(&self.name, layers.generation);
+        drop(layers);
+        let keyspace = self.shared.create_keyspace(&name).map_err(|error| self.fail(error))?;
+        self.layers.write().keyspace = Some(keyspace.clone());
+        Ok(Some(keyspace))
+    }
+
     /// Moves the active buffer into the keyspace, and returns the keyspace. Reads and writes continue meanwhile.
-    fn flush(&self, flusher: &mut BufferFlusher) -> Result<Keyspace, Error> {
+    fn flush(&self, flusher: &mut BufferFlusher) -> Result<Option<Keyspace>, Error> {
         self.check_alive("sync")?;
+        let Some(keyspace) = self.keyspace_for_flush()? else { return Ok(None) };
         let mut layers = self.layers.write();
-        let (keyspace, sealed) = (layers.keyspace.clone(), std::mem::take(&mut layers.active));
+        let sealed = std::mem::take(&mut layers.active);
         layers.sealed = Some(sealed.clone());
         self.record_buffer_size(BufferSize::default());
         drop(layers);
@@ -128,12 +146,12 @@ impl PartitionStore {
         }
         self.layers.write().sealed = None;
         flusher.delete_replaced(&keyspace);
-        Ok(keyspace)
+        Ok(Some(keyspace))
     }
 
     /// Makes the engine flush its memtable, and advance its garbage collection watermark.
     fn flush_to_tables(&self, flusher: &mut BufferFlusher) -> Result<(), Error> {
-        let keyspace = self.flush(flusher)?;
+        let Some(keyspace) = self.flush(flusher)? else { return Ok(()) };
         flusher
             .write_table(&keyspace, &WriteBuffer::default())
             .map_err(|error| self.fail(error))?;
@@ -194,7 +212,7 @@ impl Store for PartitionStore {
 
     fn compact(&self) -> Result<(), Error> {
         let mut flusher = self.flusher.lock();
-        let keyspace = self.flush(&mut flusher)?;
+        let Some(keyspace) = self.flush(&mut flusher)? else { return Ok(()) };
         if !flusher.begin_compaction(&keyspace) {
             return Ok(());
         }
@@ -209,18 +227,24 @@ impl Store for PartitionStore {
         let clear_error = |error| Error::engine("clear", error);
         let _no_flush_meanwhile = self.flusher.lock();
         let mut layers = self.layers.write();
+        let Some(old) = layers.keyspace.clone() else {
+            // A creation that failed may have left a keyspace, but no data.
+            layers.active = Arc::default();
+            self.record_buffer_size(BufferSize::default());
+            return Ok(());
+        };
         let generation = layers.generation + 1;
         // A new keyspace is durable once it exists, and the highest generation is the valid one.
         let keyspace = self
             .shared
             .create_keyspace(&keyspace_name(&self.name, generation))
             .map_err(clear_error)?;
-        let old = std::mem::replace(&mut *layers, StoreLayers::new(keyspace, generation));
+        *layers = StoreLayers::new(Some(keyspace), generation);
         self.record_buffer_size(BufferSize::default());
-        self.shared.database.delete_keyspace(old.keyspace).map_err(clear_error)
+        self.shared.database.delete_keyspace(old).map_err(clear_error)
     }
 
     fn size(&self) -> u64 {
-        self.layers.read().keyspace.disk_space()
+        self.layers.read().keyspace.as_ref().map_or(0, Keyspace::disk_space)
     }
 }

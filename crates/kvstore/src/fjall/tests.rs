@@ -125,6 +125,8 @@ fn a_concurrent_sync_hides_no_batch_and_no_removal() {
 fn a_store_is_read_only_after_a_failed_sync() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);
+    store.write(vec![(vec![1], Some(vec![]))]).unwrap();
+    store.sync().unwrap();
     store.write(vec![large_insert(1)]).unwrap();
     let tables = directory.path().join("keyspaces/1/tables");
     fs::remove_dir(&tables).unwrap();
@@ -174,4 +176,35 @@ fn a_scan_keeps_its_pairs_but_no_later_garbage() {
     store.clear().unwrap();
     let scanned = scan.map(Result::unwrap).map(|(key, value)| (key, Some(value)));
     assert!(scanned.eq([1, 2].map(large_insert)));
+}
+
+#[test]
+fn a_partition_has_no_files_until_it_syncs_a_change() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    store.write(vec![large_insert(1)]).unwrap();
+    let before_clear = store.snapshot();
+    store.clear().unwrap();
+    store.sync().unwrap();
+    store.compact().unwrap();
+    assert!(!directory.path().join("keyspaces/1").exists());
+
+    store.write(vec![large_insert(2)]).unwrap();
+    store.sync().unwrap();
+    assert!(directory.path().join("keyspaces/1").exists());
+    assert_eq!(before_clear.get(&[1]).unwrap(), large_insert(1).1);
+    assert_eq!(before_clear.get(&[2]).unwrap(), None);
+    drop((before_clear, store));
+    assert_eq!(keys(&*open(&directory)), [2]);
+}
+
+#[test]
+fn a_sync_fails_if_the_keyspace_cannot_be_created() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    store.write(vec![large_insert(1)]).unwrap();
+    fs::remove_dir_all(directory.path().join("keyspaces")).unwrap();
+    store.sync().expect_err("the database has vanished");
+    store.write(vec![large_insert(2)]).expect_err("the write could never be synced");
+    assert_eq!(keys(&*store), [1]);
 }

@@ -18,7 +18,7 @@ pub struct PartitionSnapshot {
     pub active: BufferSnapshot,
     /// The older buffer, while it is written to the keyspace.
     pub sealed: Option<BufferSnapshot>,
-    pub keyspace: Keyspace,
+    pub keyspace: Option<Keyspace>,
     pub snapshot: Snapshot,
 }
 
@@ -45,8 +45,10 @@ impl PartitionSnapshot {
     }
 
     fn keyspace_pairs(&self, range: bounds::KeyBounds, descending: bool) -> Pairs<'static> {
+        let Some(keyspace) = self.keyspace.clone() else {
+            return Box::new(std::iter::empty());
+        };
         // The tree's iterator, unlike the snapshot's, does not stop the garbage collection of the whole database.
-        let keyspace = self.keyspace.clone();
         let mut pairs = keyspace.tree.range(range, self.snapshot.seqno(), None);
         let pairs = std::iter::from_fn(move || {
             // The files of a cleared keyspace are deleted with its last handle.
@@ -66,7 +68,11 @@ impl Read for PartitionSnapshot {
             return Ok(None);
         }
         let buffered = self.buffers().find_map(|buffer| buffer.get(key));
-        let value = buffered.map_or_else(|| self.snapshot.get(&self.keyspace, key), Ok);
+        let value = match (buffered, &self.keyspace) {
+            (Some(value), _) => Ok(value),
+            (None, Some(keyspace)) => self.snapshot.get(keyspace, key),
+            (None, None) => Ok(None),
+        };
         let value = value.map_err(|error| Error::engine("read", error))?;
         Ok(value.map(|value| value.to_vec()))
     }
