@@ -6,9 +6,13 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::leaders;
+use futures::future::join_all;
 use model::{ErrorCondition, ErrorKind, NodeId, PartitionId, Subject, error_condition};
 use proto::v1::{self, directory_client::DirectoryClient};
 use serde::Serialize;
+
+/// Partitions that are upgraded concurrently, so that they share a sync of the log.
+const PARTITIONS_AT_ONCE: usize = 16;
 
 /// The feature levels of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -77,26 +81,33 @@ impl Cluster {
     #[boxed]
     pub async fn raise(&self, level: u32) -> Result<(), Error> {
         let map = self.map().await?;
-        // The directory partition comes last, so its feature level signals that all other partitions are upgraded.
-        let partitions = map.partitions.iter().map(|partition| partition.id);
-        for partition in partitions.chain([PartitionId::DIRECTORY]) {
-            let request = v1::RaiseLevelRequest {
-                request_id: self.metadata.request_id(),
-                partition: partition.0,
-                level,
-            };
-            let route = CallRoute::Partition(partition);
-            let raise = || {
-                call!(self.metadata, route, Write, DirectoryClient::raise_level, request.clone())
-            };
-            while let Err(error) = raise().await {
-                if error.condition() != Some(ErrorCondition::UpgradeContinues) {
-                    return Err(error);
-                }
-                tracing::warn!("{}", error_condition::upgrade_continues());
-            }
-            tracing::debug!(%partition, level, "a partition was raised");
+        for partitions in map.partitions.chunks(PARTITIONS_AT_ONCE) {
+            let raises: Vec<_> = partitions
+                .iter()
+                .map(|partition| self.raise_partition(partition.id, level))
+                .collect();
+            join_all(raises).await.into_iter().collect::<Result<(), Error>>()?;
         }
+        // The directory partition comes last, so its feature level signals that all other partitions are upgraded.
+        self.raise_partition(PartitionId::DIRECTORY, level).await
+    }
+
+    async fn raise_partition(&self, partition: PartitionId, level: u32) -> Result<(), Error> {
+        let request = v1::RaiseLevelRequest {
+            request_id: self.metadata.request_id(),
+            partition: partition.0,
+            level,
+        };
+        let route = CallRoute::Partition(partition);
+        let raise =
+            || call!(self.metadata, route, Write, DirectoryClient::raise_level, request.clone());
+        while let Err(error) = raise().await {
+            if error.condition() != Some(ErrorCondition::UpgradeContinues) {
+                return Err(error);
+            }
+            tracing::warn!("{}", error_condition::upgrade_continues());
+        }
+        tracing::debug!(%partition, level, "a partition was raised");
         Ok(())
     }
 }
