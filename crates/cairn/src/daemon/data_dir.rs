@@ -5,7 +5,7 @@ use disk::{Disk, OsDisk};
 use rustix::io::Errno;
 use std::{
     io,
-    os::unix::fs::{DirBuilderExt, PermissionsExt},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
 };
 use transport::{Secret, SecretError};
@@ -29,7 +29,7 @@ impl DataDir {
         }
         match std::fs::DirBuilder::new().mode(0o700).create(path) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
-            other => other.map_err(|error| {
+            other => other.and_then(|()| sync_parent(path)).map_err(|error| {
                 write_error(error, format!("cannot create the data directory {name}"))
             })?,
         }
@@ -64,7 +64,11 @@ impl DataDir {
     pub fn check_private_files(&self) -> anyhow::Result<()> {
         let probe = self.path.join("private.probe");
         let _ = std::fs::remove_file(&probe);
-        let written = transport::write_private(&probe, "");
+        let written = create_probe(&probe).map_err(|source| SecretError::Io {
+            action: "write",
+            path: probe.clone(),
+            source,
+        });
         let read = transport::read_private(&probe);
         let _ = std::fs::remove_file(&probe);
         let lack = match written.and(read) {
@@ -96,6 +100,22 @@ impl DataDir {
         secret.write(&path)?;
         Ok(secret)
     }
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), |parent| OsDisk.sync_dir(parent))
+}
+
+/// Makes the calls of [`transport::write_private`], without its syncs.
+fn create_probe(path: &Path) -> io::Result<()> {
+    let temporary = path.with_extension("probe.tmp");
+    let _ = std::fs::remove_file(&temporary);
+    let file =
+        std::fs::File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
+    let _ = file.set_permissions(PermissionsExt::from_mode(0o600));
+    drop(file);
+    let linked = std::fs::hard_link(&temporary, path);
+    linked.and(std::fs::remove_file(&temporary))
 }
 
 /// Linux reports a file system without hard links as `EPERM`, and missing rights as `EACCES`.

@@ -22,6 +22,7 @@ pub async fn ensure_exists(
     client: &Client,
     address: &str,
     public_key: Option<PublicKey>,
+    console_url: Option<String>,
     file: &Path,
 ) -> anyhow::Result<bool> {
     let map = client.cluster().map().await?;
@@ -33,8 +34,9 @@ pub async fn ensure_exists(
         if !has_operator(client).await? {
             let (name, key): (UserName, _) = (NAME.parse()?, UserKey::generate(rand::random()));
             if !pending.try_exists()? {
-                let new_credentials =
-                    Credentials::new(addresses, &name, &key).with_public_key(public_key);
+                let new_credentials = Credentials::new(addresses, &name, &key)
+                    .with_public_key(public_key)
+                    .with_console_url(unless_default(console_url));
                 credentials::write(&new_credentials, &pending)?;
             }
             let written = Credentials::read(&pending)?;
@@ -139,14 +141,17 @@ pub async fn ensure_s3_key(client: &Client, file: &Path) -> bool {
 /// Records the console's URL in the credentials file for `cairn console`, unless the URL is the default.
 pub fn save_console_url(url: Option<String>, file: &Path) {
     let Ok(existing) = Credentials::read(file) else { return };
-    let default_url = format!("http://{DEFAULT_CONSOLE}");
-    let url = url.filter(|url| *url != default_url);
+    let url = unless_default(url);
     if let Err(error) = credentials::update(&existing.with_console_url(url), file) {
         tracing::warn!(
             error = chain(&error),
             "cannot add the console's URL to the credentials file"
         );
     }
+}
+
+fn unless_default(console_url: Option<String>) -> Option<String> {
+    console_url.filter(|url| *url != format!("http://{DEFAULT_CONSOLE}"))
 }
 
 /// Creates a console login URL for the file's user. A failure is only logged.

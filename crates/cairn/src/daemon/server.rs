@@ -204,7 +204,8 @@ pub async fn run(
             Box::pin(peers::retry("to create this server's credentials", create)).await;
             true
         } else {
-            operator::ensure_exists(&client, &address, public_key, &file).await?
+            let console_url = gateway_tasks.console_link_url();
+            operator::ensure_exists(&client, &address, public_key, console_url, &file).await?
         };
         operator::save_console_url(gateway_tasks.console_link_url(), &file);
         let apply = async |is_new| declared.apply(&client, &keys, &config.gateway, is_new).await;

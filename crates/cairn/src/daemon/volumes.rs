@@ -3,8 +3,8 @@
 use super::{meta::READY_POLL_INTERVAL, stop::StopSignal};
 use crate::config::Volume;
 use anyhow::Context;
-use chunk::{ChunkServer, Config, DirectoryConnection, VolumeConfig};
-use disk::OsDisk;
+use chunk::{ChunkServer, Config, DirectoryConnection, VolumeConfig, identity::KnownVolumes};
+use disk::{Disk, OsDisk};
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 use tokio::task::JoinHandle;
 
@@ -22,7 +22,29 @@ pub async fn open(
         needs_volume,
         ..settings.clone()
     };
+    if config.format && !KnownVolumes::path(data_dir).exists() {
+        create_default_dirs(&config)?;
+    }
     Ok(ChunkServer::open(config, Arc::new(OsDisk)).await?)
+}
+
+/// Creates the directories of a new server's volumes in `DATA/volumes` together, so that they share a sync.
+fn create_default_dirs(config: &Config) -> anyhow::Result<()> {
+    let parent = config.data_dir.join("volumes");
+    let is_default = |path: &Path| {
+        let dir = path.parent().filter(|dir| dir.ends_with("volumes"));
+        let data_dir = dir.and_then(|dir| dir.parent()?.canonicalize().ok());
+        data_dir.as_ref() == Some(&config.data_dir) && !path.is_symlink()
+    };
+    let paths = config.volumes.iter().map(|volume| volume.path.clone());
+    let paths: Vec<_> = paths.filter(|path| is_default(path.as_path())).collect();
+    if paths.is_empty() {
+        return Ok(());
+    }
+    OsDisk
+        .create_dir_all(&parent)
+        .and_then(|()| disk::create_dirs(&OsDisk, &parent, &paths))
+        .with_context(|| format!("cannot create the volumes in {}", parent.display()))
 }
 
 /// The volume settings with absolute paths.
