@@ -4,7 +4,10 @@ use crate::error::Error;
 use crate::record::LogRecord;
 use crate::view::LogView;
 use parking_lot::{Mutex, MutexGuard};
-use std::sync::{Arc, atomic::AtomicU64};
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, AtomicU64},
+};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 pub(crate) struct SharedLog {
@@ -14,6 +17,7 @@ pub(crate) struct SharedLog {
     pub failure: watch::Sender<Option<Arc<Error>>>,
     /// Incremented when a disk operation starts and when it finishes, so it is odd during one.
     pub disk_operations: AtomicU64,
+    pub delays_commits: AtomicBool,
 }
 
 pub(crate) struct LogState {
@@ -40,6 +44,7 @@ impl SharedLog {
             queue_space: Arc::new(Semaphore::new(queue_bytes)),
             failure: watch::Sender::new(None),
             disk_operations: AtomicU64::new(0),
+            delays_commits: AtomicBool::new(false),
         }
     }
 

@@ -241,6 +241,11 @@ impl Wal {
         Some(self.shared.disk_operations.load(Relaxed)).filter(|work| work % 2 == 1)
     }
 
+    /// While set, each call waits a few milliseconds for others to share its sync.
+    pub fn set_delays_commits(&self, delays: bool) {
+        self.shared.delays_commits.store(delays, Relaxed);
+    }
+
     /// The sizes of the log.
     pub fn stats(&self) -> LogStats {
         let inner = self.shared.lock();

@@ -17,6 +17,8 @@ const MAX_DEFERRED_BYTES: u64 = 64 << 10;
 /// After this long without calls, deferred calls are written, with a mark that proves to recovery that the last batch
 /// was durable.
 const IDLE_DELAY: Duration = Duration::from_secs(1);
+/// How long a call waits for others to share its sync, if commits are delayed.
+const COMMIT_DELAY: Duration = Duration::from_millis(3);
 
 pub(crate) struct LogWriter {
     pub disk: Arc<dyn Disk>,
@@ -108,6 +110,9 @@ impl LogWriter {
                 self.queue.recv().await
             };
             let Some(first) = first else { return WriterStep::End };
+            if self.shared.delays_commits.load(Relaxed) {
+                tokio::time::sleep(COMMIT_DELAY).await;
+            }
             if let Some(next) = self.fill(first) {
                 return next;
             }

@@ -283,6 +283,7 @@ pub async fn run(
 
 /// Returns once the metadata node is ready.
 async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
+    node.set_delays_commits(node.is_bootstrapping());
     node.bootstrap().await?;
     meta::wait_until_ready(node.clone()).await;
     // With several nodes, an operator upgrades the feature level once all of them run this release.
@@ -293,6 +294,7 @@ async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
             .await
             .context("cannot upgrade the store to this release's feature level")?;
     }
+    node.set_delays_commits(false);
     node.set_awaits_upgrade(false);
     Ok(())
 }

@@ -63,6 +63,9 @@ impl Node {
             return Err(Error::Quarantined { path: config.data_dir, why });
         }
         let ballast = Ballast::open(&config, seams.disk.clone()).await;
+        if identity.is_none() {
+            create_directories(&config, &seams)?;
+        }
         let wal = open_log(&config, &seams).await?;
         let (identity, boot) = begin_boot(identity, &config, &seams, &wal)?;
         let admission = AdmissionState::new(identity.id.0, boot, wal.clone(), seams.clock.clone());
@@ -200,6 +203,17 @@ impl Node {
     }
 }
 
+/// Creates a new node's directories together, so that they share their syncs.
+fn create_directories(config: &Config, seams: &Seams) -> Result<(), Error> {
+    let dir = &config.data_dir;
+    let snapshots = dir.join("snapshots");
+    let partitions: Vec<_> =
+        (0..=config.partitions).map(|number| snapshots.join(format!("p{number}"))).collect();
+    disk::create_dirs(&*seams.disk, dir, &[dir.join("log"), snapshots.clone()])
+        .and_then(|()| disk::create_dirs(&*seams.disk, &snapshots, &partitions))
+        .map_err(|source| Error::Io { action: "create directories in", path: dir.clone(), source })
+}
+
 /// Opens the log of a data directory.
 pub(crate) async fn open_log(config: &Config, seams: &Seams) -> Result<Wal, Error> {
     let path = config.data_dir.join("log");
@@ -248,12 +262,18 @@ fn begin_boot(
             ),
         });
     }
+    let is_alone =
+        config.join.is_empty() && config.peers.iter().all(|peer| *peer == config.address);
+    let needs_no_admission = identity.is_none() && is_alone;
     let random = || u64::from_le_bytes(seams.random_bytes());
     let mut identity =
         identity.unwrap_or_else(|| NodeIdentity::new(NodeId(random().max(1)), config.partitions));
     identity.joining |=
         identity.cluster.is_none() && identity.founding.is_none() && !config.join.is_empty();
     let boot = identity.begin_boot(random(), wal.recovered_sequence());
+    if needs_no_admission {
+        identity.set_admitted();
+    }
     identity.save(&*seams.disk, &config.data_dir)?;
     Ok((identity, boot))
 }

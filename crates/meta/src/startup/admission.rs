@@ -52,7 +52,10 @@ impl Node {
         if self.admission.is_admitted() {
             return Ok(());
         }
-        self.update_identity(NodeIdentity::set_admitted)?;
+        let is_saved = self.identity.lock().boot.as_ref().is_some_and(|record| record.admitted);
+        if !is_saved {
+            self.update_identity(NodeIdentity::set_admitted)?;
+        }
         self.admission.set_admitted();
         self.update_leadership();
         Ok(())

@@ -5,8 +5,9 @@
 //! it. A node whose directory was wiped has a new id and finds peers that already belong to a cluster, so it
 //! never bootstraps.
 
-use crate::{Error, node::Node};
+use crate::{Error, consensus::partition::Partition, node::Node};
 use boxed::boxed;
+use futures::future::try_join_all;
 use model::{ClusterId, ClusterMap, NodeId};
 use openraft::BasicNode;
 use proto::v1;
@@ -53,6 +54,12 @@ impl Node {
     /// that asks the operator to upgrade.
     pub fn set_awaits_upgrade(&self, awaits: bool) {
         self.admission.awaits_upgrade.store(awaits, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    /// While set, the log trades latency for fewer syncs. That suits a bootstrap, in which all partitions write the same
+    /// few records.
+    pub fn set_delays_commits(&self, delays: bool) {
+        self.wal.set_delays_commits(delays);
     }
 
     /// While set, uploads whose policy lacks volumes get a retryable error.
@@ -174,13 +181,13 @@ impl Node {
         self.update_identity(|identity| identity.founding = Some(members.clone()))?;
         let nodes: BTreeMap<u64, BasicNode> =
             members.iter().map(|(id, address)| (id.0, BasicNode::new(address))).collect();
-        for partition in self.partitions.values() {
-            let failed = |why: String| Error::Partition { partition: partition.id(), why };
-            let raft = partition.raft();
-            if !raft.is_initialized().await.map_err(|e| failed(e.to_string()))? {
-                raft.initialize(nodes.clone()).await.map_err(|e| failed(e.to_string()))?;
-            }
-        }
+        // Concurrently, so that the partitions share the syncs of the log.
+        let partitions: Vec<_> = self
+            .partitions
+            .values()
+            .map(|partition| initialize_partition(partition, &nodes))
+            .collect();
+        try_join_all(partitions).await?;
         tracing::info!(members = members.len(), "bootstrapped the cluster's partitions");
         if members.len().is_multiple_of(2) || members.len() > model::MAX_VOTERS {
             tracing::warn!(
@@ -269,4 +276,16 @@ impl Node {
             None => self.update_identity(|identity| identity.cluster = Some(cluster)),
         }
     }
+}
+
+async fn initialize_partition(
+    partition: &Partition,
+    nodes: &BTreeMap<u64, BasicNode>,
+) -> Result<(), Error> {
+    let failed = |why: String| Error::Partition { partition: partition.id(), why };
+    let raft = partition.raft();
+    if !raft.is_initialized().await.map_err(|e| failed(e.to_string()))? {
+        raft.initialize(nodes.clone()).await.map_err(|e| failed(e.to_string()))?;
+    }
+    Ok(())
 }

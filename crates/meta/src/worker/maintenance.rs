@@ -13,6 +13,7 @@ const CHECKS_PER_ROUND: u32 = 10;
 
 pub async fn run(node: Node) {
     let mut synced = 0;
+    let is_new = node.is_bootstrapping();
     for check in 0u32.. {
         node.pause(CHECK_INTERVAL).await;
         let log_index_sum = node.log_index_sum();
@@ -30,7 +31,11 @@ pub async fn run(node: Node) {
         // replays less at each start.
         if check.is_multiple_of(CHECKS_PER_ROUND) {
             synced = log_index_sum;
-            sync_stores(&node).await;
+            // The first sync creates the stores' files, which would compete with the first start for the disk.
+            let is_starting = is_new && check == 0;
+            if !is_starting {
+                sync_stores(&node).await;
+            }
             for partition in node.partitions.values() {
                 snapshot_and_purge(&node, partition).await;
             }
