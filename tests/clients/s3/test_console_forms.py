@@ -43,7 +43,9 @@ def test_the_plan_counts_a_month_of_objects_versions_and_uploads(s3, bucket, bro
     plan = submit(browser, "lifecycle", rule, 200).text
     assert "at once: 0 objects." in plan
     assert "within a month: 2 objects and 1 incomplete upload. Size: 9 B" in plan
-    assert "as they age: 2 objects and 1 old version and 1 incomplete upload. Size: 13 B" in plan
+    assert "as they age: 2 objects and 3 old versions and 1 incomplete upload. Size: 13 B" in plan
+    plan = submit(browser, "lifecycle", EXPIRY | {"NoncurrentVersionExpiration/NoncurrentDays": "7"}, 200).text
+    assert "within a month: 2 objects and 3 old versions. Size: 13 B" in plan
     with raises_s3_error(404):
         s3.get_bucket_lifecycle_configuration(Bucket=bucket)
 

@@ -204,6 +204,12 @@ impl LifecycleConfig {
         self.enabled().any(|rule| rule.filter.has_sizes())
     }
 
+    /// The enabled rules whose prefix matches a key.
+    pub(super) fn for_key(&self, key: &str) -> Self {
+        let matching = self.enabled().filter(|rule| key.starts_with(rule.filter.prefix()));
+        Self { rules: matching.cloned().collect(), minimum_size: self.minimum_size }
+    }
+
     fn enabled(&self) -> impl Iterator<Item = &LifecycleRule> {
         self.rules.iter().filter(|rule| !rule.disabled)
     }

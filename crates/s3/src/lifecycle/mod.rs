@@ -4,6 +4,7 @@
 mod configuration;
 mod day;
 mod filter;
+mod forecast;
 mod rule;
 mod scan;
 mod schedule;
@@ -13,6 +14,7 @@ mod transition;
 
 pub use configuration::LifecycleConfig;
 pub use day::LifecycleDay;
+pub use forecast::{DeletionPlan, Deletions, LifecycleForecast};
 pub use scan::{DueActions, DueTransition, ExpiredVersion, LifecycleScan, ListedVersion};
 
 /// Defaults are omitted from the stored form, so that a thousand rules fit into its size limit.

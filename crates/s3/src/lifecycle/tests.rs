@@ -1,6 +1,9 @@
 use super::*;
 use crate::{Code, Result, xml::XmlElement};
-use model::{Condition, Lock, LockMode, MAX_DOCUMENT_BYTES, Retention, Tags, Version, Which};
+use model::{
+    Condition, Lock, LockMode, MAX_DOCUMENT_BYTES, Retention, Tags, Version, VersionId, Versioning,
+    Which,
+};
 
 const DAY: u64 = 24 * 3600 * 1_000_000;
 const TWO_DAYS: &str = "<Expiration><Days>2</Days></Expiration>";
@@ -261,4 +264,51 @@ fn a_transition_does_not_count_as_a_deletion() {
     let rule = format!("<Prefix>b</Prefix>{ON_DAY_TEN}");
     assert!(!read(&[&rule]).unwrap().expires_versions());
     assert!(read(&[TWO_DAYS, &rule]).unwrap().only_relaxes(&read(&[TWO_DAYS]).unwrap()));
+}
+
+/// The plan at the start of day 100. `a7n` is a null version, and each version has one byte.
+fn plan(rule: &str, versioning: Versioning, listing: &str) -> DeletionPlan {
+    let rules = read(&[rule]).unwrap();
+    let mut forecast = LifecycleForecast::new(&rules, LifecycleDay::REAL, versioning, 100 * DAY);
+    for text in listing.split(' ') {
+        let id = text.contains('n').then_some(VersionId::Null);
+        forecast.add_version(listed_version(text), id, 1);
+    }
+    forecast.finish()
+}
+
+#[test]
+fn a_plan_includes_the_old_versions_that_an_expiry_creates() {
+    let then_days = |days| format!("{TWO_DAYS}{}", noncurrent("NoncurrentDays", days));
+    let then_newer = format!("{TWO_DAYS}{}", noncurrent("NewerNoncurrentVersions", 1));
+    for (case, rule, listing, expected) in [
+        ("an overdue object ages from now", then_days(30), "a1*", [0, 1, 1]),
+        ("a day too late for the month", then_days(31), "a1*", [0, 0, 1]),
+        ("the periods add up", then_days(29), "a98* b99*", [0, 1, 2]),
+        ("a hold protects", then_days(1), "a1*h", [0, 0, 0]),
+        ("markers are not counted", then_days(1), "a3*- a2- a1", [1, 1, 1]),
+        ("Swift made an older one current", then_days(1), "a3 a2*", [0, 2, 2]),
+        ("the kept version is displaced", then_newer.clone(), "a3* a2 a1", [1, 2, 2]),
+        ("an expiry after the month", then_newer.replace(">2<", ">200<"), "a3* a2", [0, 0, 1]),
+    ] {
+        let DeletionPlan { at_once, within_month, in_all } =
+            plan(&rule, Versioning::Unlimited, listing);
+        let found = [at_once, within_month, in_all].map(|deletions| deletions.old_versions);
+        assert_eq!(found, expected, "{case}");
+    }
+}
+
+#[test]
+fn a_plan_follows_the_versioning_mode_and_counts_bytes_once() {
+    let both = format!("{TWO_DAYS}{}", noncurrent("NoncurrentDays", 1));
+    for (versioning, rule, listing, old_versions, bytes) in [
+        (Versioning::Unlimited, both.as_str(), "a1*n", 1, 1),
+        (Versioning::OFF, both.as_str(), "a1*", 0, 1),
+        (Versioning::Paused, both.as_str(), "a1*n", 0, 1),
+        (Versioning::Paused, both.as_str(), "a1*", 1, 1),
+        (Versioning::Paused, TWO_DAYS, "a2* a1n", 1, 2),
+    ] {
+        let expected = Deletions { objects: 1, old_versions, uploads: 0, bytes };
+        assert_eq!(plan(rule, versioning, listing).in_all, expected, "{versioning:?} {listing}");
+    }
 }

@@ -1,4 +1,4 @@
-//! What lifecycle rules would delete, counted with the scan of the lifecycle job.
+//! What lifecycle rules would delete, by a forecast of the lifecycle job's passes.
 //!
 //! Unlike the job, the count includes time that the clock has skipped: an operator may confirm that time at any moment.
 
@@ -12,13 +12,8 @@ use crate::{
     },
     s3::jobs::listed_version,
 };
-use client::{ListedName, ObjectEntry, Upload, UploadsQuery, Which};
-use s3::lifecycle::{DueActions, LifecycleConfig, LifecycleDay, LifecycleScan};
-
-/// A time at which every rule is due, in microseconds since 1970.
-const FAR_FUTURE: u64 = u64::MAX / 2;
-
-const MONTH_DAYS: u32 = 30;
+use client::{ListedName, UploadsQuery};
+use s3::lifecycle::{Deletions, LifecycleConfig, LifecycleDay, LifecycleForecast};
 
 /// A count reads at most this many incomplete uploads.
 const MAX_UPLOADS: u32 = 1000;
@@ -31,13 +26,7 @@ pub async fn question(
 ) -> Result<Question> {
     let day = LifecycleDay::of(request.gateway.config.s3.lifecycle_day);
     let now = request.gateway.env.now_micros();
-    let times = [
-        ("Deleted at once", now),
-        ("Deleted within a month", day.midnight_after(now, MONTH_DAYS)),
-        ("Deleted in all, as they age", FAR_FUTURE),
-    ];
-    let mut counts =
-        times.map(|(label, time)| ExpiryCount::new(label, LifecycleScan::new(rules, day), time));
+    let mut forecast = LifecycleForecast::new(rules, day, bucket.versioning, now);
     let mut cut_short = Vec::new();
     if let Some(prefix) = rules.prefix_of_versions()
         && rules.expires_versions()
@@ -45,9 +34,9 @@ pub async fn question(
         let mut read = 0;
         let is_complete = visit_versions(request, bucket, prefix, &mut |entry| {
             read += 1;
-            for count in &mut counts {
-                count.add_version(&entry);
-            }
+            let id = entry.id;
+            let bytes = entry.size;
+            forecast.add_version(listed_version(entry), id, bytes);
         })
         .await?;
         if !is_complete {
@@ -66,22 +55,23 @@ pub async fn question(
             cut_short.push(format_count(page.items.len() as u64, "incomplete upload"));
         }
         for upload in page.items.into_iter().filter_map(ListedName::entry) {
-            let expiry = rules.upload_expiry(upload.object.as_str(), upload.age_start(now), day);
-            let Some((end, _)) = expiry else { continue };
-            for count in &mut counts {
-                count.add_upload(&upload, end);
-            }
+            forecast.add_upload(upload.object.as_str(), upload.age_start(now), upload.bytes);
         }
     }
     let is_complete = cut_short.is_empty();
-    let mut effects: Vec<_> = counts.iter().map(|count| count.describe(is_complete)).collect();
+    let plan = forecast.finish();
+    let mut effects = vec![
+        describe("Deleted at once", plan.at_once, is_complete),
+        describe("Deleted within a month", plan.within_month, is_complete),
+        describe("Deleted in all, as they age", plan.in_all, is_complete),
+    ];
     if !is_complete {
         let read = cut_short.join(" and ");
         effects.push(format!("Only the first {read} were read. The rules may delete far more."));
     }
     let note = if bucket.versioning.keeps_versions() {
-        "The counts are for all rules together. A deleted object becomes an old version, so a rule for old \
-         versions can then delete more than is counted here. Deleting an old version cannot be undone."
+        "The counts are for all rules together. A deleted object becomes an old version, and is counted \
+         again if a rule then deletes that version. Deleting an old version cannot be undone."
     } else {
         "The counts are for all rules together. Objects that are added later expire too. This cannot be undone."
     };
@@ -93,58 +83,18 @@ pub async fn question(
     })
 }
 
-/// What the rules have deleted by a time.
-struct ExpiryCount<'a> {
-    label: &'static str,
-    scan: LifecycleScan<'a>,
-    time: u64,
-    objects: u64,
-    old_versions: u64,
-    uploads: u64,
-    bytes: u64,
-}
-
-impl<'a> ExpiryCount<'a> {
-    fn new(label: &'static str, scan: LifecycleScan<'a>, time: u64) -> Self {
-        Self { label, scan, time, objects: 0, old_versions: 0, uploads: 0, bytes: 0 }
+fn describe(label: &str, deletions: Deletions, is_complete: bool) -> String {
+    let mut parts = vec![bounded_count(deletions.objects, "object", is_complete)];
+    if deletions.old_versions > 0 {
+        parts.push(format_count(deletions.old_versions, "old version"));
     }
-
-    fn add_version(&mut self, entry: &ObjectEntry) {
-        let mut due = DueActions::default();
-        self.scan.step(listed_version(entry.clone()), self.time, &mut due);
-        // A step can also return the delete marker of the previous object.
-        if let Some(expired) = due.expired.iter().find(|expired| expired.key == entry.name)
-            && !entry.marker
-        {
-            match expired.which {
-                Which::Current => self.objects += 1,
-                _ => self.old_versions += 1,
-            }
-            self.bytes = self.bytes.saturating_add(entry.size);
-        }
+    if deletions.uploads > 0 {
+        parts.push(format_count(deletions.uploads, "incomplete upload"));
     }
-
-    fn add_upload(&mut self, upload: &Upload, expiry: u64) {
-        if expiry <= self.time {
-            self.uploads += 1;
-            self.bytes = self.bytes.saturating_add(upload.bytes);
-        }
+    let mut text = format!("{label}: {}.", parts.join(" and "));
+    if deletions.bytes > 0 {
+        let bound = if is_complete { "" } else { "at least " };
+        text += &format!(" Size: {bound}{}.", format_bytes(deletions.bytes));
     }
-
-    fn describe(&self, is_complete: bool) -> String {
-        let mut parts = vec![bounded_count(self.objects, "object", is_complete)];
-        for (count, noun) in
-            [(self.old_versions, "old version"), (self.uploads, "incomplete upload")]
-        {
-            if count > 0 {
-                parts.push(format_count(count, noun));
-            }
-        }
-        let mut text = format!("{}: {}.", self.label, parts.join(" and "));
-        if self.bytes > 0 {
-            let bound = if is_complete { "" } else { "at least " };
-            text += &format!(" Size: {bound}{}.", format_bytes(self.bytes));
-        }
-        text
-    }
+    text
 }
