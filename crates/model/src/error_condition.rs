@@ -8,7 +8,7 @@ mod replica;
 
 pub use replica::ReplicaRefusal;
 
-use crate::{AccountName, ContainerName, Error, ErrorKind, Subject, TraceId};
+use crate::{AccountName, ContainerName, Error, ErrorKind, PartitionId, Subject, TraceId};
 use std::time::Duration;
 
 /// Precedes the trace ID that the client library appends to a message. A closing parenthesis follows the ID.
@@ -40,6 +40,10 @@ const ACCOUNT_SUSPENDED: &str =
 const LOGIN_THROTTLED: &str = "too many failed logins: try again in ";
 
 const JOIN_CLOCK_SKEW: &str = "the new node's clock is off";
+
+const LEADER_OF: &str = "the leader of partition ";
+
+const NOT_RESPONDED: &str = " has not responded for ";
 
 const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
 
@@ -79,6 +83,9 @@ pub enum ErrorCondition {
     },
     /// The clock of a joining node differs too much from the cluster's.
     JoinClockSkew,
+    /// A gateway has given up a call early, because this partition has had no responsive leader for longer than an
+    /// election takes.
+    LeaderUnresponsive(PartitionId),
     /// An upgrade is still running, and the caller repeats its request. Retries put their own words around the text, so
     /// rely on this condition only after a call that has no user's names.
     UpgradeContinues,
@@ -109,7 +116,9 @@ impl Error {
             (Unavailable, _) if message.starts_with(JOIN_CLOCK_SKEW) => {
                 Some(ErrorCondition::JoinClockSkew)
             }
-            (Unavailable | Indeterminate, Subject::Request) => wrapped_condition(message),
+            (Unavailable | Indeterminate, Subject::Request) => {
+                unresponsive_leader(message).or_else(|| wrapped_condition(message))
+            }
             _ => None,
         }
     }
@@ -142,6 +151,11 @@ fn login_condition(message: &str) -> Option<ErrorCondition> {
     }
     let number = message.strip_prefix(LOGIN_THROTTLED)?.strip_suffix(" s")?;
     Some(ErrorCondition::LoginThrottled { seconds: number.parse().ok()? })
+}
+
+fn unresponsive_leader(message: &str) -> Option<ErrorCondition> {
+    let (number, _) = message.strip_prefix(LEADER_OF)?.split_once(NOT_RESPONDED)?;
+    Some(ErrorCondition::LeaderUnresponsive(PartitionId(number.parse().ok()?)))
 }
 
 /// The conditions whose text arrives inside the message of another layer.
@@ -235,6 +249,14 @@ pub fn login_throttled(kind: ErrorKind, wait: Duration) -> Error {
 pub fn join_clock_skew(skew_micros: u64) -> Error {
     let seconds = skew_micros as f64 / 1e6;
     Error::unavailable(format!("{JOIN_CLOCK_SKEW} by {seconds:.1} s: synchronise it"))
+}
+
+/// Builds [`ErrorCondition::LeaderUnresponsive`]. The kind is *unavailable*, or *indeterminate* for a write.
+pub fn leader_unresponsive(kind: ErrorKind, partition: PartitionId, outage: Duration) -> Error {
+    let seconds = outage.as_secs();
+    let message =
+        format!("{LEADER_OF}{partition}{NOT_RESPONDED}{seconds} s: see `cairn cluster status`");
+    Error::new(kind, Subject::Request, message)
 }
 
 /// Builds [`ErrorCondition::UpgradeContinues`].

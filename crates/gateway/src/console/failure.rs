@@ -9,6 +9,7 @@ use crate::{
 };
 use client::ErrorKind;
 use http::StatusCode;
+use model::{ErrorCondition, PartitionId};
 use std::fmt::Display;
 
 /// The result type of the console's handlers.
@@ -86,6 +87,9 @@ impl From<Error> for ConsoleError {
             return Self::new(ErrorKind::NotFound, &error);
         }
         let Error::Client(client_error) = &error else { return Self::new(error.kind(), &error) };
+        if is_outage(client_error) {
+            return Self::outage();
+        }
         match (error::gateway_cause(client_error), &**client_error) {
             (Some(cause), _) => cause.clone().into(),
             // `Unavailable` makes the browser retry the upload.
@@ -93,6 +97,12 @@ impl From<Error> for ConsoleError {
             _ => Self::new(error.kind(), &error),
         }
     }
+}
+
+/// A write with an unknown result is left out, because its page must say that the change may have been made.
+fn is_outage(error: &client::Error) -> bool {
+    error.kind() == ErrorKind::Unavailable
+        && error.condition() == Some(ErrorCondition::LeaderUnresponsive(PartitionId::DIRECTORY))
 }
 
 impl From<model::Error> for ConsoleError {
@@ -127,5 +137,24 @@ impl From<BodyError> for ConsoleError {
 impl From<InvalidQueryText> for ConsoleError {
     fn from(error: InvalidQueryText) -> Self {
         Self::invalid(error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::error_condition::leader_unresponsive;
+    use std::time::Duration;
+
+    #[test]
+    fn only_a_failed_read_of_the_cluster_partition_is_an_outage() {
+        let shown = |kind, partition| {
+            let error = leader_unresponsive(kind, partition, Duration::from_secs(10));
+            ConsoleError::from(client::Error::from(error))
+        };
+        assert_eq!(shown(ErrorKind::Unavailable, PartitionId::DIRECTORY), ConsoleError::outage());
+        assert_ne!(shown(ErrorKind::Unavailable, PartitionId(1)), ConsoleError::outage());
+        let write = shown(ErrorKind::Indeterminate, PartitionId::DIRECTORY);
+        assert_eq!(write.kind, ErrorKind::Indeterminate);
     }
 }

@@ -29,6 +29,10 @@ fn examples(name: &str) -> Vec<(Error, ErrorCondition)> {
         (account_suspended(), ErrorCondition::Suspended),
         (login_throttled(ErrorKind::Exhausted, wait), throttled),
         (join_clock_skew(1_500_000), ErrorCondition::JoinClockSkew),
+        (
+            leader_unresponsive(ErrorKind::Unavailable, PartitionId(3), wait),
+            ErrorCondition::LeaderUnresponsive(PartitionId(3)),
+        ),
         (upgrade_continues(), ErrorCondition::UpgradeContinues),
     ];
     for refusal in ReplicaRefusal::ALL {
@@ -72,6 +76,7 @@ fn the_texts_do_not_change() {
         "the user's account is suspended: ask an operator to lift the suspension",
         "too many failed logins: try again in 3 s",
         "the new node's clock is off by 1.5 s: synchronise it",
+        "the leader of partition 3 has not responded for 2 s: see `cairn cluster status`",
         "the upgrade is still reading the ACLs of all objects",
         "container c is a read-only replica; to make it writable, end its import with `cairn \
          import --finish`, or its mirror with `cairn replication promote`",

@@ -4,7 +4,7 @@
 use super::{CallEffect, MetadataRpc};
 use crate::Error;
 use futures::future::BoxFuture;
-use model::{PartitionId, TraceId};
+use model::{ErrorKind, PartitionId, TraceId, error_condition::leader_unresponsive};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use transport::activity::RequestProgress;
@@ -77,22 +77,19 @@ impl MetadataRpc {
         partition: PartitionId,
         effect: CallEffect,
     ) -> Error {
-        let reason = loop {
+        let kind = match effect {
+            CallEffect::Read => ErrorKind::Unavailable,
+            CallEffect::Write => ErrorKind::Indeterminate,
+        };
+        loop {
             sleep(CHECK_INTERVAL).await;
             let outage = self.extend_outage(partition);
             if self.fails_fast && outage >= MIN_OUTAGE {
-                let seconds = outage.as_secs();
-                break format!(
-                    "the leader of partition {partition} has not responded for {seconds} s: see `cairn cluster status`"
-                );
+                return leader_unresponsive(kind, partition, outage).into();
             }
             if effect == CallEffect::Write && self.has_caller_gone().await {
-                break CALLER_HAS_GONE.to_owned();
+                return Error::indeterminate(CALLER_HAS_GONE);
             }
-        };
-        match effect {
-            CallEffect::Read => Error::unavailable(reason),
-            CallEffect::Write => Error::indeterminate(reason),
         }
     }
 
