@@ -12,6 +12,8 @@ from datetime import UTC, datetime
 import cairn
 import pytest
 
+from support.temporary import TemporaryServer
+
 MIB = 1 << 20
 DATA = os.urandom(3 * MIB + 17)
 
@@ -166,3 +168,13 @@ def test_an_encrypted_object_reads_as_plaintext(box, size):
     assert (box.read("a"), box.read("a", 70, MIB)) == (data, data[70:MIB])
     with pytest.raises(cairn.Invalid, match="KMS key"):
         box.put("a", data, kms_key="unknown")
+
+
+def test_activity_counts_only_the_slices_that_are_read(server: TemporaryServer, box: cairn.Container) -> None:
+    box.put("a", DATA)
+    slices = [(10, 110), (3 * MIB, None), (3 * MIB, 1 << 70), (3 * MIB, -7), (-50, None), (-50, -20), (0, 0), (9, 3)]
+    size = sum(len(box.read("a", start, end)) for start, end in slices)
+    _, pieces = box.stream("a", iter([slice(5), slice(-3, None)]))
+    assert b"".join(pieces) == DATA[:5] + DATA[-3:]
+    activity = server.json("top", "--account", box.account, "--window", "60s")["activity"]
+    assert activity["tables"]["total"]["sent_bytes"] == size + 8

@@ -2,7 +2,9 @@
 
 import io
 import json
+import operator
 import os
+import sys
 from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from functools import partial
@@ -59,7 +61,8 @@ class Objects:
 
     def read(self, name: str, start: int = 0, end: int | None = None, *, version: int | None = None) -> bytes:
         """Returns the object's data, or the slice `[start:end]` of it."""
-        with closing(self._call.download(name=name, version=version)) as download:
+        slices = [_ends(slice(start, end))]
+        with closing(self._call.download(name=name, version=version, slices=slices)) as download:
             start, end, _ = slice(start, end).indices(json.loads(download.describe())["size"])
             download.start(start, end)
             return download.all()
@@ -69,7 +72,9 @@ class Objects:
         read_timeout: float | None = None,
     ) -> tuple[ObjectInfo, Generator[bytes, None, None]]:
         """Returns the metadata, and a generator of the data or of slices. `read_timeout` applies to each piece."""
-        download = self._call.download(name=name, version=version, read_timeout=read_timeout)
+        ranges = list(ranges)
+        slices = [_ends(part) for part in ranges or [slice(0, 0)]]
+        download = self._call.download(name=name, version=version, slices=slices, read_timeout=read_timeout)
         info = _decode.result(ObjectInfo, json.loads(download.describe()))
         bounds = [part.indices(info.size) for part in ranges]
         if any(step != 1 for _, _, step in bounds):
@@ -215,3 +220,14 @@ def _pieces(source: Buffer | Readable | Iterable[Buffer]) -> Iterator[bytes]:
             yield from (bytes(view[at : at + PIECE_BYTES]) for at in range(0, len(view), PIECE_BYTES))
         else:
             raise TypeError(f"the source gave {type(piece).__name__}, not bytes: encode text, and open files with 'rb'")
+
+
+def _ends(part: slice) -> tuple[int, int | None]:
+    """The start and the end of a slice, as integers that fit the native module."""
+    start = 0 if part.start is None else _clamp(part.start)
+    end = None if part.stop is None else _clamp(part.stop)
+    return start, end
+
+
+def _clamp(index: int) -> int:
+    return max(-sys.maxsize, min(operator.index(index), sys.maxsize))

@@ -7,7 +7,7 @@ use crate::{
     process::{ProcessLocal, within},
     session::PendingCall,
 };
-use client::OpenObject;
+use client::{ByteRange, OpenObject};
 use futures::TryStreamExt;
 use pyo3::{prelude::*, types::PyBytes};
 use std::time::Duration;
@@ -27,7 +27,9 @@ impl Download {
     pub fn open(py: Python<'_>, call: PendingCall) -> Result<Self> {
         let PendingCall { process, client, connector, arguments } = call;
         let timeout = arguments.timeout("read_timeout")?;
-        let get = objects::get(&client, &arguments)?;
+        let slices: Option<Vec<(i64, Option<i64>)>> = arguments.get("slices")?;
+        let ranges = slices.into_iter().flatten().map(|(start, end)| counted_range(start, end));
+        let get = objects::get(&client, &arguments)?.ranges(ranges);
         let open = async move { get.open().await.map_err(BindingError::from) };
         let object = process.run(py, Box::pin(with_connection_timeout(connector, open)))?;
         Ok(Self(process.bind(DownloadState { object, stream: None, timeout })))
@@ -45,6 +47,20 @@ impl Download {
                  read_timeout"
             ))),
         }
+    }
+}
+
+/// A range as long as Python's slice `[start:end]`, or longer if that depends on the object's size. The metadata node
+/// counts the range as the download; the reads do not use it.
+fn counted_range(start: i64, end: Option<i64>) -> ByteRange {
+    let offset = start.unsigned_abs();
+    match (start, end) {
+        (0.., None) => ByteRange::From(offset),
+        (0.., Some(end @ ..0)) => ByteRange::From(offset + end.unsigned_abs()),
+        (0.., Some(end)) if end <= start => ByteRange::Last(0),
+        (0.., Some(end)) => ByteRange::Span { first: offset, last: end.unsigned_abs() - 1 },
+        (..0, Some(end @ ..0)) => ByteRange::Last(offset.saturating_sub(end.unsigned_abs())),
+        (..0, _) => ByteRange::Last(offset),
     }
 }
 
