@@ -45,7 +45,9 @@ fn speed_advice(activity: &Activity, survey: Option<&Survey>, causes: &[SpeedCau
         None => "No cause of slowness was found.".to_owned(),
     }];
     sentences.extend(longest_wait(&activity.tables.total.waits));
-    if !matches!(causes.first(), Some(SpeedCause::GreedyCaller { .. })) {
+    // The load is time spent waiting. Behind a slow disk or link, its largest share belongs to a victim.
+    let are_causes_ruled_out = survey.is_some() && causes.is_empty();
+    if are_causes_ruled_out {
         sentences.extend(busiest_caller(&activity.tables));
     }
     let mut notes: Vec<_> = causes.iter().map(cause_note).collect();

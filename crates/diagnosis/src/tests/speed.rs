@@ -141,3 +141,17 @@ fn a_silent_node_is_not_mistaken_for_idleness() {
     let activity = Activity { missing_nodes: vec!["10.0.1.1:6000".to_owned()], ..activity(&[]) };
     assert_eq!(SpeedReport::new(&activity, None, &[]).advice.notes[0].label, "incomplete");
 }
+
+#[test]
+fn the_busiest_caller_is_named_only_if_all_causes_are_ruled_out() {
+    let names_caller = |survey: Option<&Survey>, links: &[Warning]| {
+        let report = SpeedReport::new(&activity(&[uploads(20, 300)]), survey, links);
+        report.advice.verdict.contains("acme:u0")
+    };
+    let healthy = survey(&[5, 5]);
+    let slow_link = Warning::HostSlow { host: "host3".to_owned(), millis: 50 };
+    assert!(names_caller(Some(&healthy), &[]));
+    assert!(!names_caller(Some(&healthy), &[slow_link]));
+    assert!(!names_caller(Some(&survey(&[5, 100])), &[]));
+    assert!(!names_caller(None, &[]));
+}
