@@ -32,7 +32,7 @@ pub(super) enum ActivityCall {
 struct NodeResponses {
     responses: Vec<v1::ActivityResponse>,
     missing_nodes: Vec<String>,
-    /// The error of a missing node. A rejection is preferred, because it tells more than silence.
+    /// The error to return if all nodes fail. A rejection, such as a denial, replaces a timeout or a failed connection.
     error: Option<Error>,
 }
 
