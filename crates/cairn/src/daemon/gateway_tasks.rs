@@ -173,7 +173,8 @@ impl GatewayTasks {
         }
         if self.runs_jobs {
             // The metadata nodes record the progress of jobs, so jobs can be cancelled at any point.
-            let (jobs, stopped) = (gateway::run_jobs(gateway.clone(), name.clone()), stop.wait());
+            let jobs = gateway::run_jobs(gateway.clone(), name.clone());
+            let stopped = stop.wait();
             tasks.spawn(async move {
                 tokio::select! {
                     _ = jobs => {}
