@@ -156,7 +156,10 @@ pub fn render(
         let mut values = rule.and_then(|rule| form.values_of(rule, &webhooks));
         if form.is_list {
             page.rules = stored.rules.iter().map(|rule| rule_row(form, rule, &webhooks)).collect();
-            page.edited = index.filter(|_| values.is_some());
+            let form_shows_rule = values.is_some();
+            if form_shows_rule {
+                page.edited = index;
+            }
         }
         if rejection.is_some() && request.text("do") == "rule" {
             values = Some(form.sent_values(&request.query));
