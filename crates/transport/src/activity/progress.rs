@@ -258,10 +258,12 @@ impl ProgressState {
         address: Option<IpAddr>,
         sums: &'a mut RequestSums,
     ) -> &'a mut Counts {
+        // A bucket without a known owner may not exist, so it gets no row.
+        let bucket = if self.owner.is_some() { self.bucket.clone() } else { None };
         let counts = sums.counts_of(RequestGroup {
             network: address.map(crate::budget::network),
             key: self.key.clone(),
-            bucket: self.bucket.as_ref().filter(|_| self.owner.is_some()).cloned(),
+            bucket,
             user: self.user.clone(),
             account: self.account().cloned(),
         });
