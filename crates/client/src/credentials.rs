@@ -86,6 +86,9 @@ impl Credentials {
     /// The default data directory of `cairn server`.
     pub const DATA: &str = "cairn-data";
 
+    /// The subdirectory of the data directory that has the store, if the server was first started as `minio`.
+    pub const HIDDEN_DATA: &str = ".cairn";
+
     /// Creates credentials for a user of the cluster with metadata nodes at these addresses.
     pub fn new(addresses: &[String], user: &UserName, key: &UserKey) -> Self {
         let (addresses, user, key) = (addresses.to_vec(), user.clone(), key.clone());
@@ -270,18 +273,23 @@ fn comment_value<T: std::str::FromStr>(text: &str, name: &str) -> Option<T> {
     comments.find_map(|line| line.parse::<toml::Table>().ok()?.get(name)?.as_str()?.parse().ok())
 }
 
+fn file_of_store(data: &Path) -> PathBuf {
+    let hidden = data.join(Credentials::HIDDEN_DATA).join(Credentials::FILE);
+    if hidden.exists() { hidden } else { data.join(Credentials::FILE) }
+}
+
 fn default_paths() -> Vec<PathBuf> {
-    let mut paths = vec![Path::new(Credentials::DATA).join(Credentials::FILE)];
+    let mut paths = vec![file_of_store(Path::new(Credentials::DATA))];
     let config = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).or_else(|| {
         let home = std::env::var_os("HOME").map(PathBuf::from);
         home.map(|home| home.join(".config"))
     });
     paths.extend(config.map(|config| config.join("cairn").join(Credentials::FILE)));
-    paths.extend(std::env::var_os("CAIRN_DATA").map(|dir| Path::new(&dir).join(Credentials::FILE)));
+    paths.extend(std::env::var_os("CAIRN_DATA").map(|dir| file_of_store(Path::new(&dir))));
     // The container image lists its data directories here, because CAIRN_DATA would override a settings file.
     let list = std::env::var_os("CAIRN_CREDENTIALS_DIRS");
     let directories = list.iter().flat_map(std::env::split_paths).filter(|dir| dir.is_absolute());
-    paths.extend(directories.map(|dir| dir.join(Credentials::FILE)));
+    paths.extend(directories.map(|dir| file_of_store(&dir)));
     paths
 }
 

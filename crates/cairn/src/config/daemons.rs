@@ -8,6 +8,7 @@ use super::{
     policy::{fitting_cluster_policy, fitting_policy},
     remote_volume::{self, RemoteVolumeSpec},
     section::{ArgExt, section},
+    store_path::store_directory,
     volume, volume_patterns,
 };
 use crate::{
@@ -118,6 +119,7 @@ impl ServerSettings {
                  (CAIRN_VOLUMES)"
             ));
         }
+        let data = store_directory(&data)?;
         section.volumes = volume_patterns::expand(&section.volumes)?;
         if section.volumes.is_empty() {
             let paths = (1..=DEFAULT_VOLUMES).map(|n| data.join(format!("volumes/{n}")));

@@ -14,12 +14,16 @@ use super::{
     process::{self, DaemonProcess},
     reload::VolumeReloader,
     replacement,
-    server_files::{apply_declarations, cluster_secret, has_node, reject_minio_data},
+    server_files::{apply_declarations, cluster_secret, has_node},
     stop::{ShutdownSignals, StopSignal},
     volumes,
     welcome::ReadyReport,
 };
-use crate::{apply::StartRun, config::ServerSettings, output::Output};
+use crate::{
+    apply::StartRun,
+    config::{ServerSettings, reject_minio_data},
+    output::Output,
+};
 use ::meta::{Node, Services};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};

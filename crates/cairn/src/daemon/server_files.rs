@@ -12,19 +12,6 @@ const EXTERNAL_SECRET: &str = "secret.external";
 /// An empty file that says that a new store's declarations could not be applied.
 const APPLY_FAILED: &str = "apply.failed";
 
-/// A compose file that is changed from MinIO still mounts MinIO's data, and an empty store beside it would look like
-/// a loss of that data.
-pub fn reject_minio_data(data: &Path) -> anyhow::Result<()> {
-    if data.join(".minio.sys").exists() && !data.join("meta/node.json").exists() {
-        return Err(usage!(
-            "{} has MinIO's data, which Cairn cannot read. Give Cairn an empty directory or \
-             volume, and copy the objects through S3, for example with `mc mirror`",
-            data.display()
-        ));
-    }
-    Ok(())
-}
-
 pub fn has_node(data: &DataDir) -> bool {
     data.path().join("meta/node.json").exists()
 }

@@ -127,7 +127,7 @@ pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
     if join_token.role != MachineRole::Gateway {
         check_listen_address(&command.listen, &join_token.addresses).await?;
     }
-    let data = DataDir::open(&command.data)?;
+    let data = DataDir::open(&crate::config::store_directory(&command.data)?)?;
     let (role, config, secret) =
         (join_token.role, data.path().join("cairn.toml"), data.path().join("secret"));
     if let Some(existing) =
