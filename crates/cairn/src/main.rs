@@ -2,7 +2,8 @@
 //!
 //! `arguments` defines the command line, `config` resolves the daemons' settings, `daemon` runs the server
 //! roles, `command` implements the client and operator commands, `output` does all printing, and `failure`
-//! maps errors to exit codes. `apply` brings a store to a declared state, for a command and for daemons.
+//! maps errors to exit codes. `apply` brings a store to a declared state, for a command and for daemons. `minio`
+//! translates MinIO's way of starting.
 #![forbid(unsafe_code)]
 
 mod apply;
@@ -15,17 +16,25 @@ mod failure;
 mod identity;
 #[cfg(test)]
 mod manual;
+mod minio;
 mod output;
 
 use arguments::{Cli, Command};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
 use config::{VariableUse, Variables};
 use failure::{ErrorReport, Exit};
+use minio::MinioArgs;
 use output::Output;
-use std::process::ExitCode;
+use std::{ffi::OsString, process::ExitCode};
 
 fn main() -> ExitCode {
-    let (cli, variables, notes) = match parse() {
+    let words: Vec<_> = std::env::args_os().collect();
+    let minio = match MinioArgs::if_called(&words) {
+        Ok(minio) => minio,
+        Err(error) => return handle_parse_error(&error).into(),
+    };
+    let words = minio.as_ref().map_or(words, MinioArgs::server_command);
+    let (cli, variables, notes) = match parse(&words) {
         Ok(parsed) => parsed,
         Err(error) => return handle_parse_error(&error).into(),
     };
@@ -36,7 +45,7 @@ fn main() -> ExitCode {
         .max_blocking_threads(disk::blocking_threads())
         .build();
     let result = runtime.map_err(anyhow::Error::from).and_then(|runtime| {
-        let result = runtime.block_on(run(cli, variables, output));
+        let result = runtime.block_on(run(cli, minio.as_ref(), variables, output));
         // Background work, such as a read of standard input, must not keep the process from exiting.
         runtime.shutdown_background();
         result
@@ -52,24 +61,32 @@ fn main() -> ExitCode {
 }
 
 /// Parses the command line, and returns notes about ambiguous values with it.
-fn parse() -> Result<(Cli, VariableUse, Vec<String>), clap::Error> {
+fn parse(words: &[OsString]) -> Result<(Cli, VariableUse, Vec<String>), clap::Error> {
     let variables = Variables::of_process();
     let command = arguments::with_help_layout(Cli::command());
-    let command = arguments::with_server_summary(command, std::env::args_os());
-    let matches = variables.clean(command.clone()).try_get_matches().map_err(|error| {
-        let Some(name) = variables.rejected(&command, &error) else { return error };
-        let text = error.render().to_string();
-        let text = output::printable_lines(text.trim_start_matches("error: "));
-        clap::Error::raw(error.kind(), format!("{name}: {text}"))
-    })?;
+    let command = arguments::with_server_summary(command, words.iter().cloned());
+    let matches =
+        variables.clean(command.clone()).try_get_matches_from(words).map_err(|error| {
+            let Some(name) = variables.rejected(&command, &error) else { return error };
+            let text = error.render().to_string();
+            let text = output::printable_lines(text.trim_start_matches("error: "));
+            clap::Error::raw(error.kind(), format!("{name}: {text}"))
+        })?;
     let notes = arguments::bare_number_notes(&matches);
     Ok((Cli::from_arg_matches(&matches)?, variables.used_by(&command, &matches), notes))
 }
 
-async fn run(cli: Cli, variables: VariableUse, output: Output) -> anyhow::Result<Exit> {
+async fn run(
+    cli: Cli,
+    minio: Option<&MinioArgs>,
+    variables: VariableUse,
+    output: Output,
+) -> anyhow::Result<Exit> {
     let Cli { global, command, .. } = cli;
     let ended = match command {
-        Command::Server(args) => daemon::server(&global, *args, &variables, output).await,
+        Command::Server(args) => {
+            Box::pin(daemon::server(&global, *args, minio, &variables, output)).await
+        }
         Command::Meta(args) => daemon::meta(&global, args, &variables, output).await,
         Command::Chunk(args) => daemon::chunk(&global, args, &variables, output).await,
         Command::Gateway(args) => {

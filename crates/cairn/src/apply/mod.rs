@@ -25,13 +25,15 @@ mod step;
 mod tests;
 mod variables;
 
-pub use declarations::Declarations;
+pub use declarations::{Declarations, DeclaredBucket};
 pub use file::read_file;
 pub use input::Environment;
 pub use planner::PlanOptions;
 pub use start::StartRun;
 pub use step::Step;
-pub use variables::{minio_warnings, read_variables};
+pub use variables::{
+    KeyVariables, PublicRead, VariableSource, default_bucket, minio_warnings, read_variables,
+};
 
 use anyhow::{Context, bail};
 use client::Client;

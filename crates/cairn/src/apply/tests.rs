@@ -1,5 +1,5 @@
 use super::{
-    Declarations, PlanOptions, bucket_config, minio_warnings,
+    Declarations, PlanOptions, VariableSource, bucket_config, minio_warnings,
     observed::{ObservedBucket, ObservedState},
     planner, read_file, read_variables,
 };
@@ -21,7 +21,7 @@ fn environment(pairs: &[(&str, &str)]) -> impl Fn(&str) -> Option<OsString> {
 }
 
 fn variables(pairs: &[(&str, &str)]) -> anyhow::Result<Declarations> {
-    read_variables(&environment(pairs))
+    read_variables(&environment(pairs), &VariableSource::default())
 }
 
 pub(super) fn parse(text: &str) -> anyhow::Result<Declarations> {

@@ -29,6 +29,38 @@ const MINIO_VARIABLES: [(&str, &str); 5] = [
     ("MINIO_DEFAULT_BUCKETS", BUCKETS),
 ];
 
+/// The names of the two variables that have an access key.
+#[derive(Clone, Copy)]
+pub struct KeyVariables {
+    pub id: &'static str,
+    pub secret: &'static str,
+}
+
+impl KeyVariables {
+    pub const CAIRN: Self = Self { id: ACCESS_KEY, secret: SECRET_KEY };
+}
+
+/// Where a start finds its key, and which buckets it declares besides those of `CAIRN_S3_BUCKETS`.
+pub struct VariableSource {
+    pub key: KeyVariables,
+    /// Of buckets with the same name, the first counts.
+    pub buckets: Vec<DeclaredBucket>,
+}
+
+impl Default for VariableSource {
+    fn default() -> Self {
+        Self { key: KeyVariables::CAIRN, buckets: Vec::new() }
+    }
+}
+
+/// What becomes of the statement that `NAME:public` stands for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum PublicRead {
+    Granted,
+    Removed,
+    Unchanged,
+}
+
 /// A warning for each of MinIO's variables that is set without its counterpart.
 pub fn minio_warnings(environment: Environment) -> Vec<String> {
     let unset = MINIO_VARIABLES.into_iter().filter(|(_, ours)| !is_set(environment, ours));
@@ -42,25 +74,26 @@ pub fn minio_warnings(environment: Environment) -> Vec<String> {
 }
 
 /// Reads and validates the variables.
-pub fn read_variables(environment: Environment) -> Result<Declarations> {
+pub fn read_variables(environment: Environment, source: &VariableSource) -> Result<Declarations> {
+    let key = source.key;
     let (mut declarations, mut problems) = (Declarations::default(), Problems::default());
     let account: AccountName = ACCOUNT.parse()?;
     // One empty half is a mistake, but two are what `${NAME:-}` gives for an optional pair.
     let is_present = |name| environment(name).is_some();
-    let has_one_half = is_present(ACCESS_KEY) != is_present(SECRET_KEY);
-    if is_set(environment, ACCESS_KEY) || is_set(environment, SECRET_KEY) || has_one_half {
-        let id = half_of_pair(environment, ACCESS_KEY, &mut problems);
-        let secret: Option<SecretKey> = half_of_pair(environment, SECRET_KEY, &mut problems);
+    let has_one_half = is_present(key.id) != is_present(key.secret);
+    if is_set(environment, key.id) || is_set(environment, key.secret) || has_one_half {
+        let id = half_of_pair(environment, key, key.id, &mut problems);
+        let secret: Option<SecretKey> = half_of_pair(environment, key, key.secret, &mut problems);
         if let Some((id, secret)) = id.zip(secret) {
             declarations.users.push(DeclaredUser {
-                origin: ACCESS_KEY.to_owned(),
+                origin: key.id.to_owned(),
                 name: UserName::new(Some(account.clone()), USER)?,
                 is_absent: false,
                 role: Some(Role::Admin),
                 // With this password, the same pair logs in to the console.
                 password: Some(secret.reveal().parse()?),
                 keys: vec![DeclaredKey {
-                    origin: ACCESS_KEY.to_owned(),
+                    origin: key.id.to_owned(),
                     id,
                     is_absent: false,
                     secret: Some(secret),
@@ -75,11 +108,16 @@ pub fn read_variables(environment: Environment) -> Result<Declarations> {
         && let Some(list) = problems.check(BUCKETS, input::variable(environment, BUCKETS))
     {
         for entry in cleaned(&list).split_terminator(',') {
-            declarations.buckets.extend(problems.check(BUCKETS, bucket(&account, entry.trim())));
+            declarations.buckets.extend(problems.check(BUCKETS, bucket(entry.trim())));
+        }
+    }
+    for bucket in &source.buckets {
+        if declarations.buckets.iter().all(|earlier| earlier.name != bucket.name) {
+            declarations.buckets.push(bucket.clone());
         }
     }
     if !declarations.is_empty() {
-        let origin = if declarations.users.is_empty() { BUCKETS } else { ACCESS_KEY }.to_owned();
+        let origin = if declarations.users.is_empty() { BUCKETS } else { key.id }.to_owned();
         declarations.accounts.push(DeclaredAccount {
             origin,
             name: account,
@@ -102,6 +140,7 @@ fn has_value(environment: Environment, name: &str) -> bool {
 /// Reads the access key ID or the secret key from the variable `name`, or from the file in `name_FILE`.
 fn half_of_pair<T: FromStr<Err = model::Error>>(
     environment: Environment,
+    key: KeyVariables,
     name: &str,
     problems: &mut Problems,
 ) -> Option<T> {
@@ -121,23 +160,27 @@ fn half_of_pair<T: FromStr<Err = model::Error>>(
         }
         (false, false) => (
             name,
-            Err(anyhow!("the variable is not set; a key needs {ACCESS_KEY} and {SECRET_KEY}")),
+            Err(anyhow!("the variable is not set; a key needs {} and {}", key.id, key.secret)),
         ),
     };
     problems.check(origin, text.and_then(|text| Ok(text.parse()?)))
 }
 
 /// Parses `NAME` or `NAME:public`.
-fn bucket(account: &AccountName, entry: &str) -> Result<DeclaredBucket> {
-    let (name, is_public) = match entry.split_once(':') {
-        None => (entry, false),
-        Some((name, "public")) => (name, true),
+fn bucket(entry: &str) -> Result<DeclaredBucket> {
+    match entry.split_once(':') {
+        None => default_bucket(BUCKETS, entry, PublicRead::Removed),
+        Some((name, "public")) => default_bucket(BUCKETS, name, PublicRead::Granted),
         Some(_) => bail!("{entry:?} must be NAME or NAME:public; separate buckets with commas"),
-    };
+    }
+}
+
+/// Declares a bucket in the account of the key.
+pub fn default_bucket(origin: &str, name: &str, public_read: PublicRead) -> Result<DeclaredBucket> {
     let mut bucket =
-        DeclaredBucket::new(BUCKETS.to_owned(), account.clone(), input::bucket_name(name)?);
-    bucket.removes_public_read = !is_public;
-    if is_public {
+        DeclaredBucket::new(origin.to_owned(), ACCOUNT.parse()?, input::bucket_name(name)?);
+    bucket.removes_public_read = public_read == PublicRead::Removed;
+    if public_read == PublicRead::Granted {
         let policy = bucket_config::public_read(&bucket)?;
         bucket.configs.insert(DocumentKind::Policy, Some(policy));
     }

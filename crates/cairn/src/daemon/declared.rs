@@ -2,7 +2,7 @@
 //! declarations that are not in effect.
 
 use crate::{
-    apply::{self, Declarations, PlanOptions, StartRun},
+    apply::{self, Declarations, KeyVariables, PlanOptions, StartRun, VariableSource},
     config::host_location,
     failure::{chain, usage},
     identity::now_micros,
@@ -36,6 +36,7 @@ pub struct Declared {
     all: Declarations,
     /// Only the access key of the variables, and its user.
     key_pair: Declarations,
+    pub key_variables: KeyVariables,
     /// The run that left declarations unapplied.
     unfinished: Mutex<Option<(StartRun, Outcome)>>,
     is_unfinished: Notify,
@@ -55,11 +56,9 @@ impl Declared {
         role: &'static str,
         file: Option<&Path>,
         environment: apply::Environment,
+        source: &VariableSource,
     ) -> anyhow::Result<Self> {
-        for warning in apply::minio_warnings(environment) {
-            tracing::warn!("{warning}");
-        }
-        let variables = apply::read_variables(environment)?;
+        let variables = apply::read_variables(environment, source)?;
         let key_pair = Declarations { users: variables.users.clone(), ..Default::default() };
         let all = match file {
             Some(file) => apply::read_file(file, environment)?.with_variables(variables)?,
@@ -71,6 +70,7 @@ impl Declared {
             file: file.map(|file| file.display().to_string()).unwrap_or_default(),
             all,
             key_pair,
+            key_variables: source.key,
             unfinished: Mutex::default(),
             is_unfinished: Notify::new(),
         })

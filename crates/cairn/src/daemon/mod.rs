@@ -37,8 +37,10 @@ pub use process::SECRET_GAUGE;
 pub use stop::unless_interrupted;
 
 use crate::{
+    apply::{VariableSource, minio_warnings},
     arguments::{ChunkArgs, CommonArgs, GatewayArgs, GlobalArgs, MetaArgs, ServerArgs},
     config::{self, SettingsFile, VariableUse},
+    minio::{MinioArgs, MinioStart, MinioVariables},
     output::Output,
 };
 use anyhow::Context;
@@ -82,32 +84,71 @@ fn load_declarations(
     role: &'static str,
     file: Option<&Path>,
     variables: &VariableUse,
+    minio: Option<&MinioStart>,
 ) -> anyhow::Result<Declared> {
     let referenced = RefCell::new(BTreeSet::new());
     let environment = |name: &str| {
         referenced.borrow_mut().insert(name.to_owned());
-        std::env::var_os(name)
+        let secret = minio.and_then(|minio| minio.variables.docker_secret(name));
+        secret.or_else(|| std::env::var_os(name))
     };
-    let declared = Declared::load(role, file, &environment);
+    let default = VariableSource::default();
+    let source = minio.map_or(&default, |minio| &minio.source);
+    let declared = Declared::load(role, file, &environment, source);
+    let warnings = match minio {
+        Some(minio) => Vec::from_iter(minio.variables.ignored_warning(&referenced.borrow())),
+        None => minio_warnings(&environment),
+    };
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
     warn_of_variables(variables, &referenced.borrow());
     declared
 }
 
-/// `cairn server`.
+fn load_server(
+    args: &ServerArgs,
+    file: SettingsFile,
+    variables: &VariableUse,
+) -> anyhow::Result<(config::ServerSettings, Declared)> {
+    let config = config::ServerSettings::new(args.clone(), file);
+    let apply = config.as_ref().ok().and_then(|config| config.apply.as_deref());
+    let declared = load_declarations("server", apply, variables, None);
+    Ok((config?, declared?))
+}
+
+/// Leaves the translated settings in `args`, for a reload.
+fn load_minio_server(
+    minio: &MinioArgs,
+    args: &mut ServerArgs,
+    file: SettingsFile,
+    variables: &VariableUse,
+) -> anyhow::Result<(config::ServerSettings, Declared)> {
+    let environment = MinioVariables::new(std::env::vars_os());
+    let mut start = MinioStart::translate(minio, environment, &file, args)?;
+    let config = config::ServerSettings::new(args.clone(), file);
+    let config = config.map_err(|error| start.variables.name_in(error))?;
+    start.add_directories(&config)?;
+    let declared = load_declarations("server", config.apply.as_deref(), variables, Some(&start))?;
+    start.write_runtime_files(&config);
+    Ok((config, declared))
+}
+
+/// `cairn server`, or `minio server`.
 pub async fn server(
     global: &GlobalArgs,
-    args: ServerArgs,
+    mut args: ServerArgs,
+    minio: Option<&MinioArgs>,
     variables: &VariableUse,
     output: Output,
 ) -> anyhow::Result<()> {
-    let log =
-        if crate::output::stderr_is_terminal() { QUIET_LOG_FILTER } else { DEFAULT_LOG_FILTER };
+    let is_quiet = crate::output::stderr_is_terminal() || minio.is_some_and(|minio| minio.quiet);
+    let log = if is_quiet { QUIET_LOG_FILTER } else { DEFAULT_LOG_FILTER };
     let (file, _log) = load_settings(global, &args.common, log)?;
-    let config = config::ServerSettings::new(args.clone(), file);
-    let apply = config.as_ref().ok().and_then(|config| config.apply.as_deref());
-    let declared = load_declarations("server", apply, variables);
-    let config = config?;
-    let declared = declared?;
+    let (config, declared) = match minio {
+        Some(minio) => load_minio_server(minio, &mut args, file, variables)?,
+        None => load_server(&args, file, variables)?,
+    };
     let reload = VolumeReloader::new(move || {
         Ok(config::ServerSettings::new(
             args.clone(),
@@ -162,6 +203,6 @@ pub async fn gateway(
     let (file, _log) = load_settings(global, &args.common, DEFAULT_LOG_FILTER)?;
     let config = config::GatewaySettings::new(args, file);
     let apply = config.as_ref().ok().and_then(|config| config.apply.as_deref());
-    let declared = load_declarations("gateway", apply, variables);
+    let declared = load_declarations("gateway", apply, variables, None);
     Box::pin(gateway::run(config?, declared?, output)).await
 }

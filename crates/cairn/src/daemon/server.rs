@@ -228,6 +228,7 @@ pub async fn run(
         }
         let mut ready = ReadyReport::new("server", address.clone(), data.path().to_path_buf());
         ready.declared_key = declared.access_key().map(str::to_owned);
+        ready.key_variables = declared.key_variables;
         ready.has_s3_key =
             endpoints.s3.is_some() && !has_peers && operator::ensure_s3_key(&client, &file).await;
         // Print the login URL only to a terminal: others may read a journal or a file.

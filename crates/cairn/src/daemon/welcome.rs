@@ -1,7 +1,7 @@
 //! The banner that a daemon prints once it is ready.
 
 use super::auto_upgrade::shell_quote;
-use crate::{config::DEFAULT_CONSOLE, output::Output};
+use crate::{apply::KeyVariables, config::DEFAULT_CONSOLE, output::Output};
 use serde::Serialize;
 use std::{
     io,
@@ -27,9 +27,11 @@ pub struct ReadyReport {
     /// Whether the credentials have an access key that works.
     #[serde(skip)]
     pub has_s3_key: bool,
-    /// The access key ID in `CAIRN_S3_ACCESS_KEY`.
+    /// The access key ID in the variables.
     #[serde(skip)]
     pub declared_key: Option<String>,
+    #[serde(skip)]
+    pub key_variables: KeyVariables,
     /// A single-use console login URL. It is created only for a terminal.
     #[serde(skip)]
     pub link: Option<String>,
@@ -89,6 +91,7 @@ impl ReadyReport {
             endpoints: GatewayUrls::default(),
             has_s3_key: false,
             declared_key: None,
+            key_variables: KeyVariables::CAIRN,
             link: None,
             data,
             credentials: None,
@@ -167,12 +170,11 @@ impl ReadyReport {
         let GatewayUrls { s3: Some(url), region, .. } = &self.endpoints else {
             return String::new();
         };
+        let declared =
+            format!("the key in {} and {}", self.key_variables.id, self.key_variables.secret);
         let (source, [id, secret]) =
             match (&self.declared_key, self.credentials.as_deref().map(shell_quote)) {
-                (Some(id), _) => (
-                    "the key in CAIRN_S3_ACCESS_KEY and CAIRN_S3_SECRET_KEY",
-                    [id.clone(), "...".to_owned()],
-                ),
+                (Some(id), _) => (declared.as_str(), [id.clone(), "...".to_owned()]),
                 (None, Some(file)) if self.has_s3_key => (
                     "the operator's access key and secret in credentials.toml",
                     ["access_key", "secret_key"]

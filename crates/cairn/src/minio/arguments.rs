@@ -1,0 +1,75 @@
+//! MinIO's command line.
+
+use clap::{Parser, Subcommand};
+use std::{
+    ffi::OsString,
+    path::{Path, PathBuf},
+};
+
+/// Cairn, started with MinIO's arguments and variables
+#[derive(Debug, Parser)]
+#[command(name = "cairn", bin_name = "minio", version, args_override_self = true)]
+#[command(after_help = "Other settings are the CAIRN_ variables of `cairn server --help`.")]
+pub struct MinioArgs {
+    /// Address of the S3 API [default: :9000]
+    #[arg(long, global = true, value_name = "[HOST]:PORT")]
+    pub(super) address: Option<String>,
+    /// Address of the web console [default: port 9001 on the host of the S3 API]
+    #[arg(long, global = true, value_name = "[HOST]:PORT")]
+    pub(super) console_address: Option<String>,
+    /// Directory with public.crt and private.key, for HTTPS [default: ~/.minio/certs]
+    #[arg(long, short = 'S', global = true, value_name = "DIR")]
+    pub(super) certs_dir: Option<PathBuf>,
+    /// Log only warnings and errors
+    #[arg(long, global = true)]
+    pub quiet: bool,
+    /// Print and log JSON
+    #[arg(long, global = true)]
+    json: bool,
+    #[command(subcommand)]
+    command: MinioCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum MinioCommand {
+    /// Run a single server, with the key in MINIO_ROOT_USER and MINIO_ROOT_PASSWORD
+    Server {
+        /// Data directory [default: /bitnami/minio/data if that is mounted, otherwise /data]
+        #[arg(value_name = "DIR")]
+        directories: Vec<String>,
+    },
+}
+
+impl MinioArgs {
+    /// Parses a command line if its program is named `minio`.
+    pub fn if_called(words: &[OsString]) -> Result<Option<Self>, clap::Error> {
+        let is_minio = words.first().is_some_and(|program| Path::new(program).ends_with("minio"));
+        is_minio
+            .then(|| Self::try_parse_from(words.iter().cloned().map(with_two_dashes)))
+            .transpose()
+    }
+
+    /// The command line of `cairn` that the translation completes.
+    pub fn server_command(&self) -> Vec<OsString> {
+        let mut words = vec!["cairn", "server"];
+        if self.json {
+            words.extend(["--json", "--log-format=json"]);
+        }
+        words.into_iter().map(OsString::from).collect()
+    }
+
+    pub(super) fn directories(&self) -> &[String] {
+        let MinioCommand::Server { directories } = &self.command;
+        directories
+    }
+}
+
+/// Go's programs accept `-address` for `--address`.
+fn with_two_dashes(word: OsString) -> OsString {
+    match word.to_str().and_then(|text| text.strip_prefix('-')) {
+        Some(name) if name.len() > 1 && name.starts_with(char::is_lowercase) => {
+            format!("--{name}").into()
+        }
+        _ => word,
+    }
+}

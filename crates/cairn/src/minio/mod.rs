@@ -1,0 +1,88 @@
+//! Under the name `minio`, the binary takes the arguments and variables of MinIO and of Bitnami's image, and translates
+//! them into the settings and declarations of `cairn server`.
+//!
+//! The precedence is MinIO's flag, `CAIRN_` variable, `MINIO_` variable, settings file, MinIO's default. Every refusal
+//! comes before the first write.
+
+mod arguments;
+mod buckets;
+mod directory;
+mod runtime_files;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod variables;
+
+pub use arguments::MinioArgs;
+pub use variables::MinioVariables;
+
+use crate::{
+    apply::VariableSource,
+    arguments::ServerArgs,
+    config::{ServerSettings, SettingsFile},
+};
+use directory::DataDirectory;
+use std::path::PathBuf;
+
+/// The image whose way of starting is used.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Image {
+    Minio,
+    /// No directory is given. Bitnami's scripts, which read its own variables, run only without a command.
+    Bitnami,
+}
+
+/// A translated start.
+pub struct MinioStart {
+    pub variables: MinioVariables,
+    pub source: VariableSource,
+    directory: DataDirectory,
+    certificate: Option<PathBuf>,
+}
+
+impl MinioStart {
+    /// Completes `args`, which has the values of the `CAIRN_` variables.
+    pub fn translate(
+        minio: &MinioArgs,
+        mut variables: MinioVariables,
+        file: &SettingsFile,
+        args: &mut ServerArgs,
+    ) -> anyhow::Result<Self> {
+        variables.reject_unsupported()?;
+        let named = directory::named(minio, &mut variables)?;
+        let image = if named.is_some() { Image::Minio } else { Image::Bitnami };
+        let path = named
+            .or(args.server.data.take())
+            .or_else(|| variables.read("MINIO_DATA_DIR").map(PathBuf::from))
+            .or_else(|| file.server.data.clone())
+            .unwrap_or_else(directory::of_container);
+        let directory = DataDirectory::inspect(path)?;
+        args.server.data = Some(directory.store.clone());
+        let key = variables.key()?;
+        settings::Translation { minio, image, variables: &mut variables, file, args }.run()?;
+        let buckets = buckets::of_variable(&mut variables, image)?;
+        let certificate = args.http.tls_cert.clone().or_else(|| file.gateway.tls_cert.clone());
+        Ok(Self { variables, source: VariableSource { key, buckets }, directory, certificate })
+    }
+
+    /// Declares a bucket for each empty directory beside the store.
+    pub fn add_directories(&mut self, config: &ServerSettings) -> anyhow::Result<()> {
+        let volumes = config.chunk.volumes.iter().map(|volume| volume.path.clone());
+        let files = [&self.certificate, &config.apply, &config.secret];
+        let in_use: Vec<_> = volumes.chain(files.into_iter().flatten().cloned()).collect();
+        self.source.buckets.extend(buckets::of_directories(&self.directory, &in_use)?);
+        Ok(())
+    }
+
+    /// Tells the commands in the same container where the store is.
+    pub fn write_runtime_files(&self, config: &ServerSettings) {
+        if let Err(error) = runtime_files::write(&self.directory.path, config) {
+            tracing::warn!(
+                %error,
+                "cannot write to {}: `cairn` and `mc` in this container know only the default \
+                 directory and port",
+                runtime_files::DIRECTORY
+            );
+        }
+    }
+}

@@ -1,0 +1,138 @@
+use super::{MinioArgs, MinioStart, MinioVariables, directory::choose};
+use crate::{
+    arguments::ServerArgs,
+    config::{ServerSettings, SettingsFile},
+};
+use std::{collections::BTreeSet, ffi::OsString, fs, path::Path};
+
+/// In commands and variables, `@` stands for the data directory.
+struct Case {
+    data: tempfile::TempDir,
+    file: SettingsFile,
+    args: ServerArgs,
+}
+
+impl Case {
+    /// An entry that ends with a slash is a directory.
+    fn new(entries: &[&str]) -> Self {
+        let data = tempfile::tempdir().unwrap();
+        for entry in entries {
+            let (directory, file) = entry.rsplit_once('/').unwrap();
+            fs::create_dir_all(data.path().join(directory)).unwrap();
+            if !file.is_empty() {
+                fs::write(data.path().join(entry), "").unwrap();
+            }
+        }
+        Self { data, file: SettingsFile::default(), args: ServerArgs::default() }
+    }
+
+    fn translate(&mut self, command: &str, variables: &str) -> anyhow::Result<MinioStart> {
+        let data = self.data.path().to_str().unwrap();
+        let expand = |word: &str| OsString::from(word.replace('@', data));
+        let words: Vec<_> = format!("/opt/bin/minio {command}").split(' ').map(expand).collect();
+        let variables = format!("HOME=@ MINIO_CERTS_DIR=@ MINIO_ROOT_USER=app {variables}");
+        let pairs = variables.split_whitespace().map(|pair| pair.split_once('=').unwrap());
+        let variables =
+            MinioVariables::new(pairs.map(|(name, value)| (expand(name), expand(value))));
+        let minio = MinioArgs::if_called(&words)?.unwrap();
+        MinioStart::translate(&minio, variables, &self.file, &mut self.args)
+    }
+
+    fn directory_buckets(&mut self) -> anyhow::Result<Vec<String>> {
+        let mut start = self.translate("server @", "")?;
+        start.add_directories(&ServerSettings::new(self.args.clone(), SettingsFile::default())?)?;
+        let mut names: Vec<_> = start.source.buckets.iter().map(|b| b.name.to_string()).collect();
+        names.sort();
+        Ok(names)
+    }
+}
+
+#[test]
+fn listeners_follow_flags_and_variables() {
+    let ports = "MINIO_DATA_DIR=@ MINIO_API_PORT_NUMBER=1 MINIO_CONSOLE_PORT_NUMBER=2";
+    for (command, variables, expected) in [
+        ("server @", ports, [":9000", ":9001"]),
+        ("server", ports, [":1", ":2"]),
+        ("--quiet server -address=:1 @ --console-address :2", "MINIO_ADDRESS=:3", [":1", ":2"]),
+        ("server", "MINIO_VOLUMES=@ MINIO_ADDRESS=[::1]:3", ["[::1]:3", "[::1]:9001"]),
+        ("server @ --address :9001", "", [":9001", "none"]),
+        ("server @ --console-address :2", "MINIO_BROWSER=\"Off\"", [":9000", "none"]),
+    ] {
+        let mut case = Case::new(&[]);
+        case.translate(command, variables).unwrap();
+        assert_eq!(case.args.server.data, Some(case.data.path().join(".cairn")));
+        let listeners = [case.args.s3.listen, case.args.http.console_listen];
+        assert_eq!(listeners.map(Option::unwrap), expected, "{command}");
+    }
+}
+
+#[test]
+fn own_settings_override_the_defaults_and_unused_variables_are_named() {
+    let mut case = Case::new(&[]);
+    case.args.s3.region = Some("own".to_owned());
+    case.args.s3.ignore_unknown_roles = Some(false);
+    case.file.s3.filter_bucket_list = Some(false);
+    case.file.s3.cors_origins = vec!["none".to_owned()];
+    let variables = "MINIO_REGION=other MINIO_DOMAIN=a,b MINIO_ACCESS_KEY=old MINIO_WORM=off \
+                     MINIO_IDENTITY_LDAP_SERVER_ADDR=";
+    let start = case.translate("server @", variables).unwrap();
+    let s3 = case.args.s3;
+    let switches = [s3.ignore_unknown_roles, s3.filter_bucket_list, s3.ignore_public_acls];
+    assert_eq!(switches, [Some(false), Some(false), Some(true)]);
+    assert_eq!(s3.domains, ["a", "b"]);
+    assert!(s3.cors_origins.is_empty());
+    let referenced = BTreeSet::from([start.source.key.id.to_owned()]);
+    assert_eq!(
+        start.variables.ignored_warning(&referenced).unwrap(),
+        "these variables are ignored: MINIO_ACCESS_KEY, MINIO_CERTS_DIR, MINIO_REGION, MINIO_WORM"
+    );
+}
+
+#[test]
+fn a_certificate_in_the_default_place_turns_https_on() {
+    let mut case = Case::new(&[".minio/certs/public.crt"]);
+    case.translate("server @", "").unwrap();
+    assert_eq!(case.args.http.tls_key, Some(case.data.path().join(".minio/certs/private.key")));
+}
+
+#[test]
+fn default_buckets_are_public_only_where_bitnami_would_publish_them() {
+    let variables = "MINIO_DATA_DIR=@ MINIO_DEFAULT_BUCKETS=aaa,bbb:public;ccc:download,ddd:none";
+    for (command, expected) in [("server", [false, true, true, false]), ("server @", [false; 4])] {
+        let buckets = Case::new(&[]).translate(command, variables).unwrap().source.buckets;
+        assert_eq!(Vec::from_iter(buckets.iter().map(|b| b.policy().is_some())), expected);
+        assert!(!buckets[0].removes_public_read);
+    }
+}
+
+#[test]
+fn only_empty_directories_become_buckets() {
+    let entries = ["meta/", "deep/er/.gitkeep", "lost+found/a", ".git/a", "No Name/a", "disk/a"];
+    let mut case = Case::new(&entries);
+    assert!(case.directory_buckets().unwrap_err().to_string().contains("has files"));
+    let volume = case.data.path().join("disk/new");
+    case.args.server.volumes.push(volume.to_str().unwrap().parse().unwrap());
+    assert_eq!(case.directory_buckets().unwrap(), ["deep", "meta"]);
+
+    let mut existing = Case::new(&[".cairn/meta/node.json", "full/a", "empty/"]);
+    assert_eq!(existing.directory_buckets().unwrap(), ["empty"]);
+}
+
+#[test]
+fn a_store_of_cairn_server_is_used_where_it_is() {
+    let mut case = Case::new(&["meta/node.json", "backups/"]);
+    assert!(case.directory_buckets().unwrap().is_empty());
+    assert_eq!(case.args.server.data.as_deref(), Some(case.data.path()));
+}
+
+#[test]
+fn without_a_directory_data_wins_over_a_mount() {
+    let case = Case::new(&["used/.cairn/meta/node.json"]);
+    let used = case.data.path().join("used");
+    let [first, second] = ["/absent/minio/data", "/absent-data"].map(Path::new);
+    let mounts = |point: &str| format!("1 0 0:1 / / rw\n2 1 0:2 /volume {point} rw\n");
+    assert_eq!(choose(&[first, second], &mounts("/absent")), Some(first));
+    assert_eq!(choose(&[first, second], &mounts("/absent-data")), Some(second));
+    assert_eq!(choose(&[first, second], &mounts("/other")), None);
+    assert_eq!(choose(&[first, used.as_path()], &mounts("/absent")), Some(used.as_path()));
+}
