@@ -1,0 +1,130 @@
+"""The binary under the name `minio`. tests/containers runs whole compose files."""
+
+import json
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import boto3  # type: ignore[import-untyped]
+import pytest
+
+from support.build import binary
+from support.daemon import ANY_PORT, Daemon
+from support.http import Http
+from support.temporary import in_memory
+
+SECRET = "first-secret"
+KEY = {"MINIO_ROOT_USER": "app", "MINIO_ROOT_PASSWORD": SECRET}
+SETTINGS = {"CAIRN_LISTEN": ANY_PORT, "CAIRN_PARTITIONS": "1", "MINIO_ADDRESS": ANY_PORT, "HOME": "."}
+
+
+@pytest.fixture
+def home() -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(dir=in_memory()) as directory:
+        for name in ("minio", "cairn"):
+            Path(directory, name).symlink_to(binary())
+        yield Path(directory)
+
+
+def serve(home: Path, command: str, variables: dict[str, str]) -> Daemon:
+    program, *arguments = command.split()
+    return Daemon(str(home / program), str(home / "server"), *arguments, environment=SETTINGS | variables,
+                  directory=str(home))
+
+
+def client(server: Daemon) -> Any:
+    return boto3.client("s3", endpoint_url=server.ready()["s3"], region_name="us-east-1", aws_access_key_id="app",
+                        aws_secret_access_key=SECRET)
+
+
+def readable(server: Daemon) -> dict[str, bool]:
+    """Uploads with `public-read` to each bucket, and returns whether strangers can read the bucket's objects."""
+    s3 = client(server)
+    stranger = Http(server.ready()["s3"])
+    found = {}
+    for name in (bucket["Name"] for bucket in s3.list_buckets()["Buckets"]):
+        s3.put_object(Bucket=name, Key=str(server.process.pid), Body=b"data", ACL="public-read")
+        keys = [entry["Key"] for entry in s3.list_objects_v2(Bucket=name)["Contents"]]
+        statuses = {stranger.ask("GET", f"/{name}/{key}").status for key in keys}
+        assert statuses in ({200}, {403}), name
+        assert stranger.ask("GET", f"/{name}").status == 403, name
+        assert stranger.ask("PUT", f"/{name}/new", body=b"").status == 403, name
+        found[name] = statuses == {200}
+    return found
+
+
+def test_only_policies_publish_also_after_a_restart_and_with_cairn_server(home: Path) -> None:
+    for name in ("meta", "opened"):
+        (home / "data" / name).mkdir(parents=True)
+    bitnami = KEY | {"MINIO_DATA_DIR": "data", "MINIO_CERTS_DIR": "certs", "MINIO_UPDATE": "off", "MINIO_APP": "x",
+                     "MINIO_DEFAULT_BUCKETS": "plain,assets:public,closed:download"}
+    read = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::opened/*"}
+    expected = {"assets": True, "opened": True, "closed": False, "made": False, "meta": False, "plain": False}
+    with serve(home, "minio server", bitnami) as server:
+        s3 = client(server)
+        s3.create_bucket(Bucket="made", ACL="public-read-write")
+        s3.put_object(Bucket="made", Key="kept", Body=b"kept")
+        s3.put_bucket_policy(Bucket="opened", Policy=json.dumps({"Version": "2012-10-17", "Statement": [read]}))
+        s3.delete_bucket_policy(Bucket="closed")
+        assert readable(server) == expected
+        preflight = {"Origin": "http://app.test", "Access-Control-Request-Method": "PUT"}
+        for listener, is_allowed in (("s3", True), ("console", False)):
+            reply = Http(server.ready()[listener]).ask("OPTIONS", "/plain/key", preflight)
+            assert ("access-control-allow-origin" in reply.headers) == is_allowed
+        subprocess.run([home / "cairn", "bucket", "list"], env={"CAIRN_DATA": "data"}, cwd=home, check=True)
+    assert 'these variables are ignored: MINIO_APP, MINIO_UPDATE"' in server.log()
+    assert SECRET not in server.log()
+
+    with serve(home, "minio server", bitnami) as server:
+        assert readable(server) == expected
+
+    with serve(home, f"cairn server --data data --swift-listen none --s3-listen {ANY_PORT}", {}) as server:
+        assert client(server).get_object(Bucket="made", Key="kept")["Body"].read() == b"kept"
+        assert readable(server) == expected
+    assert sorted(path.name for path in (home / "data").iterdir()) == [".cairn", "meta", "opened"]
+
+
+def test_the_older_key_variables_work_from_a_file(home: Path) -> None:
+    (home / "password").write_text(SECRET + "\n")
+    variables = {"MINIO_ACCESS_KEY": "app", "MINIO_SECRET_KEY_FILE": "password", "MINIO_DEFAULT_BUCKETS": "own:public"}
+    with serve(home, f"minio server --console-address {ANY_PORT} new/data", variables) as server:
+        # MinIO's own image does not know Bitnami's variable, so there the bucket is private.
+        assert readable(server) == {"own": False}
+    assert "variables are ignored" not in server.log()
+
+
+@pytest.mark.parametrize(("arguments", "variables", "files", "cause", "remedy"), [
+    ("data", {}, "", "no default password", "MINIO_ROOT_PASSWORD: "),
+    ("data", {"MINIO_ROOT_USER": "app"}, "", "MINIO_ROOT_PASSWORD: the variable is not set", "a key needs"),
+    ("data", KEY | {"MINIO_ROOT_PASSWORD": "short"}, "", "MINIO_ROOT_PASSWORD", "8"),
+    ("data", KEY, ".minio.sys/format.json photos/cat/xl.meta", "MinIO's data", "cairn import"),
+    ("data", KEY, "photos/2026/cat.jpg", 'photos" has files', "mc mirror"),
+    ("data", KEY, "meta/node.json .cairn/meta/node.json", "two stores", "move one"),
+    ("http://127.0.0.1:0/data{1...4}", KEY, "", "several servers", "cluster.md"),
+    ("data{1...4}", KEY, "", "several directories", "CAIRN_VOLUMES"),
+    ("data", KEY | {"MINIO_VOLUMES": "other"}, "", "MINIO_VOLUMES", "Name one directory"),
+    ("data", KEY | {"MINIO_IDENTITY_LDAP_LOOKUP_BIND_PASSWORD": SECRET}, "", "MINIO_IDENTITY_LDAP_", "OpenID Connect"),
+    ("data", KEY | {"MINIO_KMS_AUTO_ENCRYPTION": "on"}, "", "MINIO_KMS_AUTO_ENCRYPTION", "default encryption"),
+    ("data", KEY | {"MINIO_API_ROOT_ACCESS": "off"}, "", "MINIO_API_ROOT_ACCESS", "cairn server"),
+    ("data", KEY | {"MINIO_SCHEME": "https"}, "", "MINIO_SCHEME", "public.crt"),
+    ("data", KEY | {"MINIO_DOMAIN": "s3.test:9000"}, "", "MINIO_DOMAIN", "without a port"),
+    ("data", KEY | {"MINIO_DEFAULT_BUCKETS": "one:open"}, "", "MINIO_DEFAULT_BUCKETS", "NAME:download"),
+    ("data --address 9000", KEY, "", "--address", "HOST:PORT"),
+])
+def test_bad_input_changes_nothing(home: Path, arguments: str, variables: dict[str, str], files: str, cause: str,
+                                   remedy: str) -> None:
+    for path in (home / "data" / name for name in files.split()):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch()
+
+    def snapshot() -> dict[Path, int]:
+        return {path: path.lstat().st_mtime_ns for path in home.rglob("*")}
+
+    before = snapshot()
+    done = subprocess.run([home / "minio", "server", *arguments.split()], env=SETTINGS | variables, cwd=home,
+                          capture_output=True, text=True, timeout=60)
+    assert done.returncode == 2 and cause in done.stderr and remedy in done.stderr, done.stderr
+    assert SECRET not in done.stderr
+    assert snapshot() == before
