@@ -71,7 +71,8 @@ serviceMonitor:
 
 # The longest time that a cluster's pod waits until it may stop. The pod then stops regardless. 0 turns the wait off.
 stopWaitSeconds: 900
-# The pause between two pods of a rolling update, in which DNS caches drop the old address.
+# The least pause between two pods of a rolling update, in which DNS caches drop the old address. Up to 60 seconds of it
+# also delay the readiness of a cluster's pod. More than 60 needs Kubernetes 1.34.
 minReadySeconds: 30
 
 # Cairn counts each pod as a host that fails alone. `required` keeps that true; `preferred` lets pods share a node.

@@ -96,6 +96,10 @@ class ControlPlane:
             return bool(self.call("GET", path_of("services/kubernetes", "default")))
         return False
 
+    def knows_min_ready_seconds(self) -> bool:
+        """Whether the rolling update of a parallel StatefulSet waits for `minReadySeconds`."""
+        return int(self.call("GET", "/version")["minor"].rstrip("+")) >= 34
+
     def call(self, method: str, path: str, body: Any = None) -> Any:
         media = "application/merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": media}

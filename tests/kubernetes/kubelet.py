@@ -34,6 +34,9 @@ class Pod:
         self.security = self.spec["securityContext"] | self.container["securityContext"]
         self.id = f"cairn-{self.metadata['uid']}"
         self.home = plane.home / self.id
+        self.started_at = 0.0
+        self.ready_at = 0.0
+        self.deleted_at = 0.0
         self.has_lost_power = False
         self.is_in_hook = False
         self.hook_status: int | None = None
@@ -129,6 +132,8 @@ class Pod:
         probe, failures = self.container[kind], 0
         ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
         url = f"http://{self.address}:{ports[probe['httpGet']['port']]}{probe['httpGet']['path']}"
+        while time.monotonic() < self.started_at + probe.get("initialDelaySeconds", 0):
+            yield None
         while True:
             due, failures = time.monotonic() + probe["periodSeconds"], failures + 1
             with contextlib.suppress(urllib3.exceptions.HTTPError), urllib3.PoolManager(retries=False) as http:
@@ -148,11 +153,13 @@ class Pod:
             has_started |= bool(is_alive)
             if has_started and next(readiness) == (not is_ready):
                 is_ready = not is_ready
+                self.ready_at = self.ready_at or time.monotonic()
                 self.report(is_ready)
             time.sleep(TICK)
 
     def terminate(self, process: subprocess.Popen[bytes]) -> None:
-        deadline = time.monotonic() + self.metadata["deletionGracePeriodSeconds"]
+        self.deleted_at = time.monotonic()
+        deadline = self.deleted_at + self.metadata["deletionGracePeriodSeconds"]
         if lifecycle := self.container.get("lifecycle"):
             hook, self.is_in_hook = self.spawn("exec", self.id, *lifecycle["preStop"]["exec"]["command"]), True
             while hook.poll() is None and time.monotonic() < deadline and not self.has_lost_power:
@@ -165,6 +172,7 @@ class Pod:
         with pod_namespace(self.id, self.address) as network:
             options = [f"--network=ns:{network}", *self.options()]
             process = self.spawn("run", *options, self.container["image"], *self.container["args"])
+            self.started_at = time.monotonic()
             try:
                 self.report(False)
                 self.supervise(process)

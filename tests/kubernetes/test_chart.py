@@ -67,6 +67,19 @@ def test_a_bad_value_is_refused(setting: str, cause: str) -> None:
         render("--set", setting)
 
 
+def test_the_delay_of_readiness_is_bounded() -> None:
+    def delay(*args: str) -> int:
+        (container,) = render(*args)["StatefulSet"]["spec"]["template"]["spec"]["containers"]
+        return int(container["readinessProbe"].get("initialDelaySeconds", 0))
+
+    long_pause = "--set=replicas=3,minReadySeconds=600"
+    assert delay("--kube-version=1.27.0", "--set=minReadySeconds=600") == 0
+    assert delay("--kube-version=1.27.0", "--set=replicas=3") == 30
+    assert delay("--kube-version=1.34.0-eks-1", long_pause) == 60
+    with pytest.raises(Refused, match="set minReadySeconds to at most 60"):
+        delay("--kube-version=1.33.4-eks-1", long_pause)
+
+
 def test_remotes_become_settings_and_secrets() -> None:
     remote = {"url": "https://b.example", "accounts": ["acme"], "mode": "mirror"}
     values = {"remotes": {"b": {**remote, "key_file": {"secretKeyRef": {"name": "site-b", "key": "b.toml"}}}}}

@@ -112,6 +112,24 @@ def test_a_single_server(kubelet: Kubelet) -> None:
         store.load.read_all()
 
 
+def test_a_rolling_update_pauses_for_dns_caches(kubelet: Kubelet) -> None:
+    pause = 15
+    store = Store(kubelet, "pause", volumes=1, replicas=3)
+    with kubelet.running(store.namespace):
+        store.roll_out()
+        second = kubelet.pod(1)
+        store.apply(minReadySeconds=pause, podAnnotations={"revision": "2"})
+        store.wait("the second pod is deleted", lambda: second.deleted_at)
+        first = kubelet.pod(2)
+        assert second.deleted_at - first.started_at >= pause
+        # A disruption budget counts only readiness.
+        assert first.ready_at - first.started_at >= pause
+        if kubelet.plane.knows_min_ready_seconds():
+            # Kubernetes stores whole seconds.
+            assert second.deleted_at - first.ready_at >= pause - 1
+        store.helm("uninstall", "cairn")
+
+
 def evict(store: Store, name: str) -> None:
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
     store.call("POST", f"pods/{name}/eviction", eviction)

@@ -1,6 +1,13 @@
 {{- $isCluster := gt (int .Values.replicas) 1 }}
 {{- $stopWait := ternary (int .Values.stopWaitSeconds) 0 $isCluster }}
 
+{{- /* The bound keeps a long pause from prolonging an outage of all pods. */}}
+{{- $pause := ternary (int .Values.minReadySeconds) 0 $isCluster }}
+{{- $readinessDelay := min $pause 60 }}
+{{- if and (gt $pause $readinessDelay) (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
+  {{- fail (printf "Kubernetes before 1.34 ignores a longer pause: set minReadySeconds to at most %d" $readinessDelay) }}
+{{- end }}
+
 {{- $claims := dict "data" .Values.data }}
 {{- range until (int .Values.volumes.count) }}
   {{- $_ := set $claims (print "volume" (add1 .)) $.Values.volumes }}
@@ -46,7 +53,7 @@ spec:
   # No pod of a cluster becomes ready alone.
   podManagementPolicy: Parallel
   {{- if $isCluster }}
-  minReadySeconds: {{ int .Values.minReadySeconds }}
+  minReadySeconds: {{ $pause }}
   {{- end }}
   selector:
     matchLabels:
@@ -118,6 +125,10 @@ spec:
           # An election fails this check on all pods at once, so the threshold outlasts one.
           readinessProbe:
             httpGet: {path: /health/ready, port: cluster}
+            {{- with $readinessDelay }}
+            # Drains ignore minReadySeconds, and so do the rolling updates of older Kubernetes releases.
+            initialDelaySeconds: {{ . }}
+            {{- end }}
             periodSeconds: 3
             timeoutSeconds: 3
             failureThreshold: 5
