@@ -8,6 +8,7 @@ name: cairn-cluster
 
 x-server: &server
   image: cairn
+  pull_policy: never
   command: server
   restart: unless-stopped
   stop_grace_period: 30s
@@ -30,6 +31,7 @@ services:
   # Creates the cluster secret on the first start.
   secret:
     image: cairn
+    pull_policy: never
     build: { context: .., dockerfile: deploy/Containerfile }
     command: secret new /cluster/secret --if-missing
     healthcheck: { disable: true }

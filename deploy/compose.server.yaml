@@ -8,6 +8,7 @@ name: cairn-server
 services:
   cairn:
     image: cairn
+    pull_policy: never
     build: { context: .., dockerfile: deploy/Containerfile }
     hostname: cairn
     restart: unless-stopped

@@ -16,6 +16,7 @@ name: cairn
 
 x-node: &node
   image: cairn
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 30s
   healthcheck: { test: [CMD, cairn, ready], interval: 2s, timeout: 5s, start_period: 5m }
@@ -46,6 +47,7 @@ services:
   # Creates the cluster secret on the first start.
   secret:
     image: cairn
+    pull_policy: never
     build:
       context: ..
       dockerfile: deploy/Containerfile
@@ -56,6 +58,7 @@ services:
   # Creates the first operator and its credentials file on the first start.
   operator:
     image: cairn
+    pull_policy: never
     depends_on:
       meta1: { condition: service_healthy }
       meta2: { condition: service_healthy }
@@ -118,6 +121,7 @@ services:
   # The command line, once the cluster is up: docker compose run --rm cli ...
   cli:
     image: cairn
+    pull_policy: never
     profiles: [cli]
     healthcheck: { disable: true }
     environment:
