@@ -1648,6 +1648,24 @@ pub struct VersionEdit {
     #[prost(uint64, tag = "3")]
     pub other_writer_date: u64,
 }
+/// A writer's last change of one kind that a rewind cannot revert.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IrreversibleChange {
+    #[prost(string, tag = "1")]
+    pub writer: ::prost::alloc::string::String,
+    /// What the writer did, for people: a sentence without its subject.
+    #[prost(string, tag = "2")]
+    pub action: ::prost::alloc::string::String,
+    /// In microseconds since 1970.
+    #[prost(uint64, tag = "3")]
+    pub date: u64,
+    /// Absent if the change concerns no single object, or one outside the listing's prefix.
+    #[prost(string, optional, tag = "4")]
+    pub object: ::core::option::Option<::prost::alloc::string::String>,
+    /// Whether all that remains of the change is that versions are missing.
+    #[prost(bool, tag = "5")]
+    pub is_deletion: bool,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListObjectsResponse {
     #[prost(message, repeated, tag = "1")]
@@ -1656,6 +1674,9 @@ pub struct ListObjectsResponse {
     pub next_marker: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(uint64, optional, tag = "3")]
     pub next_version: ::core::option::Option<u64>,
+    /// Those of the whole container, in a listing of versions with writers and without a delimiter.
+    #[prost(message, repeated, tag = "4")]
+    pub irreversible_changes: ::prost::alloc::vec::Vec<IrreversibleChange>,
 }
 /// A signed, temporary permission for the chunks of a blob on a volume. The client presents it to
 /// the chunk server.
