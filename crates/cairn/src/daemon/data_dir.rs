@@ -103,7 +103,12 @@ impl DataDir {
 }
 
 fn sync_parent(path: &Path) -> io::Result<()> {
-    path.parent().map_or(Ok(()), |parent| OsDisk.sync_dir(parent))
+    match path.parent().map_or(Ok(()), |parent| OsDisk.sync_dir(parent)) {
+        // A parent that is writable but not readable cannot be opened. On ext4, XFS and btrfs, a sync of the new
+        // directory also stores its name.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => OsDisk.sync_dir(path),
+        synced => synced,
+    }
 }
 
 /// Makes the calls of [`transport::write_private`], without its syncs.
