@@ -73,16 +73,26 @@ def test_only_policies_publish_also_after_a_restart_and_with_cairn_server(home: 
         for listener, is_allowed in (("s3", True), ("console", False)):
             reply = Http(server.ready()[listener]).ask("OPTIONS", "/plain/key", preflight)
             assert ("access-control-allow-origin" in reply.headers) == is_allowed
-        subprocess.run([home / "cairn", "bucket", "list"], env={"CAIRN_DATA": "data"}, cwd=home, check=True)
+        subprocess.run([home / "cairn", "bucket", "create", "cli"], env={"CAIRN_DATA": "data"}, cwd=home, check=True)
+        # This reserves the name, without which strangers cannot address the bucket.
+        s3.put_bucket_acl(Bucket="cli", ACL="private")
+        expected["cli"] = False
     assert 'these variables are ignored: MINIO_APP, MINIO_UPDATE"' in server.log()
     assert SECRET not in server.log()
 
     with serve(home, "minio server", bitnami) as server:
         assert readable(server) == expected
 
-    with serve(home, f"cairn server --data data --swift-listen none --s3-listen {ANY_PORT}", {}) as server:
+    ordinary = f"cairn server --data data --swift-listen none --s3-listen {ANY_PORT}"
+    with serve(home, ordinary, {}) as server:
         assert client(server).get_object(Bucket="made", Key="kept")["Body"].read() == b"kept"
         assert readable(server) == expected
+
+    with serve(home, ordinary, {"CAIRN_IGNORE_PUBLIC_ACLS": "false"}) as server:
+        s3 = client(server)
+        for entry in s3.list_objects_v2(Bucket="cli")["Contents"]:
+            s3.delete_object(Bucket="cli", Key=entry["Key"])
+        assert readable(server) == expected | {"cli": True}
     assert sorted(path.name for path in (home / "data").iterdir()) == [".cairn", "meta", "opened"]
 
 

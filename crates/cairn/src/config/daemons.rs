@@ -109,7 +109,8 @@ impl ServerSettings {
         let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
         let limits = args.transfer.over(args.common.limits.over(file.limits));
         let metadata = args.metadata.over(file.metadata);
-        let (gateway, s3) = (args.http.over(file.gateway), args.s3.over(file.s3));
+        let gateway = args.http.over(file.gateway);
+        let mut s3 = args.s3.over(file.s3);
 
         let data = section.data.unwrap_or_else(|| DEFAULT_DATA.into());
         let name = data.to_string_lossy();
@@ -119,7 +120,13 @@ impl ServerSettings {
                  (CAIRN_VOLUMES)"
             ));
         }
-        let data = store_directory(&data)?;
+        let store = store_directory(&data)?;
+        let was_created_as_minio = store != data;
+        if was_created_as_minio {
+            // The store's applications may send public-read, and not every bucket has IgnorePublicAcls.
+            s3.ignore_public_acls.get_or_insert(true);
+        }
+        let data = store;
         section.volumes = volume_patterns::expand(&section.volumes)?;
         if section.volumes.is_empty() {
             let paths = (1..=DEFAULT_VOLUMES).map(|n| data.join(format!("volumes/{n}")));
