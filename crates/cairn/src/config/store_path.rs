@@ -14,14 +14,17 @@ pub fn store_directory(data: &Path) -> anyhow::Result<PathBuf> {
     if hidden.symlink_metadata().is_err() {
         return Ok(data.to_owned());
     }
-    if is_store(data)? {
+    if !is_store(data)? {
+        return Ok(hidden);
+    }
+    if is_store(&hidden)? {
         return Err(usage!(
             "there are two stores, in {} and in {}: move one of them away",
             data.display(),
             hidden.display()
         ));
     }
-    Ok(hidden)
+    Ok(data.to_owned())
 }
 
 /// Whether a server has its files directly in this directory. A server may have volumes and no metadata.

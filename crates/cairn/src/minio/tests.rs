@@ -120,7 +120,7 @@ fn only_empty_directories_become_buckets() {
 
 #[test]
 fn a_store_of_cairn_server_is_used_where_it_is() {
-    let mut case = Case::new(&["meta/node.json", "backups/"]);
+    let mut case = Case::new(&["meta/node.json", "backups/", ".cairn/notes"]);
     assert!(case.directory_buckets().unwrap().is_empty());
     assert_eq!(case.args.server.data.as_deref(), Some(case.data.path()));
 }
