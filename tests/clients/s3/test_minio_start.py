@@ -122,6 +122,8 @@ def test_the_older_key_variables_work_from_a_file(home: Path) -> None:
     ("data", KEY | {"MINIO_DOMAIN": "s3.test:9000"}, "", "MINIO_DOMAIN", "without a port"),
     ("data", KEY | {"MINIO_DEFAULT_BUCKETS": "one:open"}, "", "MINIO_DEFAULT_BUCKETS", "NAME:download"),
     ("data --address 9000", KEY, "", "--address", "HOST:PORT"),
+    ("--anonymous data", KEY, "", "cannot hide names", "Remove --anonymous"),
+    ("data --ftp address=127.0.0.1:0", KEY, "", "no FTP", "rclone serve"),
 ])
 def test_bad_input_changes_nothing(home: Path, arguments: str, variables: dict[str, str], files: str, cause: str,
                                    remedy: str) -> None:

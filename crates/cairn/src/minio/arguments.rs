@@ -1,5 +1,6 @@
 //! MinIO's command line.
 
+use crate::failure::usage;
 use clap::{Parser, Subcommand};
 use std::{
     ffi::OsString,
@@ -21,11 +22,21 @@ pub struct MinioArgs {
     #[arg(long, short = 'S', global = true, value_name = "DIR")]
     pub(super) certs_dir: Option<PathBuf>,
     /// Log only warnings and errors
-    #[arg(long, global = true)]
+    #[arg(long, short, global = true)]
     pub quiet: bool,
     /// Print and log JSON
     #[arg(long, global = true)]
     json: bool,
+    #[arg(long, global = true, hide = true)]
+    anonymous: bool,
+    #[arg(long, global = true, hide = true)]
+    compat: bool,
+    #[arg(long, global = true, hide = true)]
+    no_compat: bool,
+    #[arg(long, global = true, hide = true)]
+    ftp: Option<String>,
+    #[arg(long, global = true, hide = true)]
+    sftp: Option<String>,
     #[command(subcommand)]
     command: MinioCommand,
 }
@@ -56,6 +67,28 @@ impl MinioArgs {
             words.extend(["--json", "--log-format=json"]);
         }
         words.into_iter().map(OsString::from).collect()
+    }
+
+    /// Refuses or warns of the flags that Cairn has no setting for.
+    pub(super) fn check_unsupported(&self) -> anyhow::Result<()> {
+        if self.anonymous {
+            return Err(usage!(
+                "Cairn cannot hide names and addresses in its log. Remove --anonymous, and restrict \
+                 who reads the log"
+            ));
+        }
+        if self.ftp.is_some() || self.sftp.is_some() {
+            return Err(usage!(
+                "Cairn has no FTP or SFTP server. Remove --ftp and --sftp, and run one in front of \
+                 S3, for example `rclone serve`"
+            ));
+        }
+        if self.compat || self.no_compat {
+            tracing::warn!(
+                "--compat and --no-compat are ignored: Cairn always computes S3's ETags"
+            );
+        }
+        Ok(())
     }
 
     pub(super) fn directories(&self) -> &[String] {

@@ -48,6 +48,7 @@ impl MinioStart {
         file: &SettingsFile,
         args: &mut ServerArgs,
     ) -> anyhow::Result<Self> {
+        minio.check_unsupported()?;
         variables.reject_unsupported()?;
         let named = directory::named(minio, &mut variables)?;
         let image = if named.is_some() { Image::Minio } else { Image::Bitnami };

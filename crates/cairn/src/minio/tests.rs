@@ -52,6 +52,7 @@ fn listeners_follow_flags_and_variables() {
     let ports = "MINIO_DATA_DIR=@ MINIO_API_PORT_NUMBER=1 MINIO_CONSOLE_PORT_NUMBER=2";
     for (command, variables, expected) in [
         ("server @", ports, [":9000", ":9001"]),
+        ("--compat server -q @", "", [":9000", ":9001"]),
         ("server", ports, [":1", ":2"]),
         ("--quiet server -address=:1 @ --console-address :2", "MINIO_ADDRESS=:3", [":1", ":2"]),
         ("server", "MINIO_VOLUMES=@ MINIO_ADDRESS=[::1]:3", ["[::1]:3", "[::1]:9001"]),
