@@ -1,6 +1,7 @@
 """The settings that give MinIO's defaults, each on and off."""
 
 import json
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -105,6 +106,15 @@ def test_only_the_configured_pair_is_the_operator(store: Store, is_on: bool) -> 
     store.cairn("user", "set", "default:s3-admin", "--key", "another key")
     assert not is_operator(ACCESS_KEY, "another key")
     store.cairn("user", "set", "default:s3-admin", "--key", SECRET_KEY)
+
+    # The last operator cannot be suspended.
+    store.cairn("user", "create", "second", "--role", "operator", "--key", "another key")
+    store.cairn("user", "set", "operator", "--disable")
+    try:
+        assert not is_operator(ACCESS_KEY, SECRET_KEY)
+    finally:
+        subprocess.run([store.binary, "user", "set", "operator", "--enable", "--meta", store.ready["address"],
+                        "--secret-file", Path(store.data, "secret")], env={}, check=True, timeout=120)
 
 
 def test_calls_that_only_publish_do_not_succeed_in_vain(store: Store, main: User, is_on: bool) -> None:

@@ -105,6 +105,14 @@ def test_the_older_key_variables_work_from_a_file(home: Path) -> None:
     assert "variables are ignored" not in server.log()
 
 
+def test_the_operator_login_needs_a_key_pair(home: Path) -> None:
+    command = f"server --data data --swift-listen none --s3-listen {ANY_PORT} --console-listen {ANY_PORT}"
+    done = subprocess.run([home / "cairn", *command.split()], env=SETTINGS | {"CAIRN_CONSOLE_KEY_IS_OPERATOR": "on"},
+                          cwd=home, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 2 and "needs a key pair: set CAIRN_S3_ACCESS_KEY" in done.stderr, done.stderr
+    assert not (home / "data").exists()
+
+
 @pytest.mark.parametrize(("arguments", "variables", "files", "cause", "remedy"), [
     ("data", {}, "", "no default password", "MINIO_ROOT_PASSWORD: "),
     ("data", {"MINIO_ROOT_USER": "app"}, "", "MINIO_ROOT_PASSWORD: the variable is not set", "a key needs"),
