@@ -3,14 +3,29 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from container import IMAGE, Container
+from compose import Compose, running
+from container import COMPAT_IMAGE, IMAGE, Container
 
-from support.image import build, podman, remove_containers
+from support.image import build, build_compat, podman, remove_containers
+from support.waiting import wait_until
 
 
 @pytest.fixture(scope="session", autouse=True)
 def built_image() -> None:
     build(Path(os.environ["CAIRN_STATIC_BIN"]), IMAGE)
+
+
+@pytest.fixture(scope="session")
+def compat_image() -> None:
+    build_compat(Path(os.environ["CAIRN_STATIC_BIN"]), COMPAT_IMAGE)
+
+
+@pytest.fixture
+def compose(tmp_path: Path) -> Iterator[Compose]:
+    engine = tmp_path / "socket"
+    with running("podman", "system", "service", "--time=0", f"unix://{engine}"):
+        wait_until("Podman listens", engine.exists)
+        yield Compose(f"unix://{engine}", tmp_path / "compose.yaml")
 
 
 @pytest.fixture(autouse=True)

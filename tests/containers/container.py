@@ -12,15 +12,19 @@ from support.image import ROOT, podman, run
 from support.waiting import expect, wait_until
 
 IMAGE = "cairn"
+COMPAT_IMAGE = "cairn-compat"
 ACCESS_KEY, SECRET_KEY, BUCKET = "app", secrets.token_hex(20), "uploads"
 VARIABLES = {"CAIRN_S3_ACCESS_KEY": ACCESS_KEY, "CAIRN_S3_SECRET_KEY": SECRET_KEY, "CAIRN_S3_BUCKETS": BUCKET}
 DECLARED = [f"--env={name}={value}" for name, value in VARIABLES.items()]
 
 
 class Bucket:
-    def __init__(self, url: str, access_key: str = ACCESS_KEY, secret_key: str = SECRET_KEY) -> None:
+    def __init__(
+        self, url: str, access_key: str = ACCESS_KEY, secret_key: str = SECRET_KEY, region: str = "us-east-1"
+    ) -> None:
+        self.url = url
         config = Config(max_pool_connections=64, retries={"mode": "legacy", "max_attempts": 10}, proxies={})
-        self.client = boto3.client("s3", "us-east-1", endpoint_url=url, aws_access_key_id=access_key,
+        self.client = boto3.client("s3", region, endpoint_url=url, aws_access_key_id=access_key,
                                    aws_secret_access_key=secret_key, config=config)
 
     def put(self, objects: dict[str, bytes]) -> None:
@@ -62,10 +66,10 @@ class Container:
         podman("rm", self.name)
 
 
-def start(*options: str, command: str = "") -> Container:
+def start(*options: str, command: str = "", image: str = IMAGE) -> Container:
     """Starts a container, and waits until it passes the image's health check."""
     ports = ["--publish=127.0.0.1::9000", "--publish=127.0.0.1::9001"]
-    container = Container(podman("run", "--detach", *ports, *options, IMAGE, *command.split()))
+    container = Container(podman("run", "--detach", *ports, *options, image, *command.split()))
     wait_until("the container is healthy", container.is_healthy)
     return container
 

@@ -4,73 +4,17 @@ import contextlib
 import json
 import re
 import socket
-import subprocess
-import threading
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from pathlib import Path
 
-import pytest
-from container import BUCKET, SECRET_KEY, VARIABLES, Bucket, Container, example, samples
+from compose import Compose, running, service
+from container import BUCKET, Bucket, example, samples
 
 from support.http import Http
-from support.image import ROOT, environment, podman, run
+from support.image import ROOT
 from support.waiting import wait_until
 
 HEALTH_PATHS = ["/health/ready", "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read"]
-
-
-@dataclass
-class Compose:
-    engine: str
-    file: Path
-
-    def load(self, text: str) -> None:
-        """Uses this file, but with free ports of 127.0.0.1."""
-        self.file.write_text(re.sub(r'"(?:127\.0\.0\.1:)?\d+:(\d+)"', r'"127.0.0.1::\1"', text))
-
-    def __call__(self, command: str) -> str:
-        variables = VARIABLES | {"DOCKER_HOST": self.engine, "S3_SECRET": SECRET_KEY}
-        options = ["--project-name", "test", "--file", str(self.file)]
-        done = threading.Event()
-
-        def check_health() -> None:
-            # Podman leaves the schedule of health checks to systemd, which may not run here.
-            while not done.wait(0.5):
-                for name in podman("ps", "--quiet", "--filter=health=starting", "--filter=health=unhealthy").split():
-                    run("podman", "healthcheck", "run", name, check=False)
-
-        with ThreadPoolExecutor() as pool:
-            pool.submit(check_health)
-            try:
-                return run("docker-compose", *options, *command.split(), check=True, **variables).stdout
-            finally:
-                done.set()
-
-    def up(self) -> None:
-        self("up --wait --no-build --pull never")
-
-
-def service(name: str) -> Container:
-    return Container(f"test-{name}-1")
-
-
-@contextlib.contextmanager
-def running(*command: str, descriptors: tuple[int, ...] = ()) -> Iterator[None]:
-    with subprocess.Popen(command, env=environment(), pass_fds=descriptors) as process:
-        try:
-            yield
-        finally:
-            process.terminate()
-
-
-@pytest.fixture
-def compose(tmp_path: Path) -> Iterator[Compose]:
-    engine = tmp_path / "socket"
-    with running("podman", "system", "service", "--time=0", f"unix://{engine}"):
-        wait_until("Podman listens", engine.exists)
-        yield Compose(f"unix://{engine}", tmp_path / "compose.yaml")
 
 
 @contextlib.contextmanager
@@ -85,9 +29,8 @@ def load_balancer(urls: list[str], file: Path) -> Iterator[str]:
 
 
 def test_a_file_for_minio_works_with_the_changes_of_the_manual(compose: Compose) -> None:
-    lines = example("replace-minio.md", "diff").splitlines(keepends=True)
     app = "  app: {image: cairn, command: 'ready minio:9000', profiles: [app]}\n"
-    compose.load("".join(line[1:] for line in lines if line[0] != "-").replace("services:\n", f"services:\n{app}"))
+    compose.load(example("replace-minio.md", "yaml").replace("services:\n", f"services:\n{app}"))
     compose.up()
     bucket = Bucket(service("minio").url())
     bucket.client.create_bucket(Bucket=BUCKET)

@@ -3,6 +3,7 @@
 import atexit
 import functools
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -12,6 +13,8 @@ ROOT = Path(__file__).resolve().parents[2]
 
 # The longest time of one command, in seconds.
 TIMEOUT = 300
+
+BUILD = ["build", "--format", "docker", "--pull=never", "--build-arg", "FROM=package"]
 
 # Podman's default limits exceed what a sandbox may grant, and its default managers need systemd.
 SETTINGS = """
@@ -83,13 +86,39 @@ def podman(*args: str) -> str:
     return run("podman", *args).stdout.strip()
 
 
+def architecture() -> str:
+    return run("dpkg", "--print-architecture").stdout.strip()
+
+
+@functools.cache
+def package(binary: Path) -> Path:
+    """The directory with the build contexts of both images."""
+    out = tempfile.mkdtemp(dir=environment()["HOME"])
+    contexts = Path(out, "static", architecture())
+    libraries = re.findall(r"(/\S+) \(0x", run("ldd", str(binary), check=False).stdout)
+    # deploy/package refuses a dynamic binary, so a static program holds its place.
+    static = "/sbin/ldconfig" if libraries else str(binary)
+    run(f"{ROOT}/deploy/package", "--static", architecture(), "--binary", static, "--out", out)
+    if libraries:
+        for context in ("image", "image-compat"):
+            run("strip", "-o", f"{contexts}/{context}/usr/local/bin/cairn", str(binary))
+        run("cp", "--parents", *libraries, f"{contexts}/image")
+    return contexts
+
+
 def build(binary: Path, tag: str) -> None:
-    """Builds the last stage of deploy/Containerfile around a static binary."""
-    architecture = run("dpkg", "--print-architecture").stdout.strip()
-    with tempfile.TemporaryDirectory(prefix="cairn-image-") as out:
-        run(f"{ROOT}/deploy/package", "--static", architecture, "--binary", str(binary), "--out", out)
-        podman("build", "--format", "docker", "--pull=never", "--build-arg", "FROM=package",
-               "--file", f"{ROOT}/deploy/Containerfile", "--tag", tag, f"{out}/static/{architecture}/image")
+    """Builds the last stage of deploy/Containerfile around a binary."""
+    podman(*BUILD, "--file", f"{ROOT}/deploy/Containerfile", "--tag", tag, f"{package(binary)}/image")
+
+
+def build_compat(binary: Path, tag: str) -> None:
+    """Builds the image localhost/base, and on it the last stage of deploy/Containerfile.compat."""
+    # apt may need the caller's proxy, and the cache must outlive this storage.
+    variables = {name: value for name, value in os.environ.items() if name.endswith("_proxy")}
+    variables["XDG_CACHE_HOME"] = os.environ.get("XDG_CACHE_HOME", f"{Path.home()}/.cache")
+    run(f"{ROOT}/deploy/compat/base", architecture(), "localhost/base", check=True, **variables)
+    podman(*BUILD, "--build-arg", "BASE=localhost/base", "--network=none",
+           "--file", f"{ROOT}/deploy/Containerfile.compat", "--tag", tag, f"{package(binary)}/image-compat")
 
 
 def compressed_bytes(tag: str) -> int:
