@@ -105,6 +105,8 @@ pub struct S3Config {
     pub filter_bucket_list: bool,
     /// Whether AssumeRole for a role that does not exist starts a session with the caller's own rights.
     pub ignore_unknown_roles: bool,
+    /// Whether the key `/a` names the object `a`.
+    pub strip_leading_slashes: bool,
     /// The webhooks that bucket notifications can use.
     pub webhooks: Vec<WebhookConfig>,
     /// The object stores that replication rules can use.
@@ -159,6 +161,7 @@ impl Default for S3Config {
             default_cors: None,
             filter_bucket_list: false,
             ignore_unknown_roles: false,
+            strip_leading_slashes: false,
             webhooks: Vec::new(),
             remotes: Vec::new(),
             replication: ReplicationTuning::default(),

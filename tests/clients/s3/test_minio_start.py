@@ -9,6 +9,7 @@ from typing import Any
 
 import boto3  # type: ignore[import-untyped]
 import pytest
+from urllib3 import encode_multipart_formdata
 
 from support.build import binary
 from support.daemon import ANY_PORT, Daemon
@@ -148,3 +149,33 @@ def test_bad_input_changes_nothing(home: Path, arguments: str, variables: dict[s
     assert done.returncode == 2 and cause in done.stderr and remedy in done.stderr, done.stderr
     assert SECRET not in done.stderr
     assert snapshot() == before
+
+
+def check_leading_slashes(s3: Any) -> None:
+    def keys() -> list[str]:
+        return [entry["Key"] for entry in s3.list_objects_v2(Bucket="files").get("Contents", [])]
+
+    statements = [{"Effect": effect, "Principal": "*", "Action": "s3:GetObject",
+                   "Resource": f"arn:aws:s3:::files/{path}"}
+                  for effect, path in (("Allow", "*"), ("Deny", "private/*"))]
+    s3.put_bucket_policy(Bucket="files", Policy=json.dumps({"Version": "2012-10-17", "Statement": statements}))
+    s3.put_object(Bucket="files", Key="/open", Body=b"data")
+    s3.copy_object(Bucket="files", Key="//private/copy", CopySource="files//open")
+    form = s3.generate_presigned_post("files", "/form")
+    body, content_type = encode_multipart_formdata(form["fields"] | {"file": ("name", b"data")})
+    stranger = Http(s3.meta.endpoint_url)
+    assert stranger.ask("POST", "/files", {"Content-Type": content_type}, body=body).status == 204
+    assert keys() == ["form", "open", "private/copy"]
+    assert stranger.ask("GET", "/files//open").status == 200
+    assert stranger.ask("GET", "/files///private/copy").status == 403
+    s3.delete_object(Bucket="files", Key="/open")
+    s3.delete_objects(Bucket="files", Delete={"Objects": [{"Key": "/form"}, {"Key": "/private/copy"}]})
+    assert keys() == []
+
+
+def test_keys_lose_leading_slashes_also_with_cairn_server(home: Path) -> None:
+    (home / "data/files").mkdir(parents=True)
+    with serve(home, f"minio server --console-address {ANY_PORT} data", KEY) as server:
+        check_leading_slashes(client(server))
+    with serve(home, f"cairn server --data data --swift-listen none --s3-listen {ANY_PORT}", {}) as server:
+        check_leading_slashes(client(server))

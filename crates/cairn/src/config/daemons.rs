@@ -126,6 +126,10 @@ impl ServerSettings {
             // The store's applications may send public-read, and not every bucket has IgnorePublicAcls.
             s3.ignore_public_acls.get_or_insert(true);
         }
+        if store.ends_with(client::Credentials::HIDDEN_DATA) {
+            // MinIO's applications may know their objects by keys with a leading slash.
+            s3.strip_leading_slashes.get_or_insert(true);
+        }
         let data = store;
         section.volumes = volume_patterns::expand(&section.volumes)?;
         if section.volumes.is_empty() {

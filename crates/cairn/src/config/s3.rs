@@ -79,6 +79,10 @@ section! {
         #[arg(long, value_name = "BOOL", variable = "CAIRN_IGNORE_UNKNOWN_ROLES", switch(),
               help_default = S3Config::default().ignore_unknown_roles)]
         ignore_unknown_roles: Option<bool>,
+        /// Remove leading slashes from the object keys of S3 requests
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_STRIP_LEADING_SLASHES", switch(),
+              help_default = S3Config::default().strip_leading_slashes)]
+        strip_leading_slashes: Option<bool>,
         /// Length of a day in lifecycle rules. For testing only: a shorter day deletes objects
         /// early
         #[arg(long, value_name = "TIME", variable = "CAIRN_LIFECYCLE_DAY",
@@ -121,6 +125,9 @@ impl S3Section {
             ignore_public_acls: self.ignore_public_acls.unwrap_or(default.ignore_public_acls),
             filter_bucket_list: self.filter_bucket_list.unwrap_or(default.filter_bucket_list),
             ignore_unknown_roles: self.ignore_unknown_roles.unwrap_or(default.ignore_unknown_roles),
+            strip_leading_slashes: self
+                .strip_leading_slashes
+                .unwrap_or(default.strip_leading_slashes),
             default_cors: self.default_cors()?,
             webhooks: self.webhooks()?,
             remotes: remote::resolve(&self.remote)?,

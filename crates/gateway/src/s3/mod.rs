@@ -24,6 +24,7 @@ mod form;
 mod grants;
 mod health;
 pub mod jobs;
+mod leading_slashes;
 mod listing;
 mod multipart;
 mod object;

@@ -204,6 +204,7 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
     if call.route.operation == Operation::PostObject {
         return Box::pin(form::post(call, resolved_bucket)).await;
     }
+    call.strip_leading_slashes()?;
     call.gateway.admit()?;
     if call.route.operation == Operation::Preflight
         && let Some(headers) = Box::pin(cors::default_preflight(call)).await?

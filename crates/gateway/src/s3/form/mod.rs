@@ -36,7 +36,7 @@ pub async fn post(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> 
     let raw = call.body.raw();
     let reader = PostFormReader::new(call.header("content-type")?.unwrap_or_default(), raw)?;
     let (fields, file) = reader.open().await?;
-    call.route.key = Some(fields.key()?);
+    call.route.key = Some(call.object_name(fields.key()?.as_str())?);
     let signature = fields.signature()?;
     let is_version_4 = signature.as_ref().is_some_and(UnverifiedSignature::is_version_4);
     (call.caller, _) = authenticate::verify(&call.gateway, signature, None).await?;

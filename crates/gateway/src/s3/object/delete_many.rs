@@ -21,7 +21,6 @@ use s3::{
     access::AccessRequest,
     object::deletion::{DeleteItem, DeleteObjectsBody},
     operation::Operation,
-    route::object_name,
     xml::{XmlWriter, lossy},
 };
 
@@ -100,7 +99,7 @@ async fn select_aliases(
     let (indexes, ids): (Vec<_>, Vec<_>) = (items.iter().enumerate())
         .filter_map(|(index, item)| {
             let id = item.version.filter(|id| may_be_alias(id))?;
-            Some((index, (object_name(item.key).ok()?, id.to_owned())))
+            Some((index, (call.object_name(item.key).ok()?, id.to_owned())))
         })
         .unzip();
     let versions = aliases.select_all(&ids).await?;
@@ -119,7 +118,7 @@ fn authorize_item(
     item: &DeleteItem<'_>,
     selected: Option<Which>,
 ) -> Result<DeleteTarget> {
-    let key = object_name(item.key)?;
+    let key = call.object_name(item.key)?;
     let which = selected.map_or_else(|| s3::version::parse(item.version), Ok)?;
     let action = Operation::DeleteObject.action(which != Which::Current);
     let request = call.access_request(bucket, action, Some(&key), None);
