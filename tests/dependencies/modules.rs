@@ -22,7 +22,7 @@ const LAYERS: [(&str, &str); 4] = [
     ),
     (
         "chunk",
-        "error < paths < identity < inspect < index < config < engine < volume < jobs < api < server",
+        "error < paths < identity < state_file < inspect < index < config < engine < volume < jobs < api < server",
     ),
 ];
 

@@ -1,8 +1,14 @@
 //! Determines what a volume's path contains, without changing anything.
 
-use crate::{VolumeOpenError, identity::VolumeIdentity, paths::VolumePaths, volume::format};
-use disk::{Disk, offload};
-use std::{io::ErrorKind, path::Path, sync::Arc};
+use crate::{
+    VolumeOpenError, identity::VolumeIdentity, paths::VolumePaths, state_file::VolumeStateFile,
+};
+use disk::{DirEntry, Disk, offload};
+use std::{
+    io::{self, ErrorKind},
+    path::Path,
+    sync::Arc,
+};
 
 /// The contents of a path.
 pub(crate) enum PathContents {
@@ -48,7 +54,7 @@ pub(crate) fn inspect_path_blocking(
     if entries.iter().all(|entry| disk::is_foreign(&entry.name)) {
         return Ok(PathContents::Empty);
     }
-    match format::is_interrupted(disk, &paths) {
+    match is_half_formatted(disk, &paths) {
         Ok(true) => Ok(PathContents::HalfFormatted),
         Ok(false) => Ok(PathContents::Foreign),
         Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(PathContents::Foreign),
@@ -72,4 +78,43 @@ pub(crate) fn is_mount_point(disk: &dyn Disk, path: &Path) -> bool {
         (Ok(own), Ok(above)) => own.is_none() || own != above,
         _ => false,
     }
+}
+
+/// Whether a directory has only what formatting writes before the identity. A volume that was ever open has a lock
+/// file, and so does not qualify.
+fn is_half_formatted(disk: &dyn Disk, paths: &VolumePaths) -> io::Result<bool> {
+    let unfinished =
+        [paths.identity(), paths.state_file()].map(|file| file.with_extension("json.tmp"));
+    let is_empty_dir = |path: &Path, entry: &DirEntry| -> io::Result<bool> {
+        Ok(entry.is_dir && has_only(disk, path, |_, _| Ok(false))?)
+    };
+    has_only(disk, paths.root(), |path, entry| {
+        if entry.is_dir && path == paths.chunks() {
+            has_only(disk, path, is_empty_dir)
+        } else if entry.is_dir && path == paths.temporaries() {
+            has_only(disk, path, |file, _| Ok(is_rename_probe(disk, file)))
+        } else if path == paths.state_file() {
+            Ok(VolumeStateFile::read(disk, path).is_some_and(|state| state.starts.len() == 1))
+        } else {
+            Ok(unfinished.iter().any(|file| file == path))
+        }
+    })
+}
+
+fn has_only(
+    disk: &dyn Disk,
+    dir: &Path,
+    is_expected: impl Fn(&Path, &DirEntry) -> io::Result<bool>,
+) -> io::Result<bool> {
+    for entry in disk.read_dir(dir)? {
+        if !disk::is_foreign(&entry.name) && !is_expected(&dir.join(&entry.name), &entry)? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+fn is_rename_probe(disk: &dyn Disk, file: &Path) -> bool {
+    let is_empty = || disk::read_file(disk, file, 0).is_ok();
+    VolumePaths::RENAME_PROBES.iter().any(|name| file.ends_with(name)) && is_empty()
 }

@@ -28,6 +28,7 @@ mod inspect;
 mod jobs;
 mod paths;
 pub mod server;
+mod state_file;
 pub mod volume;
 
 pub use api::{grpc, http};

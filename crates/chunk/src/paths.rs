@@ -11,6 +11,9 @@ pub struct VolumePaths {
 }
 
 impl VolumePaths {
+    /// The two names of the empty temporary file with which formatting tests renames.
+    pub(crate) const RENAME_PROBES: [&str; 2] = ["0", "1"];
+
     /// The hexadecimal digits in the names of a new volume's chunk directories. That gives 256 directories, with about
     /// 4,000 names each for a million chunks. More would not pay: each takes a disk block.
     pub const DIGITS: u8 = 2;

@@ -2,18 +2,17 @@
 //!
 //! - `format`: creates a volume; `open`: identifies and opens one; `startup` opens all of them concurrently.
 //! - `set`: the volumes that the server serves, and those that failed to open.
-//! - `state`: the state file; `generation`: fencing between the generations of a restored cluster.
+//! - `generation`: fencing between the generations of a restored cluster.
 //! - `verify`: verifies a whole chunk; `missing`: detects and reports lost chunk files.
 //! - `activity`: lets an unused disk sleep; `wipe`: erases a volume.
 
 mod activity;
-pub(crate) mod format;
+mod format;
 pub(crate) mod generation;
 mod missing;
 pub(crate) mod open;
 pub(crate) mod set;
 pub(crate) mod startup;
-pub(crate) mod state;
 pub(crate) mod verify;
 pub(crate) mod wipe;
 
@@ -26,11 +25,11 @@ use crate::{
     },
     identity::VolumeIdentity,
     paths::VolumePaths,
+    state_file::VolumeStateFile,
 };
 use disk::{Disk, DiskSpace, is_full, offload};
 use model::{ClusterId, Drive, Location, VolumeId};
 use parking_lot::{Mutex, RwLock};
-use state::VolumeStateFile;
 use std::{path::Path, sync::Arc, time::Duration};
 use tokio::time::timeout;
 use transport::{AccountTag, Budget, Permit, Tenant};

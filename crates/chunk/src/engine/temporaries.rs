@@ -1,14 +1,12 @@
 //! The directory of a volume's unfinished writes.
 
+use crate::paths::VolumePaths;
 use disk::{Disk, OpenMode};
 use model::ChunkName;
 use std::{io, path::Path};
 
 /// The file with which a full volume is tested for space.
 pub(crate) const PROBE: &str = "probe";
-
-/// The two names of the empty file of [`check_renames`].
-const RENAME_PROBES: [&str; 2] = ["0", "1"];
 
 /// Removes the unfinished writes. Returns the name of an entry that Cairn did not create, if there is one.
 pub(crate) fn clear(disk: &dyn Disk, dir: &Path) -> io::Result<Option<String>> {
@@ -29,7 +27,7 @@ pub(crate) fn clear(disk: &dyn Disk, dir: &Path) -> io::Result<Option<String>> {
 /// Tries the renames that a volume needs, so that an unsuitable file system fails before it holds data.
 pub(crate) fn check_renames(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     clear(disk, dir)?;
-    let [first, second] = RENAME_PROBES.map(|name| dir.join(name));
+    let [first, second] = VolumePaths::RENAME_PROBES.map(|name| dir.join(name));
     drop(disk.open(&first, OpenMode::CreateNew)?);
     disk.rename_new(&first, &second).map_err(|error| match error.kind() {
         io::ErrorKind::PermissionDenied | io::ErrorKind::Unsupported | io::ErrorKind::InvalidInput => {
@@ -47,10 +45,4 @@ pub(crate) fn check_renames(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         io::Error::new(error.kind(), format!("its file system cannot rename a file ({error})"))
     })?;
     disk.remove_file(&first)
-}
-
-/// Whether an interrupted [`check_renames`] may have left this file.
-pub(crate) fn is_rename_probe(disk: &dyn Disk, file: &Path) -> bool {
-    let is_empty = || disk::read_file(disk, file, 0).is_ok();
-    RENAME_PROBES.iter().any(|name| file.ends_with(name)) && is_empty()
 }

@@ -5,7 +5,8 @@
 use crate::{
     VolumeError,
     error::VerifyFailure,
-    volume::{Volume, set::VolumeSet, state::ScrubPass, verify::verify},
+    state_file::ScrubPass,
+    volume::{Volume, set::VolumeSet, verify::verify},
 };
 use model::{ChunkName, Error, ScrubStatus, Worker, WorkerSettings};
 use parking_lot::Mutex;

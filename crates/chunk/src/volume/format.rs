@@ -1,11 +1,13 @@
 //! Formats a directory as a volume. All functions block.
 //!
 //! The new names in the volume's directory share one sync, so a power loss may keep any subset of them. Without the
-//! identity, [`is_interrupted`] recognizes the rest. With the identity, [`complete`] restores the directories.
+//! identity, [`crate::inspect`] recognizes the rest. With the identity, [`complete`] restores the directories.
 
-use super::state::VolumeStateFile;
-use crate::{VolumeOpenError, engine::temporaries, identity::VolumeIdentity, paths::VolumePaths};
-use disk::{DirEntry, Disk};
+use crate::{
+    VolumeOpenError, engine::temporaries, identity::VolumeIdentity, paths::VolumePaths,
+    state_file::VolumeStateFile,
+};
+use disk::Disk;
 use std::{io, path::Path};
 
 /// Writes the identity last, because the identity makes the directory a volume.
@@ -56,38 +58,4 @@ fn remove_markers(disk: &dyn Disk, paths: &VolumePaths) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Whether a directory has only what formatting writes before the identity. A volume that was ever open has a lock
-/// file, and so does not qualify.
-pub(crate) fn is_interrupted(disk: &dyn Disk, paths: &VolumePaths) -> io::Result<bool> {
-    let unfinished =
-        [paths.identity(), paths.state_file()].map(|file| file.with_extension("json.tmp"));
-    let is_empty_dir = |path: &Path, entry: &DirEntry| -> io::Result<bool> {
-        Ok(entry.is_dir && has_only(disk, path, |_, _| Ok(false))?)
-    };
-    has_only(disk, paths.root(), |path, entry| {
-        if entry.is_dir && path == paths.chunks() {
-            has_only(disk, path, is_empty_dir)
-        } else if entry.is_dir && path == paths.temporaries() {
-            has_only(disk, path, |file, _| Ok(temporaries::is_rename_probe(disk, file)))
-        } else if path == paths.state_file() {
-            Ok(VolumeStateFile::read(disk, path).is_some_and(|state| state.starts.len() == 1))
-        } else {
-            Ok(unfinished.iter().any(|file| file == path))
-        }
-    })
-}
-
-fn has_only(
-    disk: &dyn Disk,
-    dir: &Path,
-    is_expected: impl Fn(&Path, &DirEntry) -> io::Result<bool>,
-) -> io::Result<bool> {
-    for entry in disk.read_dir(dir)? {
-        if !disk::is_foreign(&entry.name) && !is_expected(&dir.join(&entry.name), &entry)? {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }

@@ -1,6 +1,6 @@
 //! Identifies, formats, locks and opens one volume.
 
-use super::{Volume, format, state::VolumeStateFile};
+use super::{Volume, format};
 use crate::{
     ChunkDependencies, RemoteConfig, VolumeConfig, VolumeOpenError,
     engine::{
@@ -13,6 +13,7 @@ use crate::{
     identity::{KnownVolumes, VOLUME_FORMAT, VolumeIdentity},
     inspect::{PathContents, inspect_path},
     paths::VolumePaths,
+    state_file::VolumeStateFile,
 };
 use disk::offload;
 use model::{ClusterId, Drive};
