@@ -60,4 +60,4 @@ def test_the_admin_api_names_the_matching_command(main: User) -> None:
                 "set-user-or-group-policy": "iam user set", "info": "cluster status", "other": "user --help"}
     for call, command in commands.items():
         response = main.send("PUT", f"/minio/admin/v3/{call}", headers={"user-agent": "MinIO madmin-go/3"})
-        assert f"use `cairn {command}`" in response.text("Message")
+        assert f"use `cairn {command}" in response.text("Message")

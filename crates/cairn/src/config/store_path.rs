@@ -57,8 +57,8 @@ pub fn reject_minio_data(data: &Path) -> anyhow::Result<()> {
     if has_minio_data(data) && !is_store(&store_directory(data)?)? {
         return Err(usage!(
             "{} has MinIO's data, which Cairn cannot read and has not changed. Give Cairn an empty \
-             directory or a new volume. To keep the objects, run MinIO on the old one and copy \
-             them with `cairn import`: see install/move-from-minio.md in the manual",
+             directory or a new volume. To keep the objects, run MinIO on the old one and import \
+             them: see `cairn import --help`, and install/move-from-minio.md in the manual",
             data.display()
         ));
     }

@@ -28,7 +28,7 @@ const UNSUPPORTED: [Unsupported; 8] = [
     Unsupported {
         names: &["IDENTITY_"],
         feature: "logins through LDAP or another identity provider",
-        remedy: "create users with `cairn user create`, or set up OpenID Connect \
+        remedy: "create users with `cairn user create USER --role ROLE`, or set up OpenID Connect \
                  (use/single-sign-on.md in the manual)",
     },
     Unsupported {

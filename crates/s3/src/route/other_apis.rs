@@ -21,26 +21,44 @@ const APIS: [(&str, &str); 6] = [
 
 /// Words in the paths of MinIO's admin API, with the commands that do the same. The first match counts.
 const ADMIN_COMMANDS: [(&str, &str); 18] = [
-    ("service-account", "MinIO's admin API: use `cairn key create`, `list`, `set` or `delete`"),
+    (
+        "service-account",
+        "MinIO's admin API: use `cairn key create USER`, `list`, `set` or `delete`",
+    ),
     ("access-key", "MinIO's admin API: use `cairn key list`"),
     (
         "set-user-or-group-policy",
-        "MinIO's admin API: use `cairn iam user set` or `cairn iam group set`",
+        "MinIO's admin API: use `cairn iam user set NAME --attach POLICY` or `cairn iam group set NAME --attach POLICY`",
     ),
-    ("idp/builtin/policy/", "MinIO's admin API: use `cairn iam user set` or `cairn iam group set`"),
-    ("canned-polic", "MinIO's admin API: use `cairn iam policy put`, `list`, `show` or `delete`"),
-    ("group", "MinIO's admin API: use `cairn iam group create`, `list`, `show`, `set` or `delete`"),
-    ("user", "MinIO's admin API: use `cairn user create`, `list`, `show`, `set` or `delete`"),
-    ("quota", "MinIO's admin API: use `cairn bucket set --quota` or `cairn bucket show`"),
+    (
+        "idp/builtin/policy/",
+        "MinIO's admin API: use `cairn iam user set NAME --attach POLICY` or `cairn iam group set NAME --attach POLICY`",
+    ),
+    (
+        "canned-polic",
+        "MinIO's admin API: use `cairn iam policy put NAME FILE`, `list`, `show` or `delete`",
+    ),
+    (
+        "group",
+        "MinIO's admin API: use `cairn iam group create NAME`, `list`, `show`, `set` or `delete`",
+    ),
+    (
+        "user",
+        "MinIO's admin API: use `cairn user create USER --role ROLE`, `list`, `show`, `set` or `delete`",
+    ),
+    (
+        "quota",
+        "MinIO's admin API: use `cairn bucket set BUCKET --quota SIZE` or `cairn bucket show BUCKET`",
+    ),
     ("usage", "MinIO's admin API: use `cairn usage`"),
-    ("import-iam", "MinIO's admin API: use `cairn import`"),
+    ("import-iam", "MinIO's admin API: use `cairn import --help`"),
     ("heal", "MinIO's admin API: use `cairn cluster health`"),
     ("trace", "MinIO's admin API: use `cairn trace`"),
     ("rebalance", "MinIO's admin API: use `cairn rebalance`"),
-    ("decommission", "MinIO's admin API: use `cairn host drain`"),
-    ("replication", "MinIO's admin API: use `cairn replication`"),
-    ("remote-target", "MinIO's admin API: use `cairn remote`"),
-    ("kms", "MinIO's admin API: use `cairn kms`"),
+    ("decommission", "MinIO's admin API: use `cairn host drain HOST`"),
+    ("replication", "MinIO's admin API: use `cairn replication --help`"),
+    ("remote-target", "MinIO's admin API: use `cairn remote --help`"),
+    ("kms", "MinIO's admin API: use `cairn kms --help`"),
     ("info", "MinIO's admin API: use `cairn cluster status`"),
 ];
 
