@@ -125,8 +125,6 @@ impl ServerSettings {
         if was_created_as_minio {
             // The store's applications may send public-read, and not every bucket has IgnorePublicAcls.
             s3.ignore_public_acls.get_or_insert(true);
-        }
-        if store.ends_with(client::Credentials::HIDDEN_DATA) {
             // MinIO's applications may know their objects by keys with a leading slash.
             s3.strip_leading_slashes.get_or_insert(true);
         }

@@ -59,6 +59,10 @@ impl MinioStart {
             .unwrap_or_else(directory::of_container);
         let directory = DataDirectory::inspect(path)?;
         args.server.data = Some(directory.store.clone());
+        // A store that `cairn server` has created may have names with a leading slash.
+        if directory.store != directory.path && file.s3.strip_leading_slashes.is_none() {
+            args.s3.strip_leading_slashes.get_or_insert(true);
+        }
         let key = variables.key()?;
         settings::Translation { minio, image, variables: &mut variables, file, args }.run()?;
         let buckets = buckets::of_variable(&mut variables, image)?;
