@@ -9,6 +9,7 @@ from typing import Any
 
 import boto3  # type: ignore[import-untyped]
 import pytest
+from botocore.exceptions import ClientError  # type: ignore[import-untyped]
 from urllib3 import encode_multipart_formdata
 
 from support.build import binary
@@ -179,3 +180,27 @@ def test_keys_lose_leading_slashes_also_with_cairn_server(home: Path) -> None:
         check_leading_slashes(client(server))
     with serve(home, f"cairn server --data data --swift-listen none --s3-listen {ANY_PORT}", {}) as server:
         check_leading_slashes(client(server))
+
+
+def test_a_listed_key_with_a_leading_slash_never_reaches_another_object(home: Path) -> None:
+    (home / "data/files").mkdir(parents=True)
+    with serve(home, f"minio server --console-address {ANY_PORT} data", KEY) as server:
+        s3 = client(server)
+        s3.put_object(Bucket="files", Key="/")
+        s3.put_object(Bucket="files", Key="/a", Body=b"kept")
+        subprocess.run([home / "cairn", "object", "put", "files", "/a", "-"], input=b"other",
+                       env={"CAIRN_DATA": "data"}, cwd=home, check=True)
+        for call, arguments in ((s3.delete_object, {"Key": "/a"}), (s3.put_object, {"Key": "/a"}),
+                                (s3.delete_objects, {"Delete": {"Objects": [{"Key": "/a"}]}}),
+                                (s3.copy_object, {"Key": "copy", "CopySource": "files//a"})):
+            with pytest.raises(ClientError, match="ambiguous"):
+                call(Bucket="files", **arguments)
+        assert s3.get_object(Bucket="files", Key="a")["Body"].read() == b"kept"
+
+
+def test_an_ordinary_store_named_like_the_hidden_one_keeps_leading_slashes(home: Path) -> None:
+    variables = {"CAIRN_S3_ACCESS_KEY": "app", "CAIRN_S3_SECRET_KEY": SECRET, "CAIRN_S3_BUCKETS": "files"}
+    with serve(home, f"cairn server --data .cairn --swift-listen none --s3-listen {ANY_PORT}", variables) as server:
+        s3 = client(server)
+        s3.put_object(Bucket="files", Key="/a")
+        assert s3.list_objects_v2(Bucket="files")["Contents"][0]["Key"] == "/a"

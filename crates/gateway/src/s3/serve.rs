@@ -204,7 +204,6 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
     if call.route.operation == Operation::PostObject {
         return Box::pin(form::post(call, resolved_bucket)).await;
     }
-    call.strip_leading_slashes()?;
     call.gateway.admit()?;
     if call.route.operation == Operation::Preflight
         && let Some(headers) = Box::pin(cors::default_preflight(call)).await?
@@ -237,6 +236,9 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
         progress.set_owner(bucket.account());
     }
     call.expect_owner(bucket, "x-amz-expected-bucket-owner")?;
+    if call.gateway.config.s3.strip_leading_slashes {
+        call.strip_leading_slashes(bucket).await?;
+    }
     rate_limit::throttle(call, bucket).await?;
     if is_listing(call.route.operation) {
         call.gateway.reserve(Some(bucket.account()), LISTING_BYTES).await?;

@@ -36,7 +36,7 @@ pub async fn post(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> 
     let raw = call.body.raw();
     let reader = PostFormReader::new(call.header("content-type")?.unwrap_or_default(), raw)?;
     let (fields, file) = reader.open().await?;
-    call.route.key = Some(call.object_name(fields.key()?.as_str())?);
+    call.route.key = Some(fields.key()?);
     let signature = fields.signature()?;
     let is_version_4 = signature.as_ref().is_some_and(UnverifiedSignature::is_version_4);
     (call.caller, _) = authenticate::verify(&call.gateway, signature, None).await?;
@@ -50,6 +50,9 @@ pub async fn post(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> 
     let bucket = bucket_lookup::require(&call.gateway, &call.caller, &name).await?;
     let bucket = &*resolved_bucket.insert(bucket);
     call.expect_owner(bucket, "x-amz-expected-bucket-owner")?;
+    if call.gateway.config.s3.strip_leading_slashes {
+        call.strip_leading_slashes(bucket).await?;
+    }
     rate_limit::throttle(call, bucket).await?;
     let decoder =
         BodyDecoder::for_object(BodyFraming::Unsigned, &call.headers, allowed_lengths, None)?;

@@ -38,6 +38,9 @@ struct DeleteTarget {
 pub async fn delete_many(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let document = call.read_xml().await?;
     let DeleteObjectsBody { quiet, items } = DeleteObjectsBody::from_xml(&document)?;
+    if items.iter().any(|item| call.loses_slashes(item.key)) {
+        call.check_slashes_are_unambiguous(bucket).await?;
+    }
     let (mut access, mut targets) = (None, Vec::new());
     let mut outcomes = vec![Ok(Removal::default()); items.len()];
     let selected = select_aliases(call, bucket, &items).await?;
