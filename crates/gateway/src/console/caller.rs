@@ -46,6 +46,20 @@ impl ConsoleUser {
         }))
     }
 
+    /// Looks up the operator for a login of the configured key pair. `revision` is the later credential generation of
+    /// the pair's user and the operator, so a change of either ends the login.
+    pub async fn identify_pair(gateway: &Gateway, revision: u64) -> Result<Option<Self>, Error> {
+        let Some(pair) = &gateway.config.operator_pair else { return Ok(None) };
+        let user = gateway.principal_uncached(&IdentityName::of_user(&pair.user)).await?;
+        let operator = gateway.principal_uncached(&IdentityName::of_user(&pair.operator)).await?;
+        let Some((user, operator)) = user.zip(operator) else { return Ok(None) };
+        let latest = user.credential_generation.max(operator.credential_generation);
+        if latest != revision || user.identity.suspension.is_some() {
+            return Ok(None);
+        }
+        Self::identify(gateway, &pair.operator, operator.credential_generation, None).await
+    }
+
     /// The caller with its present policies; fails once the login has ended. Requests that handle many files call this
     /// for each.
     pub async fn current(&self, gateway: &Gateway) -> Result<S3Caller, Error> {

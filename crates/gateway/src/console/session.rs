@@ -52,8 +52,18 @@ pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
     let (gateway, session) = (&request.gateway, delegation.and_then(|login| login.session));
     let found = with_timeout(async {
         gateway.check_s3_level().await?;
-        let user = ConsoleUser::identify(gateway, &claims.user, claims.revision, session.as_ref());
-        Ok((Box::pin(user).await?, gateway.policies_bind().await?))
+        let user = if is_of_pair(&claims) {
+            Box::pin(ConsoleUser::identify_pair(gateway, claims.revision)).await?
+        } else {
+            Box::pin(ConsoleUser::identify(
+                gateway,
+                &claims.user,
+                claims.revision,
+                session.as_ref(),
+            ))
+            .await?
+        };
+        Ok((user, gateway.policies_bind().await?))
     });
     let (Some(user), bind) = found.await? else {
         request
@@ -109,6 +119,21 @@ pub async fn begin(request: &ConsoleRequest, user: User, link: &str) -> HandlerR
     set_cookie(request, &request.settings.keys.console.mint(&claims), SESSION_SECONDS, link)
         .await
         .map(Into::into)
+}
+
+/// Begins an operator's session for the `user` of the configured key pair.
+pub async fn begin_with_pair(
+    request: &ConsoleRequest,
+    user: User,
+    operator: &User,
+) -> HandlerResult {
+    let revision = user.revision.max(operator.revision);
+    begin(request, User { role: Role::Operator, revision, ..user }, "./").await
+}
+
+/// A user of an account cannot be an operator, so only [`begin_with_pair`] signs such claims.
+fn is_of_pair(claims: &Claims) -> bool {
+    claims.role == Role::Operator && claims.user.account().is_some()
 }
 
 /// Sets the cookie of a role's session, and redirects to the first page.

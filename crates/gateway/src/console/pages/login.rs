@@ -88,7 +88,10 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
     match user.await {
         Ok(Ok(user)) => {
             let operator = with_timeout(Box::pin(operator_of_pair(request, &user, &key))).await?;
-            session::begin(request, operator.unwrap_or(user), "./").await
+            match operator {
+                Some(operator) => session::begin_with_pair(request, user, &operator).await,
+                None => session::begin(request, user, "./").await,
+            }
         }
         Ok(Err(suspended)) => form(request, &sentence(&suspended.to_string())),
         Err(ConsoleError { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => {
