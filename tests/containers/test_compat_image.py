@@ -41,6 +41,12 @@ def test_bad_input_is_explained_and_changes_nothing(
     assert files() == before
 
 
+def test_a_service_without_volumes_stores_in_an_anonymous_one() -> None:
+    server = start(*KEY, image=COMPAT_IMAGE)
+    (mount,) = json.loads(podman("inspect", server.name))[0]["Mounts"]
+    assert Path(mount["Source"], ".cairn/meta/node.json").exists()
+
+
 def test_the_entry_point_chooses_the_program(tmp_path: Path) -> None:
     for name in ("minio", "cairn"):
         (tmp_path / name).write_text(f'#!/bin/sh\necho {name} "$@"\n')

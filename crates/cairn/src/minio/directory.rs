@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 
 const DEFAULT: &str = "/data";
 const BITNAMI: &str = "/bitnami/minio/data";
+/// Where compose files for the ordinary image mount their volume.
+const CAIRN: &str = "/var/lib/cairn";
 
 pub(super) struct DataDirectory {
     /// The directory that MinIO would use.
@@ -57,10 +59,32 @@ pub(super) fn named(minio: &MinioArgs, variables: &mut MinioVariables) -> Result
 }
 
 /// Bitnami's image has had two data directories. Data in the one that is not mounted would be lost with the container.
-pub(super) fn of_container() -> PathBuf {
+pub(super) fn of_container() -> Result<PathBuf> {
     let mountinfo = std::fs::read("/proc/self/mountinfo").unwrap_or_default();
     let candidates = [BITNAMI, DEFAULT].map(Path::new);
-    choose(&candidates, &String::from_utf8_lossy(&mountinfo)).unwrap_or(Path::new(DEFAULT)).into()
+    let mountinfo = String::from_utf8_lossy(&mountinfo);
+    let chosen = choose(&candidates, &mountinfo).unwrap_or(Path::new(DEFAULT));
+    reject_unused_mount(chosen, &mountinfo)?;
+    Ok(chosen.to_owned())
+}
+
+/// The image gives `/data` an anonymous volume, which must not take the place of one that the operator has mounted.
+pub(super) fn reject_unused_mount(chosen: &Path, mountinfo: &str) -> Result<()> {
+    let is_for_data =
+        |point: &&str| Path::new(BITNAMI).starts_with(point) || Path::new(point).starts_with(CAIRN);
+    if chosen == Path::new(DEFAULT)
+        && let Some(point) = mount_points(mountinfo).find(is_for_data)
+    {
+        return Err(usage!(
+            "{point} is mounted, but the store would be in {DEFAULT}: set MINIO_DATA_DIR to the \
+             directory of the store"
+        ));
+    }
+    Ok(())
+}
+
+fn mount_points(mountinfo: &str) -> impl Iterator<Item = &str> {
+    mountinfo.lines().filter_map(|line| line.split(' ').nth(4)).filter(|point| *point != "/")
 }
 
 /// The first candidate that has data, or else the first that is mounted.
@@ -68,10 +92,7 @@ pub(super) fn choose<'a>(candidates: &[&'a Path], mountinfo: &str) -> Option<&'a
     // A directory that cannot be read may have a store. Choosing it reports the error.
     let has_store =
         |path: &Path| store_directory(path).and_then(|store| is_store(&store)).unwrap_or(true);
-    let is_mounted = |path: &Path| {
-        let mut points = mountinfo.lines().filter_map(|line| line.split(' ').nth(4));
-        points.any(|point| point != "/" && path.starts_with(point))
-    };
+    let is_mounted = |path: &Path| mount_points(mountinfo).any(|point| path.starts_with(point));
     let with_store = candidates.iter().find(|path| has_store(path));
     with_store
         .or_else(|| candidates.iter().find(|path| has_minio_data(path)))

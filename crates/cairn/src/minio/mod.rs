@@ -56,7 +56,7 @@ impl MinioStart {
             .or(args.server.data.take())
             .or_else(|| variables.read("MINIO_DATA_DIR").map(PathBuf::from))
             .or_else(|| file.server.data.clone())
-            .unwrap_or_else(directory::of_container);
+            .map_or_else(directory::of_container, Ok)?;
         let directory = DataDirectory::inspect(path)?;
         args.server.data = Some(directory.store.clone());
         // A store that `cairn server` has created may have names with a leading slash.

@@ -1,4 +1,7 @@
-use super::{MinioArgs, MinioStart, MinioVariables, directory::choose};
+use super::{
+    MinioArgs, MinioStart, MinioVariables,
+    directory::{choose, reject_unused_mount},
+};
 use crate::{
     arguments::ServerArgs,
     config::{ServerSettings, SettingsFile},
@@ -136,4 +139,16 @@ fn without_a_directory_data_wins_over_a_mount() {
     assert_eq!(choose(&[first, second], &mounts("/absent-data")), Some(second));
     assert_eq!(choose(&[first, second], &mounts("/other")), None);
     assert_eq!(choose(&[first, used.as_path()], &mounts("/absent")), Some(used.as_path()));
+}
+
+#[test]
+fn the_default_directory_does_not_take_the_place_of_a_mount() {
+    let is_accepted = |chosen: &str, point: &str| {
+        let mounts = format!("1 0 0:1 / / rw\n2 1 0:2 /a /data rw\n3 1 0:2 /b {point} rw\n");
+        reject_unused_mount(Path::new(chosen), &mounts).is_ok()
+    };
+    assert!(is_accepted("/data", "/certs"));
+    assert!(is_accepted("/bitnami/minio/data", "/bitnami"));
+    assert!(!is_accepted("/data", "/bitnami"));
+    assert!(!is_accepted("/data", "/var/lib/cairn"));
 }
