@@ -59,7 +59,7 @@ def minio_images(compat_image: None) -> None:
         shutil.copy(shutil.which("mc") or "mc", context)
         for program in ("mc", "minio"):
             podman("build", "--network=none", f"--file={HERE}/Containerfile.minio", f"--target={program}",
-                   f"--tag=docker.io/minio/{program}", context)
+                   f"--tag=minio/{program}", context)
 
 
 def answers(url: str, path: str) -> bool:
