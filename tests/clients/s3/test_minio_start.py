@@ -178,7 +178,7 @@ def test_keys_lose_leading_slashes_also_with_cairn_server(home: Path) -> None:
     (home / "data/files").mkdir(parents=True)
     with serve(home, f"minio server --console-address {ANY_PORT} data", KEY) as server:
         check_leading_slashes(client(server))
-    with serve(home, f"cairn server --data data --swift-listen none --s3-listen {ANY_PORT}", {}) as server:
+    with serve(home, f"cairn server --data data/.cairn --swift-listen none --s3-listen {ANY_PORT}", {}) as server:
         check_leading_slashes(client(server))
 
 

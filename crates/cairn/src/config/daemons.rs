@@ -1,8 +1,8 @@
 //! The sections `[server]`, `[meta]` and `[chunk]`, and the complete settings of each daemon.
 
 use super::{
-    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, MetricsDetail,
-    SettingsFile, TimeSpan, Volume, VolumeSpec,
+    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, MINIO_MARKER,
+    MetricsDetail, SettingsFile, TimeSpan, Volume, VolumeSpec,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     policy::{fitting_cluster_policy, fitting_policy},
@@ -88,6 +88,8 @@ pub struct ServerSettings {
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
     pub address: ListenAddress,
+    /// Whether `minio server` has created the store, or is about to.
+    pub is_minio_store: bool,
     /// Empty unless the servers form their cluster by themselves.
     pub peers: Vec<String>,
     pub secret: Option<PathBuf>,
@@ -121,8 +123,8 @@ impl ServerSettings {
             ));
         }
         let store = store_directory(&data)?;
-        let was_created_as_minio = store != data;
-        if was_created_as_minio {
+        let is_minio_store = store.join(MINIO_MARKER).exists();
+        if is_minio_store {
             // The store's applications may send public-read, and not every bucket has IgnorePublicAcls.
             s3.ignore_public_acls.get_or_insert(true);
             // MinIO's applications may know their objects by keys with a leading slash.
@@ -145,6 +147,7 @@ impl ServerSettings {
         let policy = fitting(volumes.iter().filter(|volume| volume.class.is_none()).count());
         let swift = ListenAddress::new(section.swift_listen, None, DEFAULT_SWIFT_LISTEN);
         Ok(Self {
+            is_minio_store,
             tls,
             shutdown_timeout: limits.shutdown_timeout(),
             data,

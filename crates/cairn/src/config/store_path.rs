@@ -7,6 +7,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+/// The empty file that marks a store which `minio server` has created.
+pub const MINIO_MARKER: &str = "created-as-minio";
+
 /// The subdirectory in which `minio server` has created a store, or else `data` itself.
 pub fn store_directory(data: &Path) -> anyhow::Result<PathBuf> {
     let hidden = data.join(Credentials::HIDDEN_DATA);

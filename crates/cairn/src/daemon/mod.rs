@@ -127,7 +127,8 @@ fn load_minio_server(
     let environment = MinioVariables::new(std::env::vars_os());
     let mut start = MinioStart::translate(minio, environment, &file, args)?;
     let config = config::ServerSettings::new(args.clone(), file);
-    let config = config.map_err(|error| start.variables.name_in(error))?;
+    let mut config = config.map_err(|error| start.variables.name_in(error))?;
+    config.is_minio_store |= start.creates_store();
     start.add_directories(&config)?;
     let declared = load_declarations("server", config.apply.as_deref(), variables, Some(&start))?;
     start.write_runtime_files(&config);

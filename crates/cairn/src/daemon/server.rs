@@ -60,6 +60,9 @@ pub async fn run(
     if !has_started && config.metadata.join().is_empty() {
         data.check_private_files()?;
     }
+    if config.is_minio_store && !has_started {
+        data.mark_as_minio_store()?;
+    }
     let has_peers = !config.peers.is_empty();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let meta_dir = data.path().join("meta");

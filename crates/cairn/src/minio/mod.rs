@@ -59,8 +59,8 @@ impl MinioStart {
             .map_or_else(directory::of_container, Ok)?;
         let directory = DataDirectory::inspect(path)?;
         args.server.data = Some(directory.store.clone());
-        // A store that `cairn server` has created may have names with a leading slash.
-        if directory.store != directory.path && file.s3.strip_leading_slashes.is_none() {
+        // An existing store has this default only if `minio server` has created it.
+        if directory.is_new && file.s3.strip_leading_slashes.is_none() {
             args.s3.strip_leading_slashes.get_or_insert(true);
         }
         let key = variables.key()?;
@@ -68,6 +68,10 @@ impl MinioStart {
         let buckets = buckets::of_variable(&mut variables, image)?;
         let certificate = args.http.tls_cert.clone().or_else(|| file.gateway.tls_cert.clone());
         Ok(Self { variables, source: VariableSource { key, buckets }, directory, certificate })
+    }
+
+    pub fn creates_store(&self) -> bool {
+        self.directory.is_new
     }
 
     /// Declares a bucket for each empty directory beside the store.
