@@ -186,7 +186,7 @@ def test_a_listed_key_with_a_leading_slash_never_reaches_another_object(home: Pa
     (home / "data/files").mkdir(parents=True)
     with serve(home, f"minio server --console-address {ANY_PORT} data", KEY) as server:
         s3 = client(server)
-        s3.put_object(Bucket="files", Key="/")
+        s3.put_object(Bucket="files", Key="//")
         s3.put_object(Bucket="files", Key="/a", Body=b"kept")
         subprocess.run([home / "cairn", "object", "put", "files", "/a", "-"], input=b"other",
                        env={"CAIRN_DATA": "data"}, cwd=home, check=True)

@@ -20,14 +20,16 @@ const AMBIGUOUS: &str = "The key is ambiguous: this gateway removes leading slas
 impl S3Call {
     /// Whether this key of the request names an object without its leading slashes.
     pub fn loses_slashes(&self, key: &str) -> bool {
-        self.gateway.config.s3.strip_leading_slashes
-            && key.starts_with('/')
-            && key.bytes().any(|byte| byte != b'/')
+        self.gateway.config.s3.strip_leading_slashes && key.starts_with('/') && key != "/"
     }
 
     /// The name of the object that a key of this request refers to.
     pub fn object_name(&self, key: &str) -> Result<ObjectName> {
-        Ok(object_name(if self.loses_slashes(key) { key.trim_start_matches('/') } else { key })?)
+        if !self.loses_slashes(key) {
+            return Ok(object_name(key)?);
+        }
+        let stripped = key.trim_start_matches('/');
+        Ok(object_name(if stripped.is_empty() { "/" } else { stripped })?)
     }
 
     /// Fails if a name in the bucket has a leading slash, which other APIs allow. A client that lists `/a` and
