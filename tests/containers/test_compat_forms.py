@@ -137,6 +137,10 @@ def test_the_manual_changes_one_line_and_leads_to_the_ordinary_image(compose: Co
     bucket.put(objects := samples())
     bucket.client.put_object(Bucket=BUCKET, Key="before", Body=b"", ACL="public-read")
 
+    host = bucket.url.replace("//", f"//{ACCESS_KEY}:{SECRET_KEY}@")
+    admin = run("mc", "admin", "user", "add", "store", "new", "new-secret", MC_HOST_store=host, check=False)
+    assert admin.returncode and "cairn user create" in admin.stderr
+
     # The bucket must stay private even without the setting.
     for command in example("replace-minio.md", "sh").splitlines():
         compose(command.removeprefix("docker compose "))
