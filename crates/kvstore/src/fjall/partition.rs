@@ -91,11 +91,14 @@ impl PartitionStore {
 
     fn view(&self) -> PartitionSnapshot {
         let layers = self.layers.read();
+        // The engine's garbage collection takes the sequence number 0 for "no snapshot", and then overlooks other
+        // snapshots too. A snapshot with that number would see nothing anyway.
+        let database = &self.shared.database;
+        let keyspace = layers.keyspace.clone().filter(|_| database.visible_seqno() > 0);
         PartitionSnapshot {
             active: BufferSnapshot::take(&layers.active),
             sealed: layers.sealed.as_ref().map(BufferSnapshot::take),
-            keyspace: layers.keyspace.clone(),
-            snapshot: self.shared.database.snapshot(),
+            stored: keyspace.map(|keyspace| (keyspace, database.snapshot())),
         }
     }
 

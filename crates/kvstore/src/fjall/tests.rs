@@ -58,6 +58,27 @@ fn values_that_are_removed_before_a_sync_reach_no_file() {
 }
 
 #[test]
+fn a_snapshot_of_a_new_database_does_not_hide_later_snapshots_from_garbage_collection() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    let empty = store.snapshot();
+    // The engine visits its snapshots in the order of their hashes, so the test tries many.
+    for key in 1..=40 {
+        store.write(vec![large_insert(key), removal(key - 1)]).unwrap();
+        store.sync().unwrap();
+        let held = store.snapshot();
+        let mut later = Vec::new();
+        for _ in 0..4 {
+            store.write(vec![large_insert(255), removal(key)]).unwrap();
+            store.sync().unwrap();
+            later.push(store.snapshot());
+        }
+        assert_eq!(held.get(&[key]).unwrap(), large_insert(key).1);
+    }
+    assert_eq!(empty.range(Unbounded, Unbounded, false).count(), 0);
+}
+
+#[test]
 fn a_full_buffer_requests_a_sync_and_later_forces_one() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);

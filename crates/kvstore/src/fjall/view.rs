@@ -18,8 +18,8 @@ pub struct PartitionSnapshot {
     pub active: BufferSnapshot,
     /// The older buffer, while it is written to the keyspace.
     pub sealed: Option<BufferSnapshot>,
-    pub keyspace: Option<Keyspace>,
-    pub snapshot: Snapshot,
+    /// `None` if the engine has stored nothing yet.
+    pub stored: Option<(Keyspace, Snapshot)>,
 }
 
 impl PartitionSnapshot {
@@ -45,11 +45,12 @@ impl PartitionSnapshot {
     }
 
     fn keyspace_pairs(&self, range: bounds::KeyBounds, descending: bool) -> Pairs<'static> {
-        let Some(keyspace) = self.keyspace.clone() else {
+        let Some((keyspace, snapshot)) = &self.stored else {
             return Box::new(std::iter::empty());
         };
+        let keyspace = keyspace.clone();
         // The tree's iterator, unlike the snapshot's, does not stop the garbage collection of the whole database.
-        let mut pairs = keyspace.tree.range(range, self.snapshot.seqno(), None);
+        let mut pairs = keyspace.tree.range(range, snapshot.seqno(), None);
         let pairs = std::iter::from_fn(move || {
             // The files of a cleared keyspace are deleted with its last handle.
             let _files = &keyspace;
@@ -68,9 +69,9 @@ impl Read for PartitionSnapshot {
             return Ok(None);
         }
         let buffered = self.buffers().find_map(|buffer| buffer.get(key));
-        let value = match (buffered, &self.keyspace) {
+        let value = match (buffered, &self.stored) {
             (Some(value), _) => Ok(value),
-            (None, Some(keyspace)) => self.snapshot.get(keyspace, key),
+            (None, Some((keyspace, snapshot))) => snapshot.get(keyspace, key),
             (None, None) => Ok(None),
         };
         let value = value.map_err(|error| Error::engine("read", error))?;
