@@ -43,6 +43,9 @@ pub enum Error {
     /// A partition's name is empty or too long.
     #[error("{name:?} is not a valid name for a partition's store")]
     Name { name: String },
+    /// An [`Excerpt`](crate::Excerpt) cannot be recorded or decoded, or cannot answer a read.
+    #[error("the excerpt of a state store {fault}")]
+    Excerpt { fault: &'static str },
 }
 
 impl Error {

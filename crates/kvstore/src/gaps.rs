@@ -33,7 +33,7 @@ pub fn between(from: Bound<&[u8]>, to: Bound<&[u8]>) -> Option<KeyRange> {
     Some(start..end)
 }
 
-fn successor(key: &[u8]) -> Vec<u8> {
+pub(crate) fn successor(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
 }
 

@@ -13,6 +13,7 @@
 
 mod bounds;
 mod error;
+mod excerpt;
 mod fjall;
 pub mod gaps;
 mod memory;
@@ -20,6 +21,7 @@ mod memory;
 use std::ops::Bound;
 
 pub use error::Error;
+pub use excerpt::{Excerpt, MAX_EXCERPT_BYTES, Recorder};
 pub use fjall::{Config, FjallDatabase};
 pub use memory::MemoryStore;
 
