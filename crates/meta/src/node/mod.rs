@@ -7,6 +7,7 @@ mod activity;
 pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
 pub(crate) mod downloads;
+pub(crate) mod foreign;
 mod handover;
 pub(crate) mod key_checker;
 pub(crate) mod links;
@@ -115,6 +116,7 @@ pub struct NodeState {
     pub(crate) policies: PoliciesInUse,
     pub(crate) ledgers: QuotaLedgers,
     pub(crate) usage: usage::UsageState,
+    foreign: foreign::ForeignPartitions,
     pub(crate) vaults: vaults::VaultReports,
     pub(crate) links: links::LinkReports,
     activity: activity::NodeActivity,

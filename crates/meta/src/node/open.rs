@@ -112,6 +112,7 @@ impl Node {
                 backlog: InlineBacklog::default(),
                 ledgers: Default::default(),
                 usage: Default::default(),
+                foreign: Default::default(),
                 vaults: Default::default(),
                 links: Default::default(),
                 activity: Default::default(),

@@ -28,6 +28,11 @@ impl Node {
 
     /// By how many microseconds the log time of a partition is ahead of the cluster's time, at most.
     pub(crate) fn log_time_ahead(&self) -> u64 {
+        self.local_log_time_ahead().max(self.foreign_log_time_ahead())
+    }
+
+    /// As [`Self::log_time_ahead`], for this node's replicas.
+    pub(crate) fn local_log_time_ahead(&self) -> u64 {
         // A node whose own clock is ahead must not count that.
         let clock = self.now().min(self.time());
         let log_times = self.partitions.values().map(|partition| partition.time(clock));

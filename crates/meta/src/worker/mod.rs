@@ -33,7 +33,7 @@ mod suspects;
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    node::{Node, watchdog},
+    node::{Node, foreign, watchdog},
 };
 use model::{Error, PartitionId, Passes, Worker, WorkerId, level};
 use state::{AdvanceWorker, Command};
@@ -115,6 +115,7 @@ impl Node {
         workers.spawn_loop(members::succession::watch_for_broken_links);
         workers.spawn_loop(members::balance::run);
         workers.spawn_loop(gauges::run);
+        workers.spawn_loop(foreign::groups::run);
         workers.spawn_loop(job_gauges::run);
         workers.spawn_loop(health_gauges::run);
         workers.spawn_loop(space::gauges::run);

@@ -58,7 +58,7 @@ impl From<Option<Version>> for Which {
 }
 
 /// Selects the revision that a read returns.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lookup {
     /// The revision to return. A delete marker is returned if it is selected by its id.
     pub which: Which,

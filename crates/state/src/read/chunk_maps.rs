@@ -19,13 +19,14 @@ use model::{
     BlobId, ChunkName, DataKind, Extent, ExtentUse, Lock, LockedData, PolicyName, UploadId,
     VolumeId,
 };
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, ops::Bound};
 
 /// The kinds of records that have chunk maps, in the order of their keys.
 const KINDS: [RecordKind; 3] = [RecordKind::Head, RecordKind::Part, RecordKind::Pack];
 
 /// The last record that a scan has visited. The default is the start.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ChunkMapCursor(Vec<u8>);
 
 impl ChunkMapCursor {

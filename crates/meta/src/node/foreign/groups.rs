@@ -1,0 +1,94 @@
+//! Polls the nodes of the other sets for their partitions' leaders, repair queues and log times.
+
+use crate::node::Node;
+use futures::future::join_all;
+use model::{Error, PartitionId};
+use proto::v1;
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::timeout;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The last reports. Those of a silent set stay, as the state of a replica that is cut off does.
+#[derive(Default)]
+pub(super) struct ForeignReports {
+    groups: BTreeMap<PartitionId, ForeignGroup>,
+    /// In microseconds, as the partition's leader reported for its node.
+    log_time_ahead: BTreeMap<PartitionId, u64>,
+}
+
+/// A leader's report on a partition of another set.
+#[derive(Clone, Copy)]
+pub(crate) struct ForeignGroup {
+    term: u64,
+    pub(crate) leader: u64,
+    /// The length of the repair queue.
+    pub(crate) repairs: u64,
+    pub(crate) has_blobs: bool,
+}
+
+pub async fn run(node: Node) {
+    loop {
+        if let Err(error) = node.poll_other_sets().await {
+            tracing::debug!(%error, "cannot ask the other sets for their reports");
+        }
+        node.pause(POLL_INTERVAL).await;
+    }
+}
+
+impl Node {
+    /// The last report on a partition that is not [readable](Self::readable) here.
+    pub(crate) fn foreign_group(&self, id: PartitionId) -> Option<ForeignGroup> {
+        self.foreign.reports.lock().groups.get(&id).copied()
+    }
+
+    /// As [`Self::log_time_ahead`], for the partitions of the other sets.
+    pub(crate) fn foreign_log_time_ahead(&self) -> u64 {
+        self.foreign.reports.lock().log_time_ahead.values().copied().max().unwrap_or(0)
+    }
+
+    async fn poll_other_sets(&self) -> Result<(), Error> {
+        // No other set reports on a partition that has moved here.
+        self.foreign.reports.lock().log_time_ahead.retain(|id, _| self.readable(*id).is_none());
+        if !self.has_sets() {
+            return Ok(());
+        }
+        let layout = self.registry.layout()?;
+        let map = self.registry.logged_map()?;
+        let mut polls = Vec::new();
+        for node in &map.nodes {
+            if layout.set_of(node.id) != Some(self.set) {
+                polls.push(self.poll_node(self.admission.address(node.id.0, &node.address)));
+            }
+        }
+        join_all(polls).await;
+        Ok(())
+    }
+
+    async fn poll_node(&self, address: String) {
+        let Ok(mut peer) = self.peers.get(&address) else { return };
+        let Ok(Ok(response)) = timeout(REPORT_TIMEOUT, peer.get_groups(v1::Empty {})).await else {
+            return;
+        };
+        let report = response.into_inner();
+        let mut reports = self.foreign.reports.lock();
+        for group in &report.groups {
+            let id = PartitionId(group.partition);
+            let is_deposed = reports.groups.get(&id).is_some_and(|last| last.term > group.term);
+            let is_data_partition = (1..=self.config.partitions).contains(&id.0);
+            if !group.leads || is_deposed || !is_data_partition {
+                continue;
+            }
+            let reported = ForeignGroup {
+                term: group.term,
+                leader: report.node,
+                repairs: group.repairs,
+                has_blobs: group.has_blobs,
+            };
+            reports.groups.insert(id, reported);
+            reports.log_time_ahead.insert(id, report.log_time_ahead);
+            self.foreign.leaders.lock().insert(id, address.clone());
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! The reads that a node can request from another set, and the holder's side of them.
+
+use super::PartitionView;
+use crate::node::Node;
+use boxed::boxed;
+use futures::future::join_all;
+use kvstore::{MAX_EXCERPT_BYTES, Read, Recorder};
+use model::{
+    AccountName, BlobId, ChunkName, ContainerId, ContainerName, DocumentKind, Error, JobKind,
+    ListQuery, Lookup, ObjectName, PartitionId, UploadId, VolumeId,
+};
+use proto::v1::{self, read_partitions_response::View};
+use serde::{Deserialize, Serialize};
+use state::{
+    DeletionKey, Failure, Fatal,
+    read::{self, ChunkMapCursor},
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::time::timeout;
+
+/// The largest encoding of a request's reads.
+const MAX_READS_BYTES: usize = 1 << 20;
+
+/// More reads than this count as a scan.
+const MAX_LOOKUPS: usize = 32;
+
+/// Shorter than the caller's timeout, so that one partition without a quorum does not fail the others.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Calls of functions in `state::read`. The caller must repeat them with the same arguments.
+///
+/// Nodes exchange this type in postcard's encoding: add variants only at the end.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum PartitionRead {
+    /// `show_account` and `account_quota`.
+    Account(AccountName),
+    /// `account_usage`.
+    Usage(AccountName),
+    /// `claim` and `oldest_container`.
+    Name(ContainerName),
+    /// `find_container`, `show_container`, and `bucket_configuration` of every kind.
+    Bucket(ContainerId),
+    /// `show_object`.
+    Object(ContainerId, ObjectName, Lookup),
+    /// `list_parts` without parts, and `completed_version`.
+    Upload(ContainerId, ObjectName, UploadId),
+    /// `list_objects`.
+    Objects(ContainerId, ListQuery),
+    Recovery,
+    /// `list_containers`.
+    Listed(AccountName, ListQuery),
+    /// `find_containers`.
+    Containers(AccountName, Option<ContainerId>),
+    /// A partition that `from` lacks starts at 0.
+    DueJobs {
+        from: BTreeMap<PartitionId, u64>,
+        limit: usize,
+    },
+    Jobs {
+        after: Option<(ContainerId, JobKind)>,
+        limit: usize,
+    },
+    Replications {
+        after: Option<ContainerId>,
+        due_only: bool,
+        limit: usize,
+    },
+    Replicas {
+        after: Option<ContainerId>,
+        limit: usize,
+    },
+    BucketUsage(ContainerId),
+    BucketUsages(Option<ContainerId>),
+    ChunkMaps(ChunkMapCursor, usize),
+    DeletedBlobs(Option<DeletionKey>, usize),
+    /// `referenced_bytes`.
+    Referenced(ChunkName, VolumeId),
+    /// `find_metachunk`.
+    Metachunk(BlobId, u32),
+}
+
+impl PartitionRead {
+    fn run(&self, view: &dyn Read, partition: PartitionId, now: u64) -> Result<(), Fatal> {
+        match self {
+            Self::Account(name) => {
+                only_fatal(read::show_account(view, name))?;
+                only_fatal(read::account_quota(view, name))
+            }
+            Self::Usage(name) => only_fatal(read::account_usage(view, name)),
+            Self::Name(name) => {
+                only_fatal(read::claim(view, name))?;
+                only_fatal(read::oldest_container(view, name))
+            }
+            Self::Bucket(id) => {
+                for kind in DocumentKind::ALL {
+                    only_fatal(read::bucket_configuration(view, id, kind))?;
+                }
+                only_fatal(read::find_container(view, id))?;
+                only_fatal(read::show_container(view, id))
+            }
+            Self::Object(id, name, lookup) => {
+                only_fatal(read::show_object(view, id, name, *lookup))
+            }
+            Self::Upload(id, name, upload) => {
+                only_fatal(read::list_parts(view, id, name, upload, 0, 0))?;
+                only_fatal(read::completed_version(view, id, name, upload))
+            }
+            Self::Objects(id, query) => only_fatal(read::list_objects(view, id, query)),
+            Self::Recovery => only_fatal(read::recovery(view)),
+            Self::Listed(name, query) => only_fatal(read::list_containers(view, name, query)),
+            Self::Containers(name, after) => {
+                only_fatal(read::find_containers(view, Some(name), after.as_ref()))
+            }
+            Self::DueJobs { from, limit } => {
+                let from = from.get(&partition).copied().unwrap_or(0);
+                only_fatal(read::due_jobs(view, from, now, *limit))
+            }
+            Self::Jobs { after, limit } => only_fatal(read::jobs(view, *after, *limit)),
+            Self::Replications { after, due_only, limit } => {
+                only_fatal(read::replications(view, *after, now, *due_only, *limit))
+            }
+            Self::Replicas { after, limit } => only_fatal(read::replicas(view, *after, *limit)),
+            Self::BucketUsage(id) => only_fatal(read::bucket_usage(view, id)),
+            Self::BucketUsages(after) => only_fatal(read::bucket_usages(view, after.as_ref())),
+            Self::ChunkMaps(after, limit) => only_fatal(read::chunk_maps(view, after, *limit)),
+            Self::DeletedBlobs(after, limit) => {
+                only_fatal(read::deleted_blobs(view, *after, *limit))
+            }
+            Self::Referenced(chunk, volume) => {
+                only_fatal(read::referenced_bytes(view, chunk, *volume))
+            }
+            Self::Metachunk(blob, number) => only_fatal(read::find_metachunk(view, blob, *number)),
+        }
+    }
+
+    fn is_scan(&self) -> bool {
+        matches!(
+            self,
+            Self::Containers(..)
+                | Self::BucketUsages(_)
+                | Self::ChunkMaps(..)
+                | Self::DeletedBlobs(..)
+        )
+    }
+}
+
+/// The caller gets the result or the rejection by repeating the read.
+fn only_fatal<T>(result: Result<T, Failure>) -> Result<(), Fatal> {
+    match result {
+        Ok(_) | Err(Failure::Rejected(_)) => Ok(()),
+        Err(Failure::Fatal(fatal)) => Err(fatal),
+    }
+}
+
+/// Whether the reads need a blocking thread and a long timeout.
+pub(super) fn is_long(reads: &[PartitionRead]) -> bool {
+    reads.len() > MAX_LOOKUPS || reads.iter().any(PartitionRead::is_scan)
+}
+
+fn record(partition: &PartitionView, reads: &[PartitionRead]) -> Result<View, Error> {
+    let recorder = Recorder::new(&*partition.view);
+    for read in reads {
+        read.run(&recorder, partition.id, partition.time).map_err(|fatal| match fatal {
+            Fatal::Store(error) => Error::internal(error.to_string()),
+            other => Error::internal(other.to_string()),
+        })?;
+    }
+    Ok(View {
+        partition: partition.id.0,
+        excerpt: recorder.finish(),
+        time: partition.time,
+        level: partition.level,
+        clock_jump: partition.clock_jump(),
+    })
+}
+
+impl Node {
+    /// Serves `ReadPartitions`. Omits the partitions that this node cannot serve, or that do not fit in the response.
+    #[boxed]
+    pub(crate) async fn serve_reads(
+        &self,
+        request: v1::ReadPartitionsRequest,
+    ) -> Result<v1::ReadPartitionsResponse, Error> {
+        // The disk of a node that is not admitted may be rolled back, and a skewed clock would make jobs due.
+        if let Some(why) = self.unavailable_reason() {
+            return Err(Error::unavailable(why));
+        }
+        let has_too_many_partitions = request.partitions.len() > self.config.partitions as usize;
+        if has_too_many_partitions || request.reads.len() > MAX_READS_BYTES {
+            return Err(Error::invalid("the request has too many partitions or reads"));
+        }
+        let reads: Vec<PartitionRead> = postcard::from_bytes(&request.reads).map_err(|_| {
+            Error::invalid("cannot decode the reads: they may come from an incompatible release")
+        })?;
+        let reads = Arc::new(reads);
+        let mut pending = Vec::new();
+        for id in &request.partitions {
+            pending.push(self.view_to_serve(PartitionId(*id), request.confirmed));
+        }
+
+        let mut views: Vec<View> = Vec::new();
+        let mut bytes = 0;
+        let mut failure = None;
+        for partition in join_all(pending).await {
+            let Some(partition) = partition else { continue };
+            let recorded = if is_long(&reads) {
+                let _permit = self.long_reads.acquire().await;
+                let reads = reads.clone();
+                disk::offload(&*self.seams.disk, move || record(&partition, &reads)).await
+            } else {
+                record(&partition, &reads)
+            };
+            match recorded {
+                Ok(view) => {
+                    bytes += view.excerpt.len();
+                    if bytes > MAX_EXCERPT_BYTES && !views.is_empty() {
+                        break;
+                    }
+                    views.push(view);
+                }
+                Err(error) => failure = Some(error),
+            }
+        }
+        match failure {
+            Some(error) if views.is_empty() => Err(error),
+            _ => Ok(v1::ReadPartitionsResponse { views }),
+        }
+    }
+
+    async fn view_to_serve(&self, id: PartitionId, must_catch_up: bool) -> Option<PartitionView> {
+        let partition = self.partitions.get(&id)?;
+        if !partition.is_serving() || !partition.has_leader() {
+            return None;
+        }
+        if must_catch_up {
+            timeout(CATCH_UP_TIMEOUT, self.catch_up(partition)).await.ok()?.ok()?;
+        }
+        let view = PartitionView::of_replica(partition, self.now());
+        view.has_state().then_some(view)
+    }
+}
