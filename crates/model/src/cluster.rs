@@ -7,4 +7,5 @@ pub(crate) mod location;
 pub(crate) mod map;
 pub(crate) mod members;
 pub(crate) mod redundancy;
+pub(crate) mod sets;
 pub(crate) mod volume_status;

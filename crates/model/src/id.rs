@@ -159,6 +159,15 @@ number_id!(
     /// One of the 65,536 slots that container ids hash to. Each partition owns a range of slots.
     Slot, u16
 );
+number_id!(
+    /// A replica set: three or five metadata nodes that hold the same partitions.
+    SetId, u32
+);
+
+impl SetId {
+    /// The set with which a cluster begins. Only its nodes vote in the directory partition.
+    pub const FIRST: SetId = SetId(0);
+}
 
 impl PartitionId {
     /// The partition that holds the cluster map.

@@ -139,3 +139,6 @@ pub const WRITERS: u32 = 13;
 
 /// The feature level of stored remotes, account mirrors and fences, and from which a replica follows its source's settings.
 pub const SITES: u32 = 13;
+
+/// The feature level from which a cluster can have several replica sets, and move partitions between them.
+pub const SETS: u32 = 13;

@@ -44,6 +44,10 @@ pub use cluster::map::{
 };
 pub use cluster::members::{MAX_VOTERS, Member, MemberReport, Members, MembersReport};
 pub use cluster::redundancy::Encoding;
+pub use cluster::sets::{
+    Assignment, Holder, MAX_SETS, MoveReport, MoveSettings, MoveStage, PartitionMove, ReplicaSet,
+    SetChange, SetLayout, SetReport, SetsReport,
+};
 pub use cluster::volume_status::{Drive, SPIN_UP_TIME, ScrubStatus, Standing, Vitals};
 pub use data::bucket::{Claim, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
 pub use data::chunk::{ChunkName, Extent, Metachunk};
@@ -85,8 +89,8 @@ pub use iam::{
     PoliciesBind, PolicyVersion, Principal, Protocol, Session,
 };
 pub use id::{
-    BlobId, ClusterId, ContainerId, ContentId, Hash, JobId, NodeId, PartitionId, RequestId, Slot,
-    UploadId, Version, VolumeId, WriteId,
+    BlobId, ClusterId, ContainerId, ContentId, Hash, JobId, NodeId, PartitionId, RequestId, SetId,
+    Slot, UploadId, Version, VolumeId, WriteId,
 };
 pub use maintenance::census::{
     Census, Garbage, Load, Margin, PartitionReport, PolicyCount, ReencodeStatus, Upkeep,

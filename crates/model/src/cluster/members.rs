@@ -67,9 +67,11 @@ impl Members {
         let superseded: Vec<_> =
             self.waiting().filter(|node| node.address == address).map(|node| node.id).collect();
         self.mark_leaving(&superseded);
-        if self.waiting().count() >= MAX_WAITING {
+        // All nodes of a new replica set may join before any of them votes.
+        let max_waiting = if self.voters.is_empty() { MAX_VOTERS } else { MAX_WAITING };
+        if self.waiting().count() >= max_waiting {
             return Err(conflict(format!(
-                "{MAX_WAITING} nodes are already waiting to become voters; remove one with \
+                "{max_waiting} nodes are already waiting to become voters; remove one with \
                  `cairn member remove HOST:PORT`"
             )));
         }
