@@ -427,6 +427,8 @@ pub enum Command {
     },
     /// Records the entry's date as the last use of these access keys, at most hourly for each. Returns `Done`.
     RecordKeyUses(Vec<AccessKeyId>),
+    /// Changes a replica set, or advances the move of a partition. Returns `Done`.
+    ChangeSets(Box<model::SetChange>),
 }
 
 impl From<Conversion> for Command {

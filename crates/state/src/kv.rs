@@ -200,6 +200,11 @@ kinds! {
     IrreversibleChanges = 0x99,
     /// The last deletion of a container in a slot.
     ContainerDeletion = 0x9A,
+    /// A replica set other than set 0.
+    ReplicaSet = 0x9B,
+    /// The replica set of a partition, and its move.
+    Assignment = 0x9C,
+    MoveSettings = 0x9D,
 }
 
 /// A type that is stored as the value of a key.

@@ -26,7 +26,7 @@ use crate::{
         accounts::{account, bucket_name, outbox, quota, totals},
         admin::{
             access_key, class, cluster, goal, iam_usage, identity, kms_key, members, recovery,
-            redundancy, suspension, user, volume, worker,
+            redundancy, sets, suspension, user, volume, worker,
         },
         chunks::{blob, deletion, rebuild, repair, replace, scan, staging},
         containers::{configuration, container, empty, job, purge, snapshot},
@@ -280,6 +280,7 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         }
         Command::MarkVolume { volume, mark } => volume::mark(cx, *volume, *mark),
         Command::SetMembers(command) => members::set(cx, command),
+        Command::ChangeSets(change) => sets::change(cx, change),
         Command::PutToken { hash, kind, seconds } => members::put_token(cx, hash, kind, *seconds),
         Command::UseToken { hash } => members::use_token(cx, hash),
         Command::BeginRecovery(command) => recovery::begin(cx, command),

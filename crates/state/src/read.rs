@@ -57,7 +57,7 @@ pub use iam::{
     resolve_principal,
 };
 pub use job::{due_jobs, events, jobs, jobs_of};
-pub use members::{invalid_token, members, token};
+pub use members::{invalid_token, members, set_layout, token};
 pub(crate) use object::extents_of;
 pub use object::{
     ExtentOutline, VersionOutline, authorship, blob_owner, data_modified, find_chunk,

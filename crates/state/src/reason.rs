@@ -19,9 +19,9 @@ use model::{
     AccessKeyId, AccountName, AccountNumber, BlobId, ChunkName, Class, ClusterId, ContainerId,
     ContainerName, ContentId, Error, ErrorKind, Failures, IdentityName, KmsKey, LockMode,
     MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS,
-    MAX_SMALL_BYTES, MAX_STEP_NAMES, MAX_WIDTH, Method, NodeId, ObjectName, PolicyName, Quota,
-    ReplicaRefusal, Role, Subject, UploadId, Usage, UserName, Version, VolumeId, Which, Worker,
-    WorkerChange, WorkerId, WriteId,
+    MAX_SMALL_BYTES, MAX_STEP_NAMES, MAX_WIDTH, Method, NodeId, ObjectName, PartitionId,
+    PolicyName, Quota, ReplicaRefusal, Role, SetId, Subject, UploadId, Usage, UserName, Version,
+    VolumeId, Which, Worker, WorkerChange, WorkerId, WriteId,
     error_condition::{FROZEN_FOR_GOOD, FROZEN_UNTIL_THAWED},
     iam::MAX_IDENTITIES,
 };
@@ -730,6 +730,32 @@ reasons! {
         );
     TooManySites { max: usize } => Exhausted, Request,
         format!("a cluster can have {max} records of this kind: remove one");
+
+    // Replica sets
+    NoSuchSet { set: SetId } => NotFound, Node,
+        format!("there is no replica set {set}; see `cairn member list`");
+    TooManySets { max: usize } => Conflict, Node,
+        format!("a cluster can have {max} replica sets: add the node to an existing set");
+    FirstSetStays => Invalid, Request,
+        "set 0 holds the directory partition, so it cannot be drained or removed";
+    InvalidSetSize { set: SetId } => Conflict, Node,
+        format!("set {set} needs three or five voters as long as the cluster has several sets");
+    NodeInOtherSet { node: NodeId, set: SetId } => Conflict, Node,
+        format!("metadata node {node} belongs to set {set}: join with a new data directory");
+    SetHasPartitions { set: SetId } => Conflict, Node,
+        format!("set {set} still has partitions: drain it first");
+    SetInRecovery => Conflict, Node,
+        "no replica set can be added during the recovery from a backup: finish the recovery first";
+    SetTakesNoPartitions { set: SetId } => Conflict, Node,
+        format!("set {set} is draining or has no voters: choose another set");
+    SetIsMoving { set: SetId } => Conflict, Node,
+        format!("a partition is moving from or to set {set}: wait until that move has ended");
+    NoDataPartition { partition: PartitionId } => Invalid, Request,
+        format!("there is no data partition {partition}; see `cairn member list`");
+    MoveChanged { partition: PartitionId } => Conflict, Node,
+        format!("partition {partition} is not at this step of a move; see `cairn member list`");
+    MoveRateTooLow => Invalid, Request,
+        "the rate of partition moves must be at least 1 MiB per second";
 }
 
 impl Reason {

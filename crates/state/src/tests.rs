@@ -37,6 +37,7 @@ mod replication;
 mod requests;
 mod revisions;
 mod samples;
+mod sets;
 mod small;
 mod snapshots;
 mod staged;

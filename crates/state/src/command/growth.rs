@@ -64,6 +64,7 @@ impl Command {
                 | Self::MarkVolume { .. }
                 | Self::SetWorker(_)
                 | Self::SetMembers(_)
+                | Self::ChangeSets(_)
                 | Self::PutToken { .. }
                 | Self::UseToken { .. }
                 | Self::FinishRecovery

@@ -163,6 +163,7 @@ impl Command {
             Self::PutAccessKey(PutAccessKey::Secret { .. }) => level::KEY_ROTATION,
             Self::PutExpiringKey(_) => level::KEY_EXPIRY,
             Self::RecordKeyUses(_) => level::KEY_USE,
+            Self::ChangeSets(_) => level::SETS,
             Self::SetSite(_) | Self::SetBucketSite(_) => level::SITES,
             Self::HealData(command) => level::HEALING.max(method(command.extent.method)),
             Self::VerifyData { .. }

@@ -580,6 +580,18 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::AccountSwitching { .. }
         | Reason::RemoteInUse { .. }
         | Reason::TooManySites { .. }
+        | Reason::NoSuchSet { .. }
+        | Reason::TooManySets { .. }
+        | Reason::FirstSetStays
+        | Reason::InvalidSetSize { .. }
+        | Reason::NodeInOtherSet { .. }
+        | Reason::SetHasPartitions { .. }
+        | Reason::SetInRecovery
+        | Reason::SetTakesNoPartitions { .. }
+        | Reason::SetIsMoving { .. }
+        | Reason::NoDataPartition { .. }
+        | Reason::MoveChanged { .. }
+        | Reason::MoveRateTooLow
         | Reason::VersionZero => return None,
     };
     Some(Error { message, ..reason.to_error() })

@@ -7,6 +7,7 @@ pub(crate) mod goal;
 pub(crate) mod iam;
 pub(crate) mod members;
 pub(crate) mod recovery;
+pub(crate) mod sets;
 pub(crate) mod suspension;
 pub(crate) mod user;
 pub(crate) mod volume;

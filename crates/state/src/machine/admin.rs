@@ -12,6 +12,7 @@ pub(crate) mod kms_key;
 pub(crate) mod members;
 pub(crate) mod recovery;
 pub(crate) mod redundancy;
+pub(crate) mod sets;
 pub(crate) mod suspension;
 pub(crate) mod user;
 pub(crate) mod volume;

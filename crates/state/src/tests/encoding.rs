@@ -30,7 +30,8 @@ fn entries_of_all_levels() -> Vec<(u32, Entry)> {
     let later =
         (2..=level::HIGHEST).map(|level| (level, entries_of(samples::commands_of_level(level))));
     let of_upgrade = entries_of(vec![Command::SuspendUnusedGrants(vec!["a".parse().unwrap()])]);
-    let all = [(0, entries()), (0, of_upgrade)].into_iter().chain(later);
+    let of_sets = entries_of(super::sets::samples());
+    let all = [(0, entries()), (0, of_upgrade), (level::SETS, of_sets)].into_iter().chain(later);
     all.flat_map(|(level, entries)| entries.into_iter().map(move |entry| (level, entry))).collect()
 }
 
@@ -86,7 +87,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..111).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..112).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -332,6 +333,9 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::access_key::KeyUse>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::IrreversibleChanges>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::ContainerDeletion>(key, value);
+    let _ = kv::decode::<kv::admin::sets::SetRecord>(key, value);
+    let _ = kv::decode::<kv::admin::sets::AssignmentRecord>(key, value);
+    let _ = kv::decode::<kv::admin::sets::MoveSettingsRecord>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<IndexEntry>(key, value);
 }
@@ -353,6 +357,7 @@ fn the_samples_write_every_kind_of_record() {
         }
     }
     kinds.extend(super::writers::kinds_written_by_deletions());
+    kinds.extend(super::sets::after_samples().memory.0.keys().map(|key| key[0]));
     let all = RecordKind::ALL.iter().map(|k| *k as u8);
     assert_eq!(kinds.into_iter().collect::<Vec<_>>(), {
         let mut all: Vec<_> = all.collect();

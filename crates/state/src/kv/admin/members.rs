@@ -5,7 +5,7 @@ use crate::{
     kv::{Record, RecordKey, RecordKind, get},
 };
 use kvstore::Read;
-use model::{Hash, NodeId, TokenKind};
+use model::{Hash, Members, NodeId, TokenKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -26,6 +26,13 @@ pub(crate) struct TokenRecord {
 
 impl Record for VotersRecord {}
 impl Record for TokenRecord {}
+
+impl From<&Members> for VotersRecord {
+    fn from(members: &Members) -> Self {
+        let leaving = members.nodes.iter().filter(|node| node.leaving).map(|node| node.id);
+        Self { voters: members.voters.clone(), leaving: leaving.collect(), size: members.size }
+    }
+}
 
 pub(crate) fn voters_key() -> RecordKey {
     RecordKey::new(RecordKind::Voters)

@@ -15,12 +15,12 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::{Hash, Member, Members, TokenKind};
+use model::{Assignment, Hash, Member, Members, PartitionId, SetId, SetLayout, TokenKind};
 
 /// Maximum number of tokens that are valid at the same time.
 const MAX_TOKENS: usize = 1000;
 
-/// Replaces the members by compare-and-set.
+/// Replaces the members of set 0 by compare-and-set.
 pub(crate) fn set(
     cx: &mut ApplyContext,
     command: &SetMembers,
@@ -32,26 +32,54 @@ pub(crate) fn set(
     Ok(CommandResponse::Done)
 }
 
-/// Replaces the nodes and the voters in the cluster map.
+/// Replaces the nodes and the voters of set 0 in the cluster map.
 pub(crate) fn write(cx: &mut ApplyContext, new: &Members) -> Result<(), ApplyError> {
     let record = cluster::existing(cx)?;
-    let has_unknown_voter = new.voters.iter().any(|id| new.node(*id).is_none());
-    if new.voters.is_empty() || has_unknown_voter {
+    if new.voters.is_empty() || has_unknown_voter(new) {
         return Err(Reason::InvalidVoters.into());
     }
-    replace_nodes(cx, &new.nodes)?;
-    list_voters_as_replicas(cx, new)?;
-    let leaving = new.nodes.iter().filter(|node| node.leaving).map(|node| node.id).collect();
-    let voters = VotersRecord { voters: new.voters.clone(), leaving, size: new.size };
-    kv::put(&mut cx.txn, members::voters_key(), &voters)?;
+    let layout = read::set_layout(&cx.txn)?;
+    if layout.has_sets() {
+        check_set(&layout, SetId::FIRST, new)?;
+    }
+    let old = read::members(&cx.txn)?;
+    replace_nodes(cx, &old.nodes, &new.nodes)?;
+    kv::put(&mut cx.txn, members::voters_key(), &VotersRecord::from(new))?;
+    list_all_replicas(cx)?;
     cluster::save_changed(cx, record)
 }
 
-fn replace_nodes(cx: &mut ApplyContext, nodes: &[Member]) -> Result<(), ApplyError> {
-    for old in read::members(&cx.txn)?.nodes {
-        cx.txn.delete(records::node_key(old.id).into_bytes());
+fn has_unknown_voter(members: &Members) -> bool {
+    members.voters.iter().any(|id| members.node(*id).is_none())
+}
+
+/// Checks the members of one replica set among several.
+pub(super) fn check_set(layout: &SetLayout, set: SetId, new: &Members) -> Result<(), Reason> {
+    if has_unknown_voter(new) {
+        return Err(Reason::InvalidVoters);
     }
-    for node in nodes {
+    // A removal lowers `size` first, and the voters follow.
+    let has_valid_size = matches!(new.voters.len(), 3 | 5) && matches!(new.size, 3 | 5);
+    if !new.voters.is_empty() && !has_valid_size {
+        return Err(Reason::InvalidSetSize { set });
+    }
+    for node in &new.nodes {
+        if let Some(other) = layout.set_of(node.id).filter(|other| *other != set) {
+            return Err(Reason::NodeInOtherSet { node: node.id, set: other });
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn replace_nodes(
+    cx: &mut ApplyContext,
+    old: &[Member],
+    new: &[Member],
+) -> Result<(), ApplyError> {
+    for node in old {
+        cx.txn.delete(records::node_key(node.id).into_bytes());
+    }
+    for node in new {
         cluster::check_address(&node.address)?;
         let record = NodeRecord { id: node.id, address: node.address.clone() };
         kv::put(&mut cx.txn, records::node_key(node.id), &record)?;
@@ -59,15 +87,26 @@ fn replace_nodes(cx: &mut ApplyContext, nodes: &[Member]) -> Result<(), ApplyErr
     Ok(())
 }
 
-/// Clients look for a partition's leader among its listed replicas.
-fn list_voters_as_replicas(cx: &mut ApplyContext, new: &Members) -> Result<(), ApplyError> {
-    let Some(map) = read::cluster_map(&cx.txn)? else { return Ok(()) };
-    for partition in map.partitions {
-        let nodes = new.voters.iter().copied().collect();
-        let replicas = records::PartitionReplicas { id: partition.id, nodes };
-        kv::put(&mut cx.txn, records::members_key(partition.id), &replicas)?;
+pub(super) fn list_all_replicas(cx: &mut ApplyContext) -> Result<(), ApplyError> {
+    let layout = read::set_layout(&cx.txn)?;
+    for (id, assignment) in &layout.assignments {
+        list_replicas(cx, &layout, *id, assignment)?;
     }
     Ok(())
+}
+
+/// Lists the nodes that may lead a partition in the cluster map, where clients look for the leader.
+pub(super) fn list_replicas(
+    cx: &mut ApplyContext,
+    layout: &SetLayout,
+    id: PartitionId,
+    assignment: &Assignment,
+) -> Result<(), Fatal> {
+    let mut holders = vec![assignment.home.set, assignment.voting().set];
+    holders.dedup();
+    let sets = holders.iter().filter_map(|set| layout.sets.get(set));
+    let nodes = sets.flat_map(|set| &set.members.voters).copied().collect();
+    kv::put(&mut cx.txn, records::members_key(id), &records::PartitionReplicas { id, nodes })
 }
 
 pub(crate) fn put_token(

@@ -2,7 +2,7 @@
 //!
 //! Chunks may have been repaired or moved since the backup. To *adopt* such chunks is to point a chunk map at them.
 
-use super::{cluster, members, volume};
+use super::{cluster, members, sets, volume};
 use crate::{
     Adoption, BeginRecovery, CommandResponse,
     error::ApplyError,
@@ -49,6 +49,8 @@ fn reset_directory(
     record.epoch = record.epoch.max(BeginRecovery::first_number(command.generation));
     cluster::save_changed(cx, record)?;
 
+    // Every node is in set 0 afterwards, so the next step removes them all.
+    sets::drop_all(cx)?;
     let node = &command.node;
     let nodes = vec![Member { id: node.id, address: node.address.clone(), leaving: false }];
     members::write(cx, &Members { nodes, voters: [node.id].into(), size: 1 })?;
