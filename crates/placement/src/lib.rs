@@ -20,6 +20,7 @@
 //!
 //! [`plan_move()`] finds a chunk of a stored metachunk that should move, for drains and rebalances.
 //! [`choose_code()`] picks the code for a goal, and [`GoalRules`] compares stored data with the goals.
+//! [`plan_partition_moves()`] spreads the partitions of the metadata over the replica sets.
 //!
 //! The crate does no I/O and reads no clock, and the seed is its only source of randomness.
 #![forbid(unsafe_code)]
@@ -34,6 +35,7 @@ mod moves;
 mod place;
 mod quota;
 mod seed;
+mod sets;
 mod spare;
 
 #[cfg(test)]
@@ -46,4 +48,5 @@ pub use error::Error;
 pub use goal::GoalRules;
 pub use moves::{MoveDecision, plan_move};
 pub use place::{Placement, VolumeLine, place};
+pub use sets::plan_partition_moves;
 pub use spare::replacements;

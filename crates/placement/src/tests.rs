@@ -1,4 +1,5 @@
 mod goals;
+mod sets;
 
 use crate::{
     Error, VolumeLine,
