@@ -29,6 +29,7 @@ mod recovery;
 mod replica;
 mod replication;
 mod revision;
+mod sets;
 mod small;
 mod space;
 #[cfg(test)]

@@ -48,6 +48,7 @@ fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
             ".cairn.v1.SnapshotPart.data",
             ".cairn.v1.SmallBytes.bytes",
             ".cairn.v1.BackupPart.data",
+            ".cairn.v1.ExportPart.data",
         ])
         // The iteration order of a hash map would make the bytes of a message differ from run to run.
         .btree_map([
@@ -55,6 +56,7 @@ fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
             ".cairn.v1.Passes",
             ".cairn.v1.Circle",
             ".cairn.v1.Goals",
+            ".cairn.v1.GroupsReport",
             ".cairn.v1.Identity",
         ])
         // Keys, tokens and object data are never printed.
