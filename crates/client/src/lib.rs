@@ -193,6 +193,7 @@ pub use admin::{
     members::{OneTimeToken, Welcome},
     recovery::RecoveryReport,
     replication::{Replication, Replications},
+    sets::SetOrder,
     sites::Sites,
     user::Users,
 };
@@ -283,6 +284,7 @@ pub use model::{
     SpaceTerm, UsageReport,
 };
 pub use model::{AuthoredEntry, Authorship, VersionEdit, Writer, WriterKind};
+pub use model::{MoveReport, MoveSettings, MoveStage, SetId, SetReport, SetsReport};
 pub use multimd5::Hashers;
 pub use transport::{
     AccessKey, BoxIo, Connect, LocalConnector, PublicKey, SealingKey, SecretError, TcpConnector,

@@ -16,6 +16,7 @@ pub(crate) mod maintenance;
 pub(crate) mod members;
 pub(crate) mod recovery;
 pub(crate) mod replication;
+pub(crate) mod sets;
 pub(crate) mod sites;
 mod space;
 mod speed;

@@ -1,0 +1,100 @@
+//! Replica sets of metadata nodes, and the moves of partitions between them.
+
+use crate::{
+    Cluster, Error,
+    rpc::metadata::{DIRECTORY, call},
+};
+use boxed::boxed;
+use model::{PartitionId, SetId, SetsReport, level};
+use proto::v1::{
+    self,
+    change_sets_request::{Change, Move},
+    membership_client::MembershipClient,
+};
+
+/// A request to change the replica sets. Repeating one changes nothing more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SetOrder {
+    /// Moves all partitions of a set to the other sets.
+    Drain(SetId),
+    /// Cancels the drain of a set.
+    Keep(SetId),
+    /// Removes a set without partitions, and all its nodes.
+    Remove(SetId),
+    /// Moves one partition.
+    Move {
+        /// A data partition.
+        partition: PartitionId,
+        /// The target. Naming the source of a running move cancels that move.
+        to: SetId,
+    },
+    /// Limits the bytes per second that a node sends for moves.
+    Rate(u64),
+    /// Pauses or resumes the automatic balancing.
+    Paused(bool),
+}
+
+impl SetOrder {
+    fn to_change(self) -> Change {
+        match self {
+            Self::Drain(set) => Change::Drain(set.0),
+            Self::Keep(set) => Change::Keep(set.0),
+            Self::Remove(set) => Change::Remove(set.0),
+            Self::Move { partition, to } => {
+                Change::Relocate(Move { partition: partition.0, to: to.0 })
+            }
+            Self::Rate(bytes_per_second) => Change::Rate(bytes_per_second),
+            Self::Paused(paused) => Change::Paused(paused),
+        }
+    }
+}
+
+impl Cluster {
+    /// Returns the replica sets, and the running and planned moves of partitions.
+    #[boxed]
+    pub async fn sets(&self) -> Result<SetsReport, Error> {
+        let report = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            MembershipClient::get_sets,
+            v1::Empty {},
+            level::SETS
+        )
+        .await?;
+        Ok(SetsReport::try_from(report)?)
+    }
+
+    /// Starts a change of the replica sets. [`Self::sets`] shows its progress.
+    #[boxed]
+    pub async fn change_sets(&self, order: SetOrder) -> Result<SetsReport, Error> {
+        let request = v1::ChangeSetsRequest { change: Some(order.to_change()), plan: false };
+        let report = call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            MembershipClient::change_sets,
+            request,
+            level::SETS
+        )
+        .await?;
+        Ok(SetsReport::try_from(report)?)
+    }
+
+    /// Returns what [`Self::change_sets`] would, and changes nothing.
+    #[boxed]
+    pub async fn plan_sets(&self, order: SetOrder) -> Result<SetsReport, Error> {
+        let request = v1::ChangeSetsRequest { change: Some(order.to_change()), plan: true };
+        let report = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            MembershipClient::change_sets,
+            request,
+            level::SETS
+        )
+        .await?;
+        Ok(SetsReport::try_from(report)?)
+    }
+}
