@@ -1,7 +1,7 @@
 //! The configuration of a metadata node.
 
-use model::{Policy, PolicyName};
-use std::{path::PathBuf, time::Duration};
+use model::{PartitionId, Policy, PolicyName, SetId};
+use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
 /// Settings of a metadata node.
 #[derive(Debug, Clone)]
@@ -15,6 +15,10 @@ pub struct Config {
     pub peers: Vec<String>,
     /// Addresses of nodes of an existing cluster. If any are set, a new node joins that cluster.
     pub join: Vec<String>,
+    /// The node's replica set. `None` means the set in its data directory, or set 0 for a new node.
+    pub set: Option<SetId>,
+    /// How often changes of the membership and moves of partitions are advanced.
+    pub step_interval: Duration,
     /// The settings that a new host receives in exchange for its join token, in TOML.
     pub shared_settings: String,
     /// After a restore: how long the previous metadata nodes must be silent before chunk servers accept control
@@ -67,6 +71,8 @@ pub struct Config {
     pub small_bytes: u64,
     /// The audit log of the process.
     pub audit: audit::AuditLog,
+    #[doc(hidden)]
+    pub hooks: TestHooks,
 }
 
 impl Config {
@@ -90,6 +96,8 @@ impl Config {
             data_dir,
             peers: vec![address.clone()],
             join: Vec::new(),
+            set: None,
+            step_interval: Duration::from_secs(1),
             shared_settings: String::new(),
             takeover_after: Duration::from_secs(10 * 60),
             address,
@@ -116,6 +124,7 @@ impl Config {
             keeps_ballast: false,
             small_bytes: Self::DEFAULT_SMALL_BYTES,
             audit: audit::AuditLog::default(),
+            hooks: TestHooks::default(),
         }
     }
 
@@ -133,4 +142,56 @@ impl Config {
         policies.sort_by(|a, b| a.name.cmp(&b.name));
         policies
     }
+}
+
+type LogObserver = Arc<dyn Fn(PartitionId, LogEvent) + Send + Sync>;
+
+/// Lets the simulation observe a node, and prove that its checkers find faults. No setting reaches these fields.
+#[doc(hidden)]
+#[derive(Clone, Default)]
+pub struct TestHooks {
+    pub fault: Option<PlantedFault>,
+    pub on_log: Option<LogObserver>,
+}
+
+impl fmt::Debug for TestHooks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TestHooks").field("fault", &self.fault).finish_non_exhaustive()
+    }
+}
+
+/// A change of a replica's durable Raft state. A vote is a term and a node, and the other numbers are log indexes.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LogEvent {
+    Opened {
+        incarnation: u64,
+        vote: Option<(u64, u64)>,
+        last: Option<u64>,
+    },
+    Voted(u64, u64),
+    /// Entries or a snapshot up to this index are on disk.
+    Synced(u64),
+    Truncated(u64),
+    Discarded,
+}
+
+/// A deliberate bug that a checker of the simulation must find.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PlantedFault {
+    /// The source of a move discards its replica before the move has finished.
+    DiscardEarly,
+    /// A discarded replica forgets its vote.
+    DropVote,
+    /// A replica accepts messages for another incarnation.
+    NoFence,
+    /// An account's quota ignores the usage in other sets.
+    LocalUsage,
+    /// A volume's losses are not shared with other sets.
+    LocalLosses,
+    /// Lists and backups omit a set that does not respond.
+    SkipSilentSet,
+    /// Balancing moves a partition even if that only reverses the gap between two sets.
+    NoMargin,
 }

@@ -39,7 +39,7 @@ mod storage;
 mod tests;
 mod worker;
 
-pub use config::Config;
+pub use config::{Config, LogEvent, PlantedFault, TestHooks};
 pub use error::Error;
 pub use model::{Clock, Random};
 pub use node::Node;

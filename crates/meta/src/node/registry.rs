@@ -4,11 +4,11 @@
 pub(crate) mod sleep;
 mod slow;
 
-use crate::Config;
+use crate::{Config, consensus::raft::applied_sequence};
 use kvstore::Store;
 use model::{
-    Administrative, ClusterMap, Error, Goals, Liveness, Members, Subject, VolumeId, VolumeReport,
-    WorkerSettings,
+    Administrative, ClusterMap, Error, Goals, Liveness, Members, SetLayout, Subject, VolumeId,
+    VolumeReport, WorkerSettings,
 };
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
@@ -46,6 +46,7 @@ pub struct ClusterRegistry {
     logged_map_cache: Mutex<Option<(u64, MapAndGoals)>>,
     settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
     members: Mutex<Option<(u64, Arc<Members>)>>,
+    layout: Mutex<Option<(u64, Arc<SetLayout>)>>,
     current: Mutex<Option<MergedMap>>,
     heartbeats: Mutex<BTreeMap<VolumeId, LastHeartbeat>>,
     /// The last start of each volume, and the applied index at which the starts were read.
@@ -79,6 +80,7 @@ impl ClusterRegistry {
             sleep: Default::default(),
             settings: Mutex::default(),
             members: Mutex::default(),
+            layout: Mutex::default(),
             started: Instant::now(),
             logged_map_cache: Mutex::default(),
             current: Mutex::default(),
@@ -147,7 +149,7 @@ impl ClusterRegistry {
         cached.insert((applied, Arc::new(settings.unwrap_or_default()))).1.clone()
     }
 
-    /// The members according to the directory; none before the cluster exists.
+    /// The members of set 0 according to the directory; none before the cluster exists.
     pub fn members(&self) -> Result<Arc<Members>, Error> {
         let (applied, mut cached) = (*self.applied.borrow(), self.members.lock());
         if let Some((_, members)) = cached.as_ref().filter(|(at, _)| *at == applied) {
@@ -156,6 +158,22 @@ impl ClusterRegistry {
         let members = state::read::members(&*self.directory.snapshot());
         let members = members.map_err(|e| Error::internal(e.to_string()))?;
         Ok(cached.insert((applied, Arc::new(members))).1.clone())
+    }
+
+    /// The replica sets and their partitions according to the directory.
+    pub fn layout(&self) -> Result<Arc<SetLayout>, Error> {
+        let applied = *self.applied.borrow();
+        let mut cached = self.layout.lock();
+        if let Some((_, layout)) = cached.as_ref().filter(|(at, _)| *at == applied) {
+            return Ok(layout.clone());
+        }
+        let view = self.directory.snapshot();
+        let layout = state::read::set_layout(&*view).map_err(|e| Error::internal(e.to_string()))?;
+        // A half-installed snapshot would show every node and partition in set 0.
+        if applied_sequence(&*view).is_none() {
+            return Ok(cached.as_ref().map_or_else(|| Arc::new(layout), |(_, last)| last.clone()));
+        }
+        Ok(cached.insert((applied, Arc::new(layout))).1.clone())
     }
 
     /// The last start of each volume.
