@@ -1,24 +1,25 @@
-//! Online backup of a running node.
+//! Online backup of a running cluster.
 
-use super::{BackupHeader, encoder};
+use super::{
+    BackupHeader,
+    export::{self, ExportStream},
+};
 use crate::{
-    consensus::{
-        partition::{DEADLINE, Partition},
-        raft::{SnapshotEncoder, as_changes},
-    },
-    node::Node,
+    config::PlantedFault,
+    consensus::partition::{DEADLINE, Partition},
+    node::{Node, foreign::Freshness},
     startup::admission::RETRY_DELAY,
 };
+use boxed::boxed;
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
-use kvstore::Change;
 use model::{Error, PartitionId};
-use std::{collections::VecDeque, io, ops::Bound::Unbounded};
+use std::{collections::VecDeque, time::Duration};
 use tokio::time::Instant;
 
 impl Node {
     /// Streams a backup that includes everything acknowledged before the call. Writes continue meanwhile. The
-    /// stream fails if a partition has no leader.
+    /// stream fails if a partition has no leader, or if no node of its set responds.
     pub fn backup(&self) -> Result<impl Stream<Item = Result<Bytes, Error>> + Send + use<>, Error> {
         let map = self.registry.logged_map()?;
         let header = BackupHeader {
@@ -29,62 +30,118 @@ impl Node {
         };
         let writer = BackupWriter {
             node: self.clone(),
+            header: Some(header),
             remaining: header.partitions_in_file_order().collect(),
-            current: None,
-            hash: Some(header.hasher()),
+            current: stream::empty().boxed(),
+            hash: None,
         };
-        let rest = stream::try_unfold(writer, |mut writer| async move {
-            Ok(writer.next().await?.map(|bytes| (Bytes::from(bytes), writer)))
-        });
-        Ok(stream::iter([Ok(header.encode().into())]).chain(rest))
+        Ok(stream::try_unfold(writer, |mut writer| async move {
+            Ok(writer.next().await?.map(|bytes| (bytes, writer)))
+        }))
     }
 }
 
-type Records = Box<dyn Iterator<Item = io::Result<Change>> + Send>;
-
 struct BackupWriter {
     node: Node,
+    /// `None` once the header is written.
+    header: Option<BackupHeader>,
     remaining: VecDeque<PartitionId>,
     /// The partition that is being written.
-    current: Option<(SnapshotEncoder, Records)>,
-    /// `None` once the final hash is written.
+    current: ExportStream,
+    /// Set from the header until the final hash is written.
     hash: Option<blake3::Hasher>,
 }
 
 impl BackupWriter {
-    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        let failed = |error: io::Error| Error::internal(format!("the backup failed: {error}"));
-        loop {
-            let Some((mut encoder, mut records)) = self.current.take() else {
-                let Some(id) = self.remaining.pop_front() else {
-                    return Ok(self.hash.take().map(|hash| hash.finalize().as_bytes().to_vec()));
-                };
-                self.current =
-                    Some((encoder().map_err(failed)?, current_records(&self.node, id).await?));
-                continue;
-            };
-            let next = move || (encoder.next(&mut records), encoder, records);
-            let (bytes, encoder, records) = disk::offload(&*self.node.seams.disk, next).await;
-            if let Some(bytes) = bytes.map_err(failed)? {
-                self.current = Some((encoder, records));
-                return Ok(Some(bytes));
+    async fn next(&mut self) -> Result<Option<Bytes>, Error> {
+        if let Some(mut header) = self.header.take() {
+            if self.node.has_sets() && !skips_silent_sets(&self.node) {
+                header.level = header.level.max(highest_level(&self.node).await?);
             }
-            self.hash.iter_mut().for_each(|hash| _ = hash.update(encoder.hash().as_bytes()));
+            self.hash = Some(header.hasher());
+            return Ok(Some(header.encode().into()));
+        }
+        let Some(hash) = &mut self.hash else { return Ok(None) };
+        loop {
+            if let Some(part) = self.current.next().await.transpose()? {
+                hash.update(&part.hash);
+                return Ok(Some(part.data));
+            }
+            let Some(id) = self.remaining.pop_front() else {
+                let end = Bytes::copy_from_slice(hash.finalize().as_bytes());
+                self.hash = None;
+                return Ok(Some(end));
+            };
+            self.current = if skips_silent_sets(&self.node) {
+                begin_export_or_skip(&self.node, id).await?
+            } else {
+                begin_export(&self.node, id).await?
+            };
         }
     }
 }
 
-/// Returns the up-to-date records of a partition, waiting for an election if necessary.
-async fn current_records(node: &Node, id: PartitionId) -> Result<Records, Error> {
-    let (partition, started) = (node.partition(id)?, Instant::now());
-    while let Err(error) = node.catch_up(partition).await {
-        if started.elapsed() >= DEADLINE {
-            return Err(Error::unavailable(format!(
-                "the backup was aborted: {error}. If a majority of the metadata nodes is \
-                 lost, use --offline"
-            )));
+/// The highest feature level of the data partitions. Every set must respond, so a backup that cannot be completed fails
+/// before its first byte.
+#[boxed]
+async fn highest_level(node: &Node) -> Result<u32, Error> {
+    let started = Instant::now();
+    loop {
+        match node.read_all(&[], Freshness::Confirmed).await {
+            Ok(views) => return Ok(views.iter().map(|view| view.level).max().unwrap_or(0)),
+            Err(error) if started.elapsed() >= DEADLINE => return Err(aborted(node, &error)),
+            Err(_) => {}
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }
-    Ok(Box::new(as_changes(partition.store().scan(Unbounded, Unbounded))))
+}
+
+/// Waits for an election, or for the end of a move, if necessary.
+#[boxed]
+async fn begin_export(node: &Node, id: PartitionId) -> Result<ExportStream, Error> {
+    let started = Instant::now();
+    loop {
+        match export_from_any_holder(node, id).await {
+            Ok(parts) => return Ok(parts),
+            Err(error) if started.elapsed() >= DEADLINE => return Err(aborted(node, &error)),
+            Err(_) => {}
+        }
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+}
+
+async fn export_from_any_holder(node: &Node, id: PartitionId) -> Result<ExportStream, Error> {
+    let mut why = match node.export(id).await {
+        Err(error) if node.has_sets() && id != PartitionId::DIRECTORY => error.message,
+        local => return local,
+    };
+    let mut holders = node.holders(id)?;
+    holders.retain(|address| *address != node.config.address);
+    for address in holders {
+        match node.export_from(&address, id).await {
+            Ok(parts) => return Ok(parts),
+            Err(error) => why = format!("{address}: {error}"),
+        }
+    }
+    let set = node.registry.layout()?.assignment(id).voting().set;
+    Err(Error::unavailable(format!("no node of set {set} can send partition {id} ({why})")))
+}
+
+fn aborted(node: &Node, error: &Error) -> Error {
+    let nodes = if node.has_sets() { "a set" } else { "the metadata nodes" };
+    Error::unavailable(format!(
+        "the backup was aborted: {error}. If a majority of {nodes} is lost, use --offline"
+    ))
+}
+
+/// The planted fault: a partition whose set does not respond is written as empty.
+async fn begin_export_or_skip(node: &Node, id: PartitionId) -> Result<ExportStream, Error> {
+    match tokio::time::timeout(Duration::from_secs(1), begin_export(node, id)).await {
+        Ok(result) => result,
+        Err(_) => export::encode(node.seams.disk.clone(), Box::new(std::iter::empty())),
+    }
+}
+
+fn skips_silent_sets(node: &Node) -> bool {
+    matches!(node.config.hooks.fault, Some(PlantedFault::SkipSilentSet))
 }

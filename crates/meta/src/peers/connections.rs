@@ -26,6 +26,10 @@ const DEADLINE: Duration = Duration::from_secs(30);
 /// Timeout for a call to a chunk server: longer than any deadline that such a call carries.
 const CHUNK_DEADLINE: Duration = Duration::from_secs(5 * 60);
 
+/// Timeout for the start of an export, before which the peer catches up. No other call has this timeout, so exports get
+/// their own connection, and a stalled backup cannot use up the flow-control window of Raft.
+const EXPORT_DEADLINE: Duration = Duration::from_secs(12);
+
 /// The largest message between peers: a batch of log entries and its framing.
 const MAX_MESSAGE_BYTES: usize = 32 * 1024 * 1024;
 
@@ -81,6 +85,12 @@ impl PeerConnections {
         Ok(PeerClient::new(self.connection(address, DEADLINE)?)
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES))
+    }
+
+    /// The peer at an address, for exports of partitions.
+    pub fn exports(&self, address: &str) -> Result<PeerChannel, Error> {
+        let connection = self.connection(address, EXPORT_DEADLINE)?;
+        Ok(PeerClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES))
     }
 
     /// A client of a peer's `Upkeep` (maintenance) service.

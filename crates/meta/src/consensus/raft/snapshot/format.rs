@@ -160,6 +160,11 @@ impl SnapshotEncoder {
         Ok(Some(bytes))
     }
 
+    /// Whether [`Self::next`] has returned the last bytes.
+    pub fn is_complete(&self) -> bool {
+        self.pending.is_none()
+    }
+
     /// The snapshot's final hash, once it is complete.
     pub fn hash(&self) -> blake3::Hash {
         self.hash.finalize()
