@@ -67,7 +67,8 @@ impl BackgroundTask for BackupWorker {
             if is_starting { Error::unavailable(message) } else { Error::internal(message) }
         };
         if self.newest.is_none() {
-            self.newest = Some(self.node.last_backup()?.unwrap_or(0));
+            let last = self.node.last_backup().await.map_err(client::Error::from);
+            self.newest = Some(last.map_err(to_worker_error)?.unwrap_or(0));
             return Ok(NextStep::Wait(Duration::ZERO));
         }
         if !due.is_requested() && self.started.elapsed() < wait {
@@ -109,7 +110,7 @@ impl BackupWorker {
     /// deleted once a later backup exists.
     async fn prune(&self) -> Result<(), client::Error> {
         let (account, container) = location()?;
-        let first = self.node.first_backup_version()?;
+        let first = self.node.first_backup_version().await?;
         let mut backups: Vec<ObjectEntry> =
             match self.client.list_objects(&account, &container).await {
                 Ok(page) => page.items.into_iter().filter_map(|item| item.entry()).collect(),

@@ -3,8 +3,15 @@
 //! A due backup is recorded as the current pass of the `backup` worker in the directory partition, so it survives
 //! restarts and leader changes. The epoch of that pass is 0 unless an operator requested the backup.
 
-use crate::{consensus::partition::RequestError, node::Node};
+use crate::{
+    consensus::partition::RequestError,
+    node::{
+        Node,
+        foreign::{Freshness, PartitionRead},
+    },
+};
 use boxed::boxed;
+use kvstore::Read;
 use model::{
     BACKUPS_CONTAINER, ContainerId, Error, ErrorKind, ListQuery, Passes, SYSTEM_ACCOUNT, Stage,
     Subject, Version, Worker, WorkerPass, WorkerReport,
@@ -77,13 +84,17 @@ impl Node {
     }
 
     /// Adds the backup fields to the report of the `backup` worker. Only the directory's leader reliably knows whether
-    /// an operator has requested a backup.
+    /// an operator has requested a backup, and only the nodes that hold the backups' partition report the last one.
     pub(crate) fn with_backups(
         &self,
         mut reports: Vec<WorkerReport>,
     ) -> Result<Vec<WorkerReport>, Error> {
         if let Some(report) = reports.iter_mut().find(|report| report.worker == Worker::Backup) {
-            report.last_backup = self.last_backup()?;
+            if let Ok(id) = self.partition_id(backups_id()?.slot())
+                && let Some(partition) = self.readable(id)
+            {
+                report.last_backup = last_backup_in(&*partition.local_view())?;
+            }
             report.backup_ordered =
                 self.directory().is_leader() && self.backup_schedule()?.is_requested();
         }
@@ -91,30 +102,45 @@ impl Node {
     }
 
     /// The lowest version number of a backup that was stored after the last restore.
-    pub fn first_backup_version(&self) -> Result<Version, Error> {
-        let Ok(partition) = self.partition_for_container(&backups_id()?) else {
-            return Ok(Version(0));
-        };
-        let recovery = read::recovery(&*partition.local_view()).map_err(internal_error)?;
-        Ok(Version(recovery.map_or(0, |recovery| recovery.began)))
+    #[boxed]
+    pub async fn first_backup_version(&self) -> Result<Version, Error> {
+        first_version_in(&*self.read_backups().await?)
     }
 
     /// The date of the last stored backup, in microseconds since 1970. Ignores backups from before a restore,
     /// whose chunks may be gone.
-    pub fn last_backup(&self) -> Result<Option<u64>, Error> {
-        let id = backups_id()?;
-        let Ok(partition) = self.partition_for_container(&id) else { return Ok(None) };
-        let query = ListQuery { limit: LIST_LIMIT, reverse: true, ..ListQuery::default() };
-        let items = match read::list_objects(&*partition.local_view(), &id, &query) {
-            Ok(page) => page.items,
-            Err(Failure::Rejected(_)) => return Ok(None),
-            Err(failure) => return Err(internal_error(failure)),
-        };
-        let first = self.first_backup_version()?;
-        let backups = items.into_iter().filter_map(|item| item.entry());
-        let last = backups.max_by_key(|backup| backup.version);
-        Ok(last.filter(|backup| backup.version >= first).map(|backup| backup.created))
+    #[boxed]
+    pub async fn last_backup(&self) -> Result<Option<u64>, Error> {
+        last_backup_in(&*self.read_backups().await?)
     }
+
+    async fn read_backups(&self) -> Result<Box<dyn Read>, Error> {
+        let container = backups_id()?;
+        let partition = self.partition_id(container.slot())?;
+        let reads = [PartitionRead::Objects(container, newest_backups()), PartitionRead::Recovery];
+        Ok(self.read_partition(partition, &reads, Freshness::Local).await?.view)
+    }
+}
+
+fn first_version_in(view: &dyn Read) -> Result<Version, Error> {
+    let recovery = read::recovery(view).map_err(internal_error)?;
+    Ok(Version(recovery.map_or(0, |recovery| recovery.began)))
+}
+
+fn last_backup_in(view: &dyn Read) -> Result<Option<u64>, Error> {
+    let items = match read::list_objects(view, &backups_id()?, &newest_backups()) {
+        Ok(page) => page.items,
+        Err(Failure::Rejected(_)) => return Ok(None),
+        Err(failure) => return Err(internal_error(failure)),
+    };
+    let first = first_version_in(view)?;
+    let backups = items.into_iter().filter_map(|item| item.entry());
+    let last = backups.max_by_key(|backup| backup.version);
+    Ok(last.filter(|backup| backup.version >= first).map(|backup| backup.created))
+}
+
+fn newest_backups() -> ListQuery {
+    ListQuery { limit: LIST_LIMIT, reverse: true, ..ListQuery::default() }
 }
 
 fn backups_id() -> Result<ContainerId, Error> {
