@@ -85,6 +85,12 @@ pub enum Error {
         /// The addresses of the restored nodes.
         nodes: String,
     },
+    /// The data directories of an offline backup lack a partition.
+    #[error("the backup would be incomplete: {why}")]
+    IncompleteBackup {
+        /// What is missing, and where to find it.
+        why: String,
+    },
     /// A backup cannot be read or created.
     #[error("{path}: {why}")]
     Backup {

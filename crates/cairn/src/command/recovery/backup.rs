@@ -74,10 +74,12 @@ async fn back_up_offline(dirs: &[PathBuf], out: &mut File) -> anyhow::Result<()>
         .iter()
         .map(|dir| config(meta_dir(dir), "", "EC42"))
         .collect::<anyhow::Result<Vec<_>>>()?;
-    let result = Box::pin(backup::offline(&configs, &node_environment(), out)).await;
-    result.context(
-        "cannot create the backup; stop the nodes first, and leave out any damaged directory",
-    )
+    match Box::pin(backup::offline(&configs, &node_environment(), out)).await {
+        Err(error @ meta::Error::IncompleteBackup { .. }) => Err(error.into()),
+        result => result.context(
+            "cannot create the backup; stop the nodes first, and leave out any damaged directory",
+        ),
+    }
 }
 
 pub async fn check(path: &Path) -> anyhow::Result<VerifiedBackup> {

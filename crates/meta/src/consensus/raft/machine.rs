@@ -199,17 +199,25 @@ impl StateMachine {
         }
     }
 
-    /// Returns the last log entry, and the changes that the unapplied entries would make, whether committed or not. The
-    /// store is not modified.
-    pub async fn unapplied_changes(&self) -> io::Result<(Option<LogId>, Vec<Change>)> {
+    /// Returns the last log entry and the membership at that entry, whether committed or not.
+    pub async fn end_of_log(&self) -> io::Result<Meta> {
+        let mut end = Meta { last_log_id: self.applied, last_membership: self.membership.clone() };
+        while let Some(entries) = self.entries_after(end.last_log_id).await? {
+            for Entry { log_id, payload } in entries {
+                if let EntryPayload::Membership(membership) = payload {
+                    end.last_membership = Membership::new(Some(log_id), membership);
+                }
+                end.last_log_id = Some(log_id);
+            }
+        }
+        Ok(end)
+    }
+
+    /// Returns the changes that the unapplied entries would make, whether committed or not. The store is not modified.
+    pub async fn unapplied_changes(&self) -> io::Result<Vec<Change>> {
         let (view, mut last) = (self.store.snapshot(), self.applied);
         let mut batch = state::EntryBatch::new(&*view);
-        loop {
-            let next = last.map_or(0, |last| last.index + 1);
-            let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await?;
-            if entries.first().map(|entry| entry.log_id.index) != Some(next) {
-                return Ok((last, batch.into_changes().map_err(io::Error::other)?));
-            }
+        while let Some(entries) = self.entries_after(last).await? {
             for Entry { log_id, payload } in entries {
                 if let EntryPayload::Normal(commands) = payload {
                     apply_all(&mut batch, log_id.index, commands)?;
@@ -217,6 +225,15 @@ impl StateMachine {
                 last = Some(log_id);
             }
         }
+        batch.into_changes().map_err(io::Error::other)
+    }
+
+    /// Some of the entries that directly follow `last`, if the log has any.
+    async fn entries_after(&self, last: Option<LogId>) -> io::Result<Option<Vec<Entry>>> {
+        let next = last.map_or(0, |last| last.index + 1);
+        let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await?;
+        let follows = entries.first().is_some_and(|entry| entry.log_id.index == next);
+        Ok(follows.then_some(entries))
     }
 
     /// Applies the log up to an index that is known to be committed.
