@@ -8,7 +8,7 @@
 use crate::{Error, consensus::partition::Partition, node::Node};
 use boxed::boxed;
 use futures::future::try_join_all;
-use model::{ClusterId, ClusterMap, NodeId};
+use model::{ClusterId, ClusterMap, NodeId, PartitionId, SetId};
 use openraft::BasicNode;
 use proto::v1;
 use std::{collections::BTreeMap, time::Duration};
@@ -28,6 +28,15 @@ impl Node {
     /// without it. Or the cluster knows this node at another address.
     #[boxed]
     pub async fn bootstrap(&self) -> Result<bool, Error> {
+        if self.set != SetId::FIRST && self.is_bootstrapping() {
+            return Err(Error::Join {
+                path: self.config.data_dir.clone(),
+                why: format!(
+                    "a node of set {} cannot create a cluster: specify a member with --join",
+                    self.set
+                ),
+            });
+        }
         self.warn_of_unknown_peers();
         match self.is_joining() {
             true => Box::pin(self.join()).await?,
@@ -105,9 +114,17 @@ impl Node {
         false
     }
 
-    /// Whether every local replica has a first log entry.
+    /// The replicas whose first log entry may come from a bootstrap. Once the cluster has grown, an empty replica of a
+    /// data partition waits for a copy or for its discard. Initializing that replica would create a second group.
+    fn replicas_to_bootstrap(&self) -> Vec<&Partition> {
+        let has_grown = self.has_sets() || self.identity.lock().has_peers;
+        let replicas = self.partitions.values();
+        replicas.filter(|replica| !has_grown || replica.id() == PartitionId::DIRECTORY).collect()
+    }
+
+    /// Whether no local replica waits for a bootstrap.
     pub(crate) async fn is_initialized(&self) -> Result<bool, Error> {
-        for partition in self.partitions.values() {
+        for partition in self.replicas_to_bootstrap() {
             let initialized = partition.raft().is_initialized().await;
             let failed = |e: openraft::errors::Fatal<_>| Error::Partition {
                 partition: partition.id(),
@@ -183,8 +200,8 @@ impl Node {
             members.iter().map(|(id, address)| (id.0, BasicNode::new(address))).collect();
         // Concurrently, so that the partitions share the syncs of the log.
         let partitions: Vec<_> = self
-            .partitions
-            .values()
+            .replicas_to_bootstrap()
+            .into_iter()
             .map(|partition| initialize_partition(partition, &nodes))
             .collect();
         try_join_all(partitions).await?;

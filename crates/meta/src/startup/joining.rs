@@ -2,7 +2,7 @@
 
 use super::admission::{ANNOUNCE_INTERVAL, RETRY_DELAY};
 use crate::{Error, consensus::partition::Partition, node::Node, peers::clock_skew::MAX_JOIN_SKEW};
-use model::{ErrorCondition, ErrorKind, level};
+use model::{ErrorCondition, ErrorKind, Holder, PartitionId, SetId, level};
 use proto::v1;
 use tokio::time::{Instant, sleep};
 
@@ -29,21 +29,16 @@ impl Node {
         }
     }
 
-    /// Joins the cluster, and returns once every partition has applied the log entry that adds this node.
+    /// Joins the cluster, and returns once the groups of this node have applied the log entry that adds it.
     pub(crate) async fn join(&self) -> Result<(), Error> {
         // A node that is already a voter sends no join request: without its vote there may be no leader to ask.
         if !self.peer_set().voters().contains(&self.id.0) {
             self.request_join().await?;
         }
         self.request_admission().await?;
-        let has_joined = |partition: &Partition| {
-            partition
-                .settled_peer_set()
-                .is_some_and(|peer_set| peer_set.nodes.contains_key(&self.id.0))
-        };
         loop {
             let map = self.registry.logged_map().ok();
-            if let Some(map) = map.filter(|_| self.partitions.values().all(has_joined)) {
+            if let Some(map) = map.filter(|_| self.has_joined_groups()) {
                 tracing::info!(cluster = %map.cluster, "this node has joined: see `cairn member list`");
                 return self.update_identity(|identity| {
                     (identity.cluster, identity.joining, identity.has_peers) =
@@ -52,6 +47,23 @@ impl Node {
             }
             sleep(RETRY_DELAY).await;
         }
+    }
+
+    /// Ignores the replicas that a move is filling or will discard: their groups may never add this node.
+    fn has_joined_groups(&self) -> bool {
+        let Ok(layout) = self.registry.layout() else { return false };
+        let is_awaited = |partition: &&Partition| {
+            let assignment = layout.assignment(partition.id());
+            let holder = Holder { set: self.set, incarnation: partition.incarnation() };
+            let is_at_home = assignment.home == holder && assignment.voting() == holder;
+            partition.id() == PartitionId::DIRECTORY || is_at_home
+        };
+        let has_joined = |partition: &Partition| {
+            partition
+                .settled_peer_set()
+                .is_some_and(|peer_set| peer_set.nodes.contains_key(&self.id.0))
+        };
+        self.partitions.values().filter(is_awaited).all(has_joined)
     }
 
     /// Sends join requests to the directory's leader until it accepts or rejects one.
@@ -70,11 +82,23 @@ impl Node {
                 clock: self.now(),
                 level: level::HIGHEST,
                 partitions: self.config.partitions,
+                set: self.set.0,
             };
             let mut peer =
                 self.peers.membership(&address).map_err(|error| rejected(error.message))?;
-            let Err(status) = peer.join(request).await else { return Ok(()) };
+            // An older leader would ignore the set in `Join`, and make this node a voter of set 0.
+            let response = if self.set == SetId::FIRST {
+                peer.join(request).await
+            } else {
+                peer.join_set(request).await
+            };
+            let Err(status) = response else { return Ok(()) };
             let mut error = proto::from_status(&status);
+            if self.set != SetId::FIRST && status.code() == tonic::Code::Unimplemented {
+                error = model::Error::unavailable(
+                    "that node's release has no replica sets: upgrade the cluster",
+                );
+            }
             // The leader cannot distinguish the request's delay from a clock that is behind.
             if error.condition() == Some(ErrorCondition::JoinClockSkew)
                 && sent_at.elapsed() > MAX_JOIN_SKEW
