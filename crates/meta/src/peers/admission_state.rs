@@ -48,6 +48,8 @@ pub struct AdmissionState {
     clocks: Mutex<PeerClocks>,
     /// The peers whose clocks are compared with this node's. While the set is empty, all peers are compared.
     voters: Mutex<BTreeSet<u64>>,
+    /// Further peers whose clocks are compared: the voters of this node's replica set.
+    clock_peers: Mutex<BTreeSet<u64>>,
     /// The last verified address of each node. The log may not have it yet.
     addresses: Mutex<BTreeMap<u64, String>>,
     /// The cluster time, as reported by the directory's leader.
@@ -86,6 +88,7 @@ impl AdmissionState {
             clock,
             clocks: Mutex::default(),
             voters: Mutex::default(),
+            clock_peers: Mutex::default(),
             addresses: Mutex::default(),
             leader_time: ClusterTime::default(),
             yields_for_clock: AtomicBool::new(false),
@@ -120,7 +123,7 @@ impl AdmissionState {
         self.addresses.lock().get(&node).map_or(logged, String::as_str).to_owned()
     }
 
-    /// Adopts a peer set: compares clocks only with its voters, and drops the boot records of non-members.
+    /// Adopts a peer set: compares clocks with its voters, and drops the boot records of non-members.
     pub fn set_peers(&self, peer_set: &PeerSet) {
         *self.voters.lock() = peer_set.voters();
         if !peer_set.nodes.is_empty()
@@ -128,6 +131,12 @@ impl AdmissionState {
         {
             self.is_dirty.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// Compares clocks with these voters too. A node outside set 0 hears only one voter of the directory, the leader, and
+    /// two clocks do not show which one is wrong.
+    pub fn set_clock_peers(&self, voters: BTreeSet<u64>) {
+        *self.clock_peers.lock() = voters;
     }
 
     /// This node's identity, clock and synced sequence, for every message to a peer. Call it after
@@ -260,7 +269,9 @@ impl AdmissionState {
         // Only the clocks of voters count: a joining node with a wrong clock must not stop other nodes.
         let is_voter = |sender: &&v1::Sender| {
             let voters = self.voters.lock();
-            voters.is_empty() || voters.contains(&sender.node)
+            voters.is_empty()
+                || voters.contains(&sender.node)
+                || self.clock_peers.lock().contains(&sender.node)
         };
         if let Some(sender) = sender.filter(is_voter) {
             self.clocks.lock().record(sender.node, sender.clock, self.now(), Instant::now());

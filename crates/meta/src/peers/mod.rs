@@ -5,4 +5,5 @@ pub(crate) mod clock_skew;
 pub(crate) mod connections;
 pub(crate) mod outage_log;
 pub(crate) mod peer_set;
+pub(crate) mod set_voters;
 pub mod window;

@@ -8,6 +8,8 @@
 //! request leaves no record, so an older copy of the directory that one peer fails to reject cannot lock out the newest
 //! copy.
 //!
+//! With several replica sets, the voters of the node's own set count too (`peers::set_voters`).
+//!
 //! The announcement repeats every few seconds. It carries new memberships and addresses to nodes that were offline. If
 //! a node runs from a copy taken while it was the only member, the announcement tells it that it now has peers.
 //!
@@ -108,6 +110,7 @@ impl Node {
                     silent = ?round.silent,
                     "waiting for other metadata nodes to admit this one. {advice}"
                 );
+                round.refresh_set_voters(self);
             }
             round.advance().await?;
         }

@@ -1,7 +1,10 @@
 //! Local maintenance: measures free space, syncs the state stores, takes snapshots and purges the log. Operators know
 //! this worker as `keeper`.
 
-use crate::{consensus::partition::Partition, node::Node, storage::free_space::MIN_FREE_BYTES};
+use crate::{
+    consensus::partition::Partition, node::Node, peers::set_voters::voters_of_further_set,
+    storage::free_space::MIN_FREE_BYTES,
+};
 use std::time::Duration;
 
 /// Interval between measurements of free space.
@@ -22,6 +25,9 @@ pub async fn run(node: Node) {
             tracing::warn!(%error, "cannot measure the free space of the metadata disk");
         }
         node.admission.set_peers(&node.peer_set());
+        if let Ok(layout) = node.registry.layout() {
+            node.admission.set_clock_peers(voters_of_further_set(&layout, node.set));
+        }
         node.check_clock_skew();
         record_feature_level(&node);
         if let Err(error) = node.admission.save().await {

@@ -8,7 +8,10 @@ use crate::{
             wire::{self, AppendResponse},
         },
     },
-    peers::admission_state::{record_from_proto, record_to_proto},
+    peers::{
+        admission_state::{record_from_proto, record_to_proto},
+        set_voters::SetVoters,
+    },
     service::{Services, error_status},
     startup::admission::ADMISSION_GRACE,
     storage::boot_records::{AdmissionRequest, Boot, PeerRecord},
@@ -184,7 +187,12 @@ impl v1::peer_server::Peer for Services {
         });
         let seen =
             admission.peer_records().into_iter().chain(own_record).map(record_to_proto).collect();
+        // A node that cannot read its directory sends epoch 0, which any other response overrides.
+        let layout = self.node.registry.layout().unwrap_or_default();
+        let set_voters = SetVoters::of(&layout, model::NodeId(message.id));
         Ok(Response::new(v1::AdmitResponse {
+            epoch: set_voters.epoch,
+            set_voters: set_voters.to_proto(),
             refused: verdict.err().unwrap_or_default(),
             seen,
             ..response

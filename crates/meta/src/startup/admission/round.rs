@@ -6,6 +6,7 @@ use crate::{
     peers::{
         admission_state::{record_from_proto, record_to_proto},
         peer_set::PeerSet,
+        set_voters::SetVoters,
     },
 };
 use model::{ErrorCondition, ErrorKind, Subject};
@@ -26,6 +27,7 @@ enum PeerVerdict {
         id: u64,
         is_member: bool,
         absent: Vec<String>,
+        set_voters: SetVoters,
     },
     Rejects(AdmissionError),
     /// The peer did not respond, or its response decides nothing, so it is asked again. Holds the reason.
@@ -48,6 +50,8 @@ pub(super) struct AdmissionRound {
     agreed: BTreeMap<u64, bool>,
     /// The addresses that an agreeing peer has failed to reach for the length of the grace period.
     absent: BTreeSet<String>,
+    /// From the response with the highest epoch, because this node's own directory may be an older copy.
+    set_voters: SetVoters,
     /// Why peers have given no verdict yet, by address.
     pub(super) silent: BTreeMap<String, String>,
     /// Those of them that run with another cluster secret, or require TLS.
@@ -67,6 +71,7 @@ impl AdmissionRound {
             agreed,
             silent,
             absent: BTreeSet::new(),
+            set_voters: SetVoters::default(),
             distrusted: BTreeSet::new(),
         }
     }
@@ -86,15 +91,35 @@ impl AdmissionRound {
         let is_gone = |address: &String| {
             self.absent.contains(address) && (self.takes_part || self.silent.contains_key(address))
         };
-        peer_set.voters().iter().all(|id| {
+        peer_set.voters().iter().chain(self.set_voters.all()).all(|id| {
             self.agreed.contains_key(id)
                 || peer_set.nodes.get(id).is_some_and(is_gone) && self.has_majority(node)
         })
     }
 
+    /// Whether a majority of the directory's voters has agreed, and a majority of this node's set.
     pub(super) fn has_majority(&self, node: &Node) -> bool {
         let peer_set = node.peer_set();
-        !peer_set.nodes.is_empty() && peer_set.has_majority(|id| self.agreed.get(id) == Some(&true))
+        !peer_set.nodes.is_empty()
+            && peer_set.has_majority(|id| self.has_member_agreed(*id))
+            && self.has_majority_of_set()
+    }
+
+    fn has_majority_of_set(&self) -> bool {
+        self.set_voters.has_majority(|id| self.has_member_agreed(*id))
+    }
+
+    fn has_member_agreed(&self, id: u64) -> bool {
+        self.agreed.get(&id) == Some(&true)
+    }
+
+    /// Asks all peers again if this node's set lacks a majority. The peers may have named outdated voters, because a
+    /// directory goes back in a power cut.
+    pub(super) fn refresh_set_voters(&mut self, node: &Node) {
+        if !self.has_majority_of_set() {
+            let set_voters = std::mem::take(&mut self.set_voters);
+            *self = Self { set_voters, ..Self::new(node, self.takes_part) };
+        }
     }
 
     /// The peers that have not agreed, plus the configured addresses, to which they may have moved.
@@ -132,7 +157,10 @@ impl AdmissionRound {
         };
         self.distrusted.remove(&peer.1);
         match response {
-            PeerVerdict::Agrees { id, is_member, absent } => {
+            PeerVerdict::Agrees { id, is_member, absent, set_voters } => {
+                if set_voters.epoch > self.set_voters.epoch {
+                    self.set_voters = set_voters;
+                }
                 self.absent.extend(absent);
                 self.silent.remove(&peer.1);
                 self.agreed.insert(id.max(peer.0), is_member);
@@ -215,12 +243,14 @@ fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVer
         )));
     }
     if response.members.is_empty() || response.members.contains(&node.id.0) {
+        let set_voters = SetVoters::from_response(&response);
         node.adopt_peer_set(response.circle);
         node.admission.merge_records(response.seen.iter().filter_map(record_from_proto));
         return PeerVerdict::Agrees {
             id: response.id,
             is_member: !response.members.is_empty(),
             absent: response.absent,
+            set_voters,
         };
     }
     let is_behind =
