@@ -3,6 +3,7 @@
 mod accounts;
 mod addresses;
 mod admission;
+mod backups;
 mod clocks;
 mod cluster_time;
 mod disk;
