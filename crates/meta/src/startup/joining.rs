@@ -94,7 +94,8 @@ impl Node {
             };
             let Err(status) = response else { return Ok(()) };
             let mut error = proto::from_status(&status);
-            if self.set != SetId::FIRST && status.code() == tonic::Code::Unimplemented {
+            // A daemon is denied only the methods that the receiver does not know.
+            if self.set != SetId::FIRST && error.kind == ErrorKind::Denied {
                 error = model::Error::unavailable(
                     "that node's release has no replica sets: upgrade the cluster",
                 );
