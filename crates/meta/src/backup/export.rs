@@ -141,7 +141,7 @@ mod tests {
         let export = encode(Arc::new(disk::OsDisk), Box::new(records)).unwrap();
         let parts: Vec<_> = export.try_collect().await.unwrap();
         assert_eq!(parts.len(), 4);
-        assert_eq!(receive(parts.clone()).await.unwrap(), parts);
+        assert!(receive(parts.clone()).await.unwrap() == parts);
         for lost in 0..parts.len() {
             let mut incomplete = parts.clone();
             incomplete.remove(lost);

@@ -18,7 +18,7 @@ async fn a_follower_exports_the_same_snapshot_as_its_leader() {
     let remote = leader.export_from(address, PartitionId(1)).await.unwrap();
     let remote: Vec<_> = remote.try_collect().await.unwrap();
     let local: Vec<_> = leader.export(PartitionId(1)).await.unwrap().try_collect().await.unwrap();
-    assert_eq!(remote, local);
+    assert!(remote == local);
     assert!(leader.export_from(address, PartitionId(2)).await.is_err());
     close_all(nodes).await;
 }

@@ -75,6 +75,7 @@ fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
             ".cairn.v1.DataKey",
             ".cairn.v1.StreamKey",
             ".cairn.v1.BackupPart",
+            ".cairn.v1.ExportPart",
             ".cairn.v1.SmallBytes",
         ])
         .compile_fds(compiler.file_descriptor_set())?;

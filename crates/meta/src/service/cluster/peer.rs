@@ -17,6 +17,7 @@ use crate::{
     storage::boot_records::{AdmissionRequest, Boot, PeerRecord},
 };
 use bytes::Bytes;
+use futures::{StreamExt, stream::BoxStream};
 use model::{Error, PartitionId};
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
 use proto::v1;
@@ -210,6 +211,15 @@ impl v1::peer_server::Peer for Services {
         Ok(Response::new(v1::ReadIndexResponse {
             index: partition.read_index().await.map_err(error_status)?,
         }))
+    }
+
+    async fn export_partition(
+        &self,
+        request: Request<v1::ReadIndexRequest>,
+    ) -> Result<Response<BoxStream<'static, Result<v1::ExportPart, Status>>>, Status> {
+        let id = PartitionId(request.into_inner().partition);
+        let parts = self.node.export(id).await.map_err(error_status)?;
+        Ok(Response::new(parts.map(|part| part.map_err(error_status)).boxed()))
     }
 
     async fn append_entries(
