@@ -14,6 +14,7 @@
 //! - `tally`: the census of one partition; `survey`: the reports of all partitions.
 //! - `health`, `finding`, `warning`, `workers`: the verdict, and the conditions that need attention.
 //! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
+//! - `quorums`, `sets`: the majorities and the warnings of a cluster with several replica sets.
 //! - `links`: the hosts that reach each other poorly or not at all.
 //! - `goal`: the plan for a redundancy goal, and whether a goal is met.
 //! - `replication`: the state of a bucket's copy at another site.
@@ -42,9 +43,11 @@ mod links;
 mod packing;
 mod plan;
 mod problem;
+mod quorums;
 mod rebuild;
 mod replication;
 mod rules;
+mod sets;
 mod space;
 mod speed;
 mod status;
@@ -71,6 +74,7 @@ pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use links::{FaultyLink, LinkFault, link_warnings, remove_link_symptoms};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
+pub use quorums::host_of_node;
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};

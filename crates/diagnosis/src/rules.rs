@@ -3,6 +3,7 @@
 use crate::{
     DiskStatus, Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus,
     leaders,
+    quorums::has_sets,
     words::{format_count, format_metachunks},
 };
 use model::{
@@ -129,9 +130,13 @@ impl ProblemFinder<'_> {
     }
 
     /// Finds partitions without a leader. If the leader's node was not queried, a replica that follows it is proof
-    /// enough.
+    /// enough. A node knows nothing about the partitions of other replica sets.
     fn check_leaders(&mut self) {
-        let ids = self.map.partitions.iter().map(|p| p.id);
+        let has_sets = has_sets(self.map, self.nodes.iter().copied());
+        let known = self.map.partitions.iter().filter(|partition| {
+            !has_sets || partition.members.iter().any(|id| self.queried.contains(id))
+        });
+        let ids: Vec<_> = known.map(|partition| partition.id).collect();
         for id in [PartitionId::DIRECTORY].into_iter().chain(ids) {
             let mut replicas = self.nodes.iter().flat_map(|n| &n.replicas);
             let has_unqueried_leader = replicas
@@ -226,13 +231,7 @@ impl ProblemFinder<'_> {
             );
             return;
         }
-        // On a disk that it shares with volumes, a metadata node may reach its reserve first.
-        let low = self.nodes.iter().filter(|node| node.disk.is_some_and(|disk| disk.low)).count();
-        if low > 0 && low == map.nodes.len() {
-            let text = "the store is full and accepts only deletes: delete objects, or free space on \
-             the disks of the metadata nodes";
-            self.report(Kind::StoreFull, text.to_owned());
-        }
+        self.check_metadata_space();
         let Ok(default) = map.policy(&map.default_policy) else { return };
         let leaders: Vec<&ReplicaStatus> = self.leaders.values().map(|(_, r)| *r).collect();
         let used: BTreeSet<&PolicyName> = leaders.iter().flat_map(|r| &r.policies).collect();
@@ -258,6 +257,30 @@ impl ProblemFinder<'_> {
                     self.report(Kind::PolicyUnwritable, format!("{role} {why}, or {alternative}"));
                 }
             }
+        }
+    }
+
+    /// On a disk that it shares with volumes, a metadata node may reach its reserve first.
+    fn check_metadata_space(&mut self) {
+        let map = self.map;
+        let low = self.nodes.iter().filter(|node| node.disk.is_some_and(|disk| disk.low));
+        let low: BTreeSet<_> = low.map(|node| node.id).collect();
+        let full = map
+            .partitions
+            .iter()
+            .filter(|partition| partition.members.iter().all(|id| low.contains(id)))
+            .count();
+        if !low.is_empty() && low.len() == map.nodes.len() {
+            let text = "the store is full and accepts only deletes: delete objects, or free space on \
+             the disks of the metadata nodes";
+            self.report(Kind::StoreFull, text.to_owned());
+        } else if full > 0 && has_sets(map, self.nodes.iter().copied()) {
+            let text = format!(
+                "a replica set is full, so the buckets in {} accept only deletes: delete objects, \
+                 or free space on the disks of its metadata nodes",
+                format_count(full as u64, "partition")
+            );
+            self.report(Kind::StoreFull, text);
         }
     }
 

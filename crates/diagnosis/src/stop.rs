@@ -1,7 +1,12 @@
 //! Whether a host may be switched off now.
 
-use crate::{NodeStatus, Survey, Warning, leaders, links::host_name, survey::volumes_in};
-use model::{Liveness, Node, NodeId, PartitionId, PolicyName};
+use crate::{
+    NodeStatus, Survey, Warning, leaders,
+    links::host_name,
+    quorums::{Quorums, changing_partitions},
+    survey::volumes_in,
+};
+use model::{Liveness, Node, NodeId, PartitionId, PolicyName, SetsReport};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -75,6 +80,17 @@ impl Survey {
 
     /// Like [`Self::may_stop`], but also with the broken links among `warnings`.
     pub fn may_stop_with(&self, host: &str, warnings: &[Warning]) -> StopVerdict {
+        self.may_stop_with_sets(host, warnings, &SetsReport::default())
+    }
+
+    /// Like [`Self::may_stop_with`], but also with the replica sets. Without them, a silent node that holds no
+    /// partition counts against every set.
+    pub fn may_stop_with_sets(
+        &self,
+        host: &str,
+        warnings: &[Warning],
+        sets: &SetsReport,
+    ) -> StopVerdict {
         // A server's remote volumes stop with it, whatever their locations.
         let is_on_host = |address: &str| address == host || strip_port(address) == host;
         let is_served_remote = |remote: &model::Volume| {
@@ -87,9 +103,8 @@ impl Survey {
             at_address.map(|volume| volume.location.host()).chain([host]).collect();
         let stopping = || domains.iter().flat_map(|domain| volumes_in(&self.map, domain));
         let mut objections = Vec::new();
-        if let partitions @ 1.. = self
-            .partitions_without_majority(host, stopping().map(|volume| &*volume.address).collect())
-        {
+        let servers = stopping().map(|volume| &*volume.address).collect();
+        if let partitions @ 1.. = self.partitions_without_majority(host, servers, sets) {
             objections.push(Objection::Majority { partitions });
         }
         // A census covers the loss of one domain, not of several. For several, assume that each volume costs one
@@ -175,13 +190,15 @@ impl Survey {
         self.partitions_without_majority(
             domain,
             volumes_in(&self.map, domain).map(|volume| &*volume.address).collect(),
+            &SetsReport::default(),
         ) == 0
     }
 
     /// Whether every partition keeps a majority without any one host, including hosts that have no volumes.
     pub(crate) fn keeps_majority_without_any_host(&self) -> bool {
         let keeps_majority = |node: &Node| {
-            self.partitions_without_majority(strip_port(&node.address), BTreeSet::new()) == 0
+            let host = strip_port(&node.address);
+            self.partitions_without_majority(host, BTreeSet::new(), &SetsReport::default()) == 0
         };
         self.hosts().into_iter().all(|host| self.keeps_majority_without(host))
             && self.map.nodes.iter().all(keeps_majority)
@@ -189,7 +206,12 @@ impl Survey {
 
     /// The number of partitions that would lack a majority without `host`. `servers` are the addresses of the host's
     /// chunk servers.
-    fn partitions_without_majority(&self, host: &str, servers: BTreeSet<&str>) -> usize {
+    fn partitions_without_majority(
+        &self,
+        host: &str,
+        servers: BTreeSet<&str>,
+        sets: &SetsReport,
+    ) -> usize {
         // An address that several hosts share, such as a proxy's, does not identify a host.
         let is_host_address = |machine_name: &str| {
             let mut volumes_at_address = self
@@ -205,28 +227,39 @@ impl Survey {
         let nodes_on_host = self.map.nodes.iter().filter(is_on_host).chain(self.nodes_at(host));
         let stopping: BTreeSet<NodeId> = nodes_on_host.map(|node| node.id).collect();
         // If no node's address matches, the host may still run a node under another name, so assume that one voter
-        // stops.
+        // of each set stops.
         let is_learner =
             |node: &&NodeStatus| node.replicas.iter().all(|replica| replica.state == "learner");
         let voters = self.map.nodes.len()
             - self.nodes.iter().filter(is_learner).count().min(self.map.nodes.len());
-        let unidentified_voters = usize::from(stopping.is_empty() && voters > 2);
+        let is_majority = |caught_up: usize, voters: usize| {
+            let unidentified_voters = usize::from(stopping.is_empty() && voters > 2);
+            2 * caught_up.saturating_sub(unidentified_voters) > voters
+        };
 
         let leaders = leaders(&self.nodes);
+        let quorums = Quorums::new(self, sets);
+        let changing = changing_partitions(sets, &stopping);
         let lacks_majority = |id: &PartitionId| {
             let Some((_, leader)) = leaders.get(id) else { return true };
             let staying = self
                 .nodes
                 .iter()
                 .filter(|node| !stopping.contains(&node.id) && node.trouble.is_none());
-            let replicas =
-                staying.flat_map(|node| &node.replicas).filter(|replica| replica.partition == *id);
-            let caught_up = replicas.filter(|replica| {
-                replica.state != "learner"
-                    && replica.term == leader.term
-                    && replica.applied + MAX_LAG >= leader.applied
+            let caught_up = staying.filter(|node| {
+                node.replicas.iter().any(|replica| {
+                    replica.partition == *id
+                        && replica.state != "learner"
+                        && replica.term == leader.term
+                        && replica.applied + MAX_LAG >= leader.applied
+                })
             });
-            2 * caught_up.count().saturating_sub(unidentified_voters) <= voters
+            let caught_up: BTreeSet<_> = caught_up.map(|node| node.id).collect();
+            let Some(quorums) = &quorums else { return !is_majority(caught_up.len(), voters) };
+            let has_majority = |voters: &BTreeSet<NodeId>| {
+                is_majority(voters.intersection(&caught_up).count(), voters.len())
+            };
+            changing.contains(id) || !quorums.voter_sets(*id).iter().all(has_majority)
         };
         let partitions = self.map.partitions.iter().map(|partition| partition.id);
         partitions.chain([PartitionId::DIRECTORY]).filter(lacks_majority).count()

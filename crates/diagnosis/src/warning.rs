@@ -242,6 +242,26 @@ pub enum Warning {
         /// The first cause.
         problem: String,
     },
+    /// The metadata's size or load calls for another replica set.
+    #[non_exhaustive]
+    SetNeeded {
+        /// What is running short.
+        reason: String,
+    },
+    /// A new replica set has too few nodes to hold partitions.
+    #[non_exhaustive]
+    SetIncomplete {
+        /// The set.
+        set: u32,
+    },
+    /// The move of a partition to another replica set cannot proceed.
+    #[non_exhaustive]
+    MoveStuck {
+        /// The partition.
+        partition: u32,
+        /// The obstacle.
+        reason: String,
+    },
 }
 
 impl Warning {
@@ -324,6 +344,9 @@ impl Warning {
             Self::ReplicationFailed { .. } => "replication_failed",
             Self::ReplicationPaused { .. } => "replication_paused",
             Self::AccountMirrorFailed { .. } => "account_mirror_failed",
+            Self::SetNeeded { .. } => "set_needed",
+            Self::SetIncomplete { .. } => "set_incomplete",
+            Self::MoveStuck { .. } => "move_stuck",
         }
     }
 }

@@ -158,6 +158,21 @@ impl Warning {
             Self::AccountMirrorFailed { account, problem } => {
                 super::replication::account_failed(account, problem)
             }
+            Self::SetNeeded { reason } => note(
+                "metadata",
+                reason.clone(),
+                "add three metadata nodes as a further replica set; see --set of `cairn token --role meta`".to_owned(),
+            ),
+            Self::SetIncomplete { set } => note(
+                "metadata",
+                format!("replica set {set} holds no partitions until three of its nodes are ready"),
+                format!("start its nodes, or add more with `cairn token --role meta --set {set}`"),
+            ),
+            Self::MoveStuck { partition, reason } => note(
+                "metadata",
+                format!("the move of partition {partition} is held up: {reason}"),
+                "`cairn member list` shows the nodes and their free space".to_owned(),
+            ),
             Self::StrongerGoal { policy, failures } => note(
                 "goal",
                 format!("on this hardware, {policy} objects could {}", goal_text(*failures)),

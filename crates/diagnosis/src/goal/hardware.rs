@@ -3,10 +3,12 @@
 use super::implies;
 use crate::{
     NodeStatus, Survey, Warning,
-    stop::strip_port,
+    quorums::{Quorums, host_of_node},
     words::{format_bytes, format_count},
 };
-use model::{Administrative, Class, Failures, Goal, Method, Node, Volume, VolumeId};
+use model::{
+    Administrative, Class, Failures, Goal, MAX_VOTERS, Method, NodeId, SetsReport, Volume, VolumeId,
+};
 use placement::{CodeChoice, assess_code, choose_code};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +21,10 @@ pub(super) struct Hardware<'a> {
     class: Option<&'a Class>,
     /// The volumes that stay in service. They may be down, so that a reboot does not change the choice of a code.
     pub volumes: Vec<&'a Volume>,
-    /// The voters, each with its host.
-    pub voters: Vec<(&'a Node, &'a str)>,
+    /// The host of each metadata node that stays.
+    hosts: BTreeMap<NodeId, &'a str>,
+    /// The voters that stay, by replica set. Never empty.
+    sets: BTreeSet<BTreeSet<NodeId>>,
 }
 
 impl Survey {
@@ -38,36 +42,41 @@ impl Survey {
             let mut volumes = self.volumes().filter(|volume| volume.location.host() == host);
             volumes.clone().next().is_some() && volumes.all(|volume| without.contains(&volume.id))
         };
-        let is_learner =
-            |status: &NodeStatus| status.replicas.iter().any(|replica| replica.state == "learner");
-        let voters =
-            self.map.nodes.iter().filter(|node| !self.status_of(node).is_some_and(is_learner));
-        let voters = voters.map(|node| (node, self.host_of(node)));
+        let hosts =
+            self.map.nodes.iter().map(|node| (node.id, host_of_node(&self.map, &node.address)));
+        let hosts: BTreeMap<_, _> = hosts.filter(|(_, host)| !is_leaving(host)).collect();
         Hardware {
             survey: self,
             class,
             volumes: self.pool(class).filter(stays).collect(),
-            voters: voters.filter(|(_, host)| !is_leaving(host)).collect(),
+            sets: self.voters_by_set(&hosts.keys().copied().collect()),
+            hosts,
         }
     }
 
-    fn status_of(&self, node: &Node) -> Option<&NodeStatus> {
-        self.nodes.iter().find(|status| status.id == node.id)
+    /// The voters among the `staying` nodes. A further set that leaves as a whole is omitted.
+    fn voters_by_set(&self, staying: &BTreeSet<NodeId>) -> BTreeSet<BTreeSet<NodeId>> {
+        let Some(quorums) = Quorums::new(self, &SetsReport::default()) else {
+            let is_learner = |status: &NodeStatus| {
+                status.replicas.iter().any(|replica| replica.state == "learner")
+            };
+            let mut voters = staying.clone();
+            voters.retain(|id| !self.status_of(*id).is_some_and(is_learner));
+            return BTreeSet::from([voters]);
+        };
+        let mut sets = BTreeSet::from([&quorums.directory_voters() & staying]);
+        for partition in &self.map.partitions {
+            let is_changing_sets = partition.members.len() > MAX_VOTERS;
+            let members: BTreeSet<_> = partition.members.iter().copied().collect();
+            if !is_changing_sets && !members.is_disjoint(staying) {
+                sets.insert(&members & staying);
+            }
+        }
+        sets
     }
 
-    /// The host of a metadata node: that of the disks in its process or at its machine's name.
-    fn host_of<'a>(&'a self, node: &'a Node) -> &'a str {
-        let machine = strip_port(&node.address);
-        let mut disks = self
-            .volumes()
-            .filter(|volume| !volume.is_remote() && strip_port(&volume.address) == machine);
-        let hosts: BTreeSet<_> = disks.clone().map(|volume| volume.location.host()).collect();
-        match disks.find(|volume| hosts.len() == 1 || volume.address == node.address) {
-            Some(volume) => volume.location.host(),
-            None if hosts.is_empty() => machine,
-            // A name that several hosts share, such as a proxy's, does not identify a host.
-            None => &node.address,
-        }
+    fn status_of(&self, id: NodeId) -> Option<&NodeStatus> {
+        self.nodes.iter().find(|status| status.id == id)
     }
 }
 
@@ -89,17 +98,37 @@ impl Hardware<'_> {
         })
     }
 
-    /// Whether a majority of the voters remains after the loss of any `hosts` hosts.
+    /// The number of voters in the smallest replica set.
+    pub fn voters(&self) -> usize {
+        self.sets.iter().map(BTreeSet::len).min().unwrap_or_default()
+    }
+
+    /// Whether a majority of each set's voters remains after the loss of any `hosts` hosts.
     pub fn has_voters_for(&self, hosts: u8) -> bool {
-        2 * left_without(self.voters.iter().map(|voter| voter.1), hosts) > self.voters.len()
+        self.set_too_small_for(hosts).is_none()
+    }
+
+    fn set_too_small_for(&self, hosts: u8) -> Option<&BTreeSet<NodeId>> {
+        self.sets.iter().find(|voters| {
+            2 * left_without(self.hosts_of(voters).into_iter(), hosts) <= voters.len()
+        })
+    }
+
+    fn hosts_of(&self, nodes: &BTreeSet<NodeId>) -> Vec<&str> {
+        nodes.iter().filter_map(|id| self.hosts.get(id).copied()).collect()
     }
 
     /// Like [`Self::has_voters_for`], but counts only the voters that serve now.
     pub fn keeps_majority(&self, hosts: u8) -> bool {
-        let serving = self.voters.iter().filter(|(node, _)| {
-            self.survey.status_of(node).is_some_and(|status| status.trouble.is_none())
-        });
-        2 * left_without(serving.map(|voter| voter.1), hosts) > self.voters.len()
+        let serving = self.survey.nodes.iter().filter(|status| status.trouble.is_none());
+        let serving: BTreeSet<_> = serving.map(|status| status.id).collect();
+        let survives = |voters: &BTreeSet<NodeId>| {
+            2 * left_without(self.hosts_of(&(voters & &serving)).into_iter(), hosts) > voters.len()
+        };
+        match Quorums::new(self.survey, &SetsReport::default()) {
+            Some(quorums) => quorums.all_voter_sets().iter().all(survives),
+            None => self.sets.iter().all(survives),
+        }
     }
 
     /// The code for a goal, or else what the goal needs. The `current` code stays unless another is clearly better,
@@ -157,13 +186,11 @@ impl Hardware<'_> {
             let most = 2 * Failures::MAX_HOSTS + 1;
             return Some(format!("{needed} metadata nodes (Cairn supports {most})"));
         }
-        let hosts: BTreeSet<_> = self.voters.iter().map(|voter| voter.1).collect();
-        (failures.hosts > 0 && !self.has_voters_for(failures.hosts)).then(|| {
-            let (voters, hosts) = (self.voters.len(), format_count(hosts.len() as u64, "host"));
-            format!(
-                "{needed} metadata nodes on {needed} hosts (the cluster has {voters} on {hosts})"
-            )
-        })
+        let set = self.set_too_small_for(failures.hosts).filter(|_| failures.hosts > 0)?;
+        let voters = set.len();
+        let hosts = format_count(BTreeSet::from_iter(self.hosts_of(set)).len() as u64, "host");
+        let owner = if self.sets.len() > 1 { "one replica set" } else { "the cluster" };
+        Some(format!("{needed} metadata nodes on {needed} hosts ({owner} has {voters} on {hosts})"))
     }
 
     fn missing_disks(&self, Failures { hosts, disks }: Failures) -> String {

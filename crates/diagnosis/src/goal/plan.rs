@@ -208,7 +208,7 @@ impl Survey {
             seconds: self.rewrite_seconds(&goal, method, class),
             unavailable: unavailable.map(|volume| volume.id).collect(),
             shared_disks,
-            voters: hardware.voters.len(),
+            voters: hardware.voters(),
             epoch: self.map.epoch,
             policy: goal.policy.clone(),
             replaces: goal.replaces.clone(),

@@ -110,7 +110,7 @@ impl Survey {
             done: met && count.rewrite_bytes == 0,
             exact,
             counted_at: self.worker(model::Worker::Census).proof,
-            voters: hardware.voters.len(),
+            voters: hardware.voters(),
             keeps_majority,
             shared_disks: failures.disks > 0 && hardware.shares_disks(),
             bytes: count.bytes,
