@@ -13,7 +13,7 @@ use diagnosis::{
 use futures::{StreamExt, stream};
 use model::{
     AccountName, Administrative, ClusterMap, ContainerName, Node, NodeId, ObjectName, PartitionId,
-    PoliciesBind, Policy, Version, Volume, VolumeId, level,
+    PoliciesBind, Policy, SetsReport, Version, Volume, VolumeId, level,
 };
 use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepClient};
 use serde::Serialize;
@@ -83,6 +83,9 @@ pub struct LostObject {
 /// Timeout of a status request. A healthy node responds from memory.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The voters that set 0 needs before a node can join another set.
+const MIN_SET_NODES: usize = 3;
+
 /// Maximum number of nodes queried concurrently.
 pub(crate) const MAX_CONCURRENT_NODES: usize = 16;
 
@@ -135,8 +138,8 @@ impl Cluster {
         }
     }
 
-    /// The warnings about access control, links, gateways, log time and replication, and about the audit logs of the nodes
-    /// that responded to this client's survey.
+    /// The warnings about access control, links, gateways, log time, replication and replica sets, and about the audit
+    /// logs of the nodes that responded to this client's survey.
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
         let features = self.cached_features();
@@ -183,7 +186,26 @@ impl Cluster {
         {
             warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
         }
+        // The report waits for silent nodes. Spare a cluster of three that delay.
+        let needs_sets =
+            survey.nodes.len() >= MIN_SET_NODES || survey.map.nodes.len() > MIN_SET_NODES;
+        if features.level >= level::SETS && needs_sets {
+            let cluster = Self { metadata: Arc::new(self.metadata.until(self.status_deadline())) };
+            warnings.extend(Warning::of_sets(&cluster.sets().await.unwrap_or_default()));
+        }
         warnings
+    }
+
+    /// Like [`Self::sets`], but the report is empty unless the cluster has several replica sets.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn sets_if_several(&self) -> Result<SetsReport, Error> {
+        let nodes = self.map().await?.nodes.len();
+        if nodes <= MIN_SET_NODES || self.cached_features().level < level::SETS {
+            return Ok(SetsReport::default());
+        }
+        let report = self.sets().await?;
+        Ok(if report.sets.len() > 1 { report } else { SetsReport::default() })
     }
 
     /// The address and the whole status of each node that responded to a survey, and responds again.

@@ -57,13 +57,15 @@ impl Levels {
         let leaders = leaders(nodes.iter().copied());
         let partitions = nodes.iter().flat_map(|node| &node.replicas).map(|r| r.partition);
         if let Some(leaderless) = partitions.into_iter().find(|id| !leaders.contains_key(id)) {
-            return Err(Error::unavailable(format!(
-                "partition {leaderless} has no leader: see `cairn cluster status`"
-            )));
+            return Err(no_leader(leaderless));
         }
         let current = leaders.values().map(|(_, replica)| replica.level).min().unwrap_or(known);
         Ok(Self { current, known: known.max(current) })
     }
+}
+
+fn no_leader(partition: PartitionId) -> Error {
+    Error::unavailable(format!("partition {partition} has no leader: see `cairn cluster status`"))
 }
 
 impl Cluster {
@@ -73,7 +75,16 @@ impl Cluster {
     /// As [`Levels::of`] and [`Cluster::status`].
     #[boxed]
     pub async fn levels(&self, without: &[NodeId]) -> Result<Levels, Error> {
-        Levels::of(&self.status().await?, without)
+        let map = self.cached_map().await?;
+        let reports = self.status().await?;
+        let levels = Levels::of(&reports, without)?;
+        // If `without` has a whole replica set, no other node reports that set's partitions.
+        let included = reports.iter().filter(|report| !without.contains(&report.node.id));
+        let leaders = leaders(included.filter_map(|report| report.status.as_ref().ok()));
+        match map.partitions.iter().find(|partition| !leaders.contains_key(&partition.id)) {
+            Some(partition) => Err(no_leader(partition.id)),
+            None => Ok(levels),
+        }
     }
 
     /// Upgrades all partitions to the feature level `level`, which every metadata node must support. This is
