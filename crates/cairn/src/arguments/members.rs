@@ -1,7 +1,7 @@
 //! The commands that change a cluster's machines.
 
 use super::ConnectionArgs;
-use crate::config::{TimeSpan, VolumeSpec};
+use crate::config::{RateSetting, TimeSpan, VolumeSpec};
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -43,11 +43,62 @@ pub enum MemberAction {
     #[command(after_help = "Example: cairn member remove meta4:7800 meta5:7800")]
     Remove {
         /// Addresses or IDs of the nodes
-        #[arg(required = true)]
+        #[arg(required_unless_present = "set")]
         nodes: Vec<String>,
+        /// Remove all nodes of this replica set, after its drain
+        #[arg(long, value_name = "NUMBER", conflicts_with = "nodes")]
+        set: Option<u32>,
         #[command(flatten)]
         wait_args: WaitArgs,
     },
+    /// Move all partitions off a replica set
+    #[command(after_help = "Example: cairn member drain --set 1 --wait 1d")]
+    Drain(SetDrainArgs),
+    /// Show and control the moves of partitions between replica sets
+    #[command(
+        after_help = "Examples:\n  cairn member move --wait 1h\n  cairn member move 7 --set 1"
+    )]
+    Move(PartitionMoveArgs),
+}
+
+/// `cairn member drain`.
+#[derive(Debug, Args)]
+pub struct SetDrainArgs {
+    /// Replica set to drain
+    #[arg(long, value_name = "NUMBER")]
+    pub set: u32,
+    /// Show the moves, and change nothing
+    #[arg(long, conflicts_with_all = ["cancel", "wait"])]
+    pub plan: bool,
+    /// End the drain, so that the set takes partitions again
+    #[arg(long, conflicts_with = "wait")]
+    pub cancel: bool,
+    /// Wait up to this long for the set to become empty
+    #[arg(long, value_name = "TIME")]
+    pub wait: Option<TimeSpan>,
+}
+
+/// `cairn member move`.
+#[derive(Debug, Args)]
+pub struct PartitionMoveArgs {
+    /// Number of a partition to move
+    #[arg(requires = "set")]
+    pub partition: Option<u32>,
+    /// Replica set that gets the partition; its present set cancels a move
+    #[arg(long, value_name = "NUMBER", requires = "partition")]
+    pub set: Option<u32>,
+    /// Bytes per second that a node sends for moves, such as 200MiB
+    #[arg(long, value_name = "RATE")]
+    pub rate: Option<RateSetting>,
+    /// Pause the automatic balance; drains and running moves continue
+    #[arg(long, conflicts_with = "resume")]
+    pub pause: bool,
+    /// Resume the automatic balance
+    #[arg(long)]
+    pub resume: bool,
+    /// Wait up to this long for the partition's move, or else for all moves
+    #[arg(long, value_name = "TIME")]
+    pub wait: Option<TimeSpan>,
 }
 
 /// Whether to wait for a membership change.

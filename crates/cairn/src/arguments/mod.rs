@@ -50,7 +50,10 @@ pub use maintenance::{
     GarbageAction, GarbageCommand, HealthArgs, HostAction, HostCommand, MoveArgs, RebalanceCommand,
     RebuildArgs, WorkerAction, WorkerCommand, WorkerSettings,
 };
-pub use members::{JoinCommand, MachineRole, MemberAction, MemberCommand, TokenCommand};
+pub use members::{
+    JoinCommand, MachineRole, MemberAction, MemberCommand, PartitionMoveArgs, SetDrainArgs,
+    TokenCommand,
+};
 pub use object::{
     DeleteArgs, LinkArgs, LocateArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand,
     ObjectListArgs, TrustLevel,

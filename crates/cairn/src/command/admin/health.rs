@@ -172,7 +172,12 @@ async fn may_stop(
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
         let host = survey.host_named(host)?;
         let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await?;
-        let verdict = survey.may_stop_with(&host, &links);
+        let sets = match cluster.sets_if_several().await {
+            // Without the sets, the verdict only objects more often.
+            Err(client::Error::Denied(_)) => model::SetsReport::default(),
+            sets => sets?,
+        };
+        let verdict = survey.may_stop_with_sets(&host, &links, &sets);
         Ok(Advised { advice: survey.stop_advice_with(&verdict, &links), value: verdict })
     };
     let pending_reason =

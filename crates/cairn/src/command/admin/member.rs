@@ -1,14 +1,15 @@
 //! `cairn member`.
 
-use super::volume::latest_census;
+use super::{sets, volume::latest_census};
 use crate::{
     arguments::{MemberAction, MemberCommand},
     command::common::{session, waiting},
     output::{Output, Table, printable, words},
 };
-use client::{Cluster, Error, MemberReport, MembersReport, NodeId};
+use client::{Cluster, Error, MemberReport, MembersReport, NodeId, SetOrder};
 use model::{
-    Administrative, ErrorCondition, ErrorKind, Goals, Liveness, Subject, Volume, VolumeId,
+    Administrative, ErrorCondition, ErrorKind, Goals, Liveness, SetId, SetsReport, Subject, Volume,
+    VolumeId,
 };
 use serde::Serialize;
 use std::time::Duration;
@@ -17,11 +18,17 @@ const NO_MAJORITY: &str = "a majority of the metadata nodes must be reachable. I
  rest, and run `cairn backup --offline DIR --out FILE` and \
  `cairn restore FILE --data DIR --address HOST:PORT`";
 
+const WAITING_HINT: &str = "\nA waiting node becomes a voter when a second node joins, or with \
+ `cairn member replace OLD_HOST:PORT`.\n";
+
 /// A node, for `--json`. Its id is a string, because it exceeds the integer range of many parsers.
 #[derive(Serialize)]
 struct MemberView<'a> {
     id: String,
     address: &'a str,
+    /// The node's replica set, if the cluster has several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    set: Option<SetId>,
     state: &'static str,
     /// Whether the node is a voter.
     votes: bool,
@@ -46,7 +53,9 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
     let cluster = client.cluster();
     let initial_report = cluster.members().await.map_err(with_majority_hint)?;
     let (leaving, wait_args) = match command.action {
-        MemberAction::List { voters: None, .. } => return list(&initial_report, output),
+        MemberAction::List { voters: None, .. } => {
+            return list(&initial_report, &cluster.sets_if_several().await?, output);
+        }
         MemberAction::List { voters: Some(voters), wait } => {
             let wait = wait.map(|span| span.0).unwrap_or_default();
             let report = waiting::poll(
@@ -56,16 +65,24 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
                 |report| unmet_requirement(report, voters),
             )
             .await?;
-            list(&report, output)?;
+            list(&report, &cluster.sets_if_several().await?, output)?;
             return unmet_requirement(&report, voters)
                 .map_or(Ok(()), |message| Err(anyhow::anyhow!(message)));
         }
         MemberAction::Replace { node, wait_args } => {
             (cluster.replace_member(&node).await, wait_args)
         }
-        MemberAction::Remove { nodes, wait_args } => {
+        MemberAction::Drain(args) => return sets::drain(&cluster, args, output).await,
+        MemberAction::Move(args) => return sets::move_partitions(&cluster, args, output).await,
+        MemberAction::Remove { set: Some(set), wait_args, .. } => {
+            (remove_set(&cluster, SetId(set)).await, wait_args)
+        }
+        MemberAction::Remove { nodes, set: None, wait_args } => {
             let (_, goals) = client.map_and_goals().await.map_err(with_majority_hint)?;
-            check_goals(&goals, &initial_report, &nodes)?;
+            check_goals(&goals, &initial_report.nodes, &nodes)?;
+            for set in cluster.sets_if_several().await?.sets {
+                check_goals(&goals, &set.nodes, &nodes)?;
+            }
             (cluster.remove_members(&nodes).await, wait_args)
         }
     };
@@ -101,13 +118,24 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
     Ok(output.show(&removal, |removal| removal.addresses.iter().map(line).collect())?)
 }
 
+/// Removes a replica set, and returns its nodes.
+async fn remove_set(cluster: &Cluster, id: SetId) -> Result<Vec<NodeId>, Error> {
+    let report = cluster.sets().await?;
+    let Some(set) = sets::find(&report, id) else {
+        let message = format!("replica set {id} does not exist; see `cairn member list`");
+        return Err(model::Error::not_found(Subject::Node, message).into());
+    };
+    cluster.change_sets(SetOrder::Remove(id)).await?;
+    Ok(set.nodes.iter().map(|node| node.member.id).collect())
+}
+
 /// Rejects the removal of voters that a redundancy goal needs.
 fn check_goals(
     goals: &Goals,
-    report: &MembersReport,
+    nodes: &[MemberReport],
     names: &[String],
 ) -> Result<(), model::Error> {
-    let voters = report.nodes.iter().filter(|node| node.votes).map(|node| &node.member);
+    let voters = nodes.iter().filter(|node| node.votes).map(|node| &node.member);
     let (leaving, staying): (Vec<_>, Vec<_>) = voters.partition(|member| {
         names.contains(&member.address) || names.contains(&member.id.to_string())
     });
@@ -217,21 +245,36 @@ fn progress(report: &MembersReport) -> String {
     format!("{}{step}", lagging_nodes.collect::<String>())
 }
 
-fn list(report: &MembersReport, output: Output) -> anyhow::Result<()> {
-    let views: Vec<_> = report.nodes.iter().map(|node| view(node, report.groups)).collect();
+fn list(report: &MembersReport, sets: &SetsReport, output: Output) -> anyhow::Result<()> {
+    let mut views: Vec<_> =
+        report.nodes.iter().map(|node| view(node, report.groups, sets)).collect();
+    views.sort_by_key(|view| view.set);
+    let has_sets = !sets.sets.is_empty();
     Ok(output.list(&views, |views| {
-        let mut table = Table::new(&["ADDRESS", "STATE", ">COPIED", ">LEADS", "ID", "ERROR"]);
-        for MemberView { id, address, state, copied, groups, leads, trouble, .. } in views {
-            let (copied, trouble) = (format!("{copied}/{groups}"), printable(trouble.unwrap_or_default()));
-            table.row([printable(address), (*state).to_owned(), copied, leads.to_string(), id.clone(), trouble]);
+        let columns = ["SET", "ADDRESS", "STATE", ">COPIED", ">LEADS", "ID", "ERROR"];
+        let first_column = usize::from(!has_sets);
+        let mut table = Table::new(&columns[first_column..]);
+        for view in views {
+            let cells = [
+                view.set.map(|set| set.to_string()).unwrap_or_default(),
+                printable(view.address),
+                view.state.to_owned(),
+                format!("{}/{}", view.copied, view.groups),
+                view.leads.to_string(),
+                view.id.clone(),
+                printable(view.trouble.unwrap_or_default()),
+            ];
+            table.row(cells.into_iter().skip(first_column));
         }
-        let hint = "\nA waiting node becomes a voter when a second node joins, or with `cairn member \
-         replace OLD_HOST:PORT`.\n";
-        table.render() + if views.iter().any(|view| view.state == "waiting") { hint } else { "" }
+        if has_sets {
+            return format!("{}\n{}", table.render(), sets::render(sets));
+        }
+        let is_waiting = views.iter().any(|view| view.state == "waiting");
+        table.render() + if is_waiting { WAITING_HINT } else { "" }
     })?)
 }
 
-fn view(node: &MemberReport, groups: u32) -> MemberView<'_> {
+fn view<'a>(node: &'a MemberReport, groups: u32, sets: &SetsReport) -> MemberView<'a> {
     let MemberReport { member, votes, copied, leads, trouble } = node;
     let state = match (member.leaving, votes) {
         (true, _) => "leaving",
@@ -240,9 +283,12 @@ fn view(node: &MemberReport, groups: u32) -> MemberView<'_> {
         (false, false) => "waiting",
     };
     let (id, address, trouble) = (member.id.to_string(), &member.address, trouble.as_deref());
+    let set =
+        sets.sets.iter().find(|set| set.nodes.iter().any(|other| other.member.id == member.id));
     MemberView {
         id,
         address,
+        set: set.map(|set| set.set),
         state,
         votes: *votes,
         copied: *copied,

@@ -13,6 +13,7 @@ mod policies_bind;
 pub mod policy;
 mod rebuild;
 pub mod redundancy;
+mod sets;
 pub mod usage;
 pub mod volume;
 mod wipe;
