@@ -39,8 +39,12 @@ struct NodeRow {
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let (snapshot, cluster) = (request.cluster_snapshot().await?, request.cluster());
     let (map, goals) = (&snapshot.survey.map, snapshot.survey.goal_statuses());
-    let (members, levels) =
-        tokio::join!(Box::pin(cluster.members()), Box::pin(cluster.levels(&[])));
+    let (members, levels, sets) = tokio::join!(
+        Box::pin(cluster.members()),
+        Box::pin(cluster.levels(&[])),
+        Box::pin(cluster.sets_if_several())
+    );
+    let sets = sets?;
     let data_partitions = map.partitions.len();
     let partitions =
         format!("{}: {data_partitions} for buckets, and the directory", data_partitions + 1);
@@ -63,13 +67,26 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         "secret fingerprint",
         &request.settings.keys.secret.fingerprints().join(", also accepted: "),
     );
+    for set in &sets.sets {
+        let partitions = format_count(set.partitions.len() as u64, "partition");
+        let draining = if set.draining { ", draining" } else { "" };
+        let text = format!("{}: {partitions}, {}{draining}", set.set, format_bytes(set.bytes));
+        facts.add_text("replica set", &text);
+    }
+    if !sets.moves.is_empty() {
+        let text = format!("{} left; see `cairn member list`", sets.moves.len());
+        facts.add_text("partition moves", &text);
+    }
     let node = |report: MemberReport| {
         let role = match (report.member.leaving, report.votes) {
             (true, _) => "leaving",
             (_, true) => "voter",
             _ => "not a voter yet",
         };
-        let role = format!("{role}, leads {}", format_count(report.leads.into(), "partition"));
+        let is_this_node = |node: &MemberReport| node.member.id == report.member.id;
+        let set = sets.sets.iter().find(|set| set.nodes.iter().any(is_this_node));
+        let set = set.map(|set| format!("set {}, ", set.set)).unwrap_or_default();
+        let role = format!("{set}{role}, leads {}", format_count(report.leads.into(), "partition"));
         NodeRow {
             address: name(&report.member.address),
             role,
