@@ -19,6 +19,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn run(node: Node) {
     describe();
     let mut policies = BTreeMap::new();
+    let mut set_warnings = BTreeMap::new();
     let (mut surveyed, mut queues) = (Instant::now(), queue_tolerances(&node));
     loop {
         node.pause(CHECK_INTERVAL).await;
@@ -34,6 +35,25 @@ pub async fn run(node: Node) {
         assessed
             .iter()
             .for_each(|(health, warnings)| publish_workers_and_findings(health, warnings));
+        publish_set_warnings(&node, &mut set_warnings).await;
+    }
+}
+
+/// Only the directory's leader publishes the warnings about replica sets, because it must ask every node. `counts` has
+/// the kinds that were published before.
+async fn publish_set_warnings(node: &Node, counts: &mut BTreeMap<&'static str, u32>) {
+    counts.values_mut().for_each(|count| *count = 0);
+    if node.directory().is_leader()
+        && let Ok(layout) = node.registry.layout()
+        && layout.has_sets()
+        && let Ok(report) = Box::pin(node.report_sets(&layout)).await
+    {
+        for warning in Warning::of_sets(&report) {
+            *counts.entry(warning.kind()).or_default() += 1;
+        }
+    }
+    for (kind, count) in counts {
+        gauge!("cairn_findings", "kind" => *kind).set(*count);
     }
 }
 
