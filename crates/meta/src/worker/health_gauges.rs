@@ -1,11 +1,14 @@
 //! Publishes the figures of `cairn cluster health` as metrics. All nodes publish the same values, except that each
 //! counts only the problems that it has seen itself.
 
-use super::{job_gauges::for_each_source, status::known_problems};
-use crate::node::Node;
+use super::{internal_error, job_gauges::for_each_source, status::known_problems};
+use crate::node::{
+    Node,
+    foreign::{Freshness, PartitionRead, PartitionView},
+};
 use diagnosis::{Finding, GatewayWorker, Health, VaultStatus, Warning, replication_warnings};
 use metrics::{describe_gauge, gauge};
-use model::{Error, PolicyName};
+use model::{ContainerId, Error, PolicyName};
 use state::read;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
@@ -15,6 +18,9 @@ const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Interval between checks of the local repair queues. A change there triggers a survey immediately.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Sources of replication in one read from another set.
+const SOURCES_PAGE: usize = 256;
 
 pub async fn run(node: Node) {
     describe();
@@ -81,12 +87,45 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     warnings.extend(node.workers.gateways.recent().iter().filter_map(GatewayWorker::warning));
     let sites = read::sites(&*node.directory().local_view(), None).unwrap_or_default();
     warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
-    for partition in node.partitions.values() {
-        for_each_source(node, partition, |status| warnings.extend(replication_warnings(status)))
+    if node.has_sets() && node.directory().is_leader() {
+        // The survey reports a silent set, so that set must not fail the assessment.
+        for first_page in node.read_each(&[sources_after(None)], Freshness::Local).await {
+            let Ok(first_page) = first_page else { continue };
+            add_replication_warnings(node, first_page, &mut warnings).await?;
+        }
+    } else {
+        for id in node.data_partition_ids() {
+            let Some(partition) = node.readable(id) else { continue };
+            for_each_source(node, partition, |status| {
+                warnings.extend(replication_warnings(status))
+            })
             .await
-            .map_err(|failure| Error::internal(failure.to_string()))?;
+            .map_err(internal_error)?;
+        }
     }
     Ok((health, warnings))
+}
+
+fn sources_after(after: Option<ContainerId>) -> PartitionRead {
+    PartitionRead::Replications { after, due_only: false, limit: SOURCES_PAGE }
+}
+
+async fn add_replication_warnings(
+    node: &Node,
+    mut partition: PartitionView,
+    warnings: &mut Vec<Warning>,
+) -> Result<(), Error> {
+    let mut after = None;
+    loop {
+        let page = read::replications(&*partition.view, after, partition.time, false, SOURCES_PAGE)
+            .map_err(internal_error)?;
+        warnings.extend(page.iter().flat_map(replication_warnings));
+        let Some(last) = page.get(SOURCES_PAGE - 1) else { return Ok(()) };
+        after = Some(ContainerId::of(&last.account, &last.container));
+        tokio::task::yield_now().await;
+        partition =
+            node.read_partition(partition.id, &[sources_after(after)], Freshness::Local).await?;
+    }
 }
 
 fn describe() {

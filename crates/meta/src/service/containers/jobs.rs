@@ -1,10 +1,11 @@
 //! Jobs that gateways share, and the events that they deliver.
 
 use crate::{
-    consensus::partition::{Partition, RequestError},
+    consensus::partition::RequestError,
+    node::foreign::{Freshness, PartitionRead, PartitionView},
     service::{Services, parse_container, read_failed, unexpected_result},
 };
-use model::{Error, ErrorKind, Job, JobId, JobKind, JobStep, Subject};
+use model::{Error, ErrorKind, Job, JobId, JobKind, JobStep, PartitionId, Subject};
 use proto::v1;
 use state::{Command, CommandResponse, ExpectedJob, RecordJob, read};
 use std::collections::BTreeMap;
@@ -12,20 +13,26 @@ use std::collections::BTreeMap;
 /// Maximum jobs per response.
 const MAX_PAGE: usize = 1000;
 
-fn is_listed(job: &Job, only: Option<JobKind>, partition: &Partition, clock: u64) -> bool {
-    only.is_none_or(|kind| job.kind == kind) && !is_deferred(job, partition, clock)
+/// The view must cover [`PartitionRead::Recovery`].
+fn is_listed(job: &Job, only: Option<JobKind>, partition: &PartitionView) -> bool {
+    only.is_none_or(|kind| job.kind == kind) && !is_deferred(job, partition)
 }
 
 /// After a restore, lifecycle rules would act on outdated metadata.
-fn is_deferred(job: &Job, partition: &Partition, clock: u64) -> bool {
-    (job.kind == JobKind::Lifecycle && partition.recovery().is_some())
-        || is_due_by_jump(job, partition, clock)
+fn is_deferred(job: &Job, partition: &PartitionView) -> bool {
+    job.kind == JobKind::Lifecycle
+        && (is_recovering(partition) || is_due_by_jump(job, partition.clock_jump()))
 }
 
-/// Whether a lifecycle pass became due or was running when the `clock` jumped ahead, to a time that may be wrong.
-fn is_due_by_jump(job: &Job, partition: &Partition, clock: u64) -> bool {
-    job.kind == JobKind::Lifecycle
-        && job.due.zip(partition.clock_jump(clock)).is_some_and(|(due, jump)| due < jump)
+/// An unreadable record counts as a recovery, so that nothing is deleted.
+fn is_recovering(partition: &PartitionView) -> bool {
+    let Ok(last) = read::recovery(&*partition.view) else { return true };
+    last.is_some_and(|recovery| recovery.finished.is_none())
+}
+
+/// Whether a job became due or was running when the clock jumped ahead, to a time that may be wrong.
+fn is_due_by_jump(job: &Job, jump: Option<u64>) -> bool {
+    job.due.zip(jump).is_some_and(|(due, jump)| due < jump)
 }
 
 /// Keeps a page of jobs: the oldest of each account, then the second oldest of each, and so on.
@@ -51,7 +58,7 @@ impl Services {
         Ok(read::jobs_of(&*view, &id).map_err(read_failed)?.into())
     }
 
-    /// Idle gateways poll this constantly, so it costs only one seek in each local replica, and no write.
+    /// Idle gateways poll this constantly, so it costs only one seek in each partition, and no write.
     pub(crate) async fn due_jobs(
         &self,
         message: v1::DueJobsRequest,
@@ -64,14 +71,19 @@ impl Services {
             v1::DocumentKind::Notifications => Some(JobKind::Notifications),
             _ => None,
         };
+        let first_due = self.node.first_due.lock().clone();
+        let reads =
+            [PartitionRead::DueJobs { from: first_due.clone(), limit }, PartitionRead::Recovery];
         let mut may_hide_jobs = false;
-        for (id, partition) in &self.node.partitions {
-            let from = self.node.first_due.lock().get(id).copied().unwrap_or(0);
-            let now = partition.time(self.node.now());
-            let (due, from) =
-                read::due_jobs(&*partition.local_view(), from, now, limit).map_err(read_failed)?;
-            self.node.first_due.lock().insert(*id, from);
-            let is_listed = |job: &Job| is_listed(job, only, partition, self.node.now());
+        let mut responding = Vec::new();
+        // A silent set could grant no lease, and must not stop the jobs of the others.
+        for partition in self.node.read_each(&reads, Freshness::Local).await.into_iter().flatten() {
+            responding.push(partition.id);
+            let from = first_due.get(&partition.id).copied().unwrap_or(0);
+            let (due, from) = read::due_jobs(&*partition.view, from, partition.time, limit)
+                .map_err(read_failed)?;
+            self.node.first_due.lock().insert(partition.id, from);
+            let is_listed = |job: &Job| is_listed(job, only, &partition);
             may_hide_jobs |= due.len() == limit && !due.iter().all(is_listed);
             jobs.extend(due.into_iter().filter(is_listed));
             jobs.sort_by_key(|job| job.due);
@@ -79,7 +91,7 @@ impl Services {
         }
         // The caller cannot ask for a longer list, so one account must not fill this one. Nor must unlisted jobs.
         if jobs.len() == MAX_PAGE || may_hide_jobs {
-            jobs = self.due_jobs_of_all_accounts(only).await?;
+            jobs = self.due_jobs_of_all_accounts(responding, only).await?;
             jobs.truncate(limit);
         }
         Ok(jobs.into())
@@ -88,19 +100,23 @@ impl Services {
     /// A page of due jobs with a share for each account, the oldest first. Reads all jobs: they have no index by account.
     async fn due_jobs_of_all_accounts(
         &self,
+        partitions: Vec<PartitionId>,
         only: Option<JobKind>,
     ) -> Result<Vec<Job>, RequestError> {
         let mut jobs = Vec::new();
-        for partition in self.node.partitions.values() {
-            let (now, mut after) = (partition.time(self.node.now()), None);
+        for id in partitions {
+            let mut after = None;
             loop {
+                let reads =
+                    [PartitionRead::Jobs { after, limit: MAX_PAGE }, PartitionRead::Recovery];
+                let partition = self.node.read_partition(id, &reads, Freshness::Local).await?;
                 let mut page =
-                    read::jobs(&*partition.local_view(), after, MAX_PAGE).map_err(read_failed)?;
+                    read::jobs(&*partition.view, after, MAX_PAGE).map_err(read_failed)?;
                 let Some(last) = page.last() else { break };
                 after = Some(last.place());
                 page.retain(|job| {
-                    job.due.is_some_and(|due| due <= now)
-                        && is_listed(job, only, partition, self.node.now())
+                    job.due.is_some_and(|due| due <= partition.time)
+                        && is_listed(job, only, &partition)
                 });
                 jobs.extend(page);
                 truncate_fairly(&mut jobs);
@@ -117,12 +133,10 @@ impl Services {
     ) -> Result<v1::Jobs, RequestError> {
         let after = message.after.map(Job::try_from).transpose()?.map(|job| job.place());
         drop(self.node.directory().linearizable_view().await?);
-        self.node.catch_up_data(|partition| !partition.is_leader()).await?;
+        let reads = [PartitionRead::Jobs { after, limit: MAX_PAGE }];
         let mut jobs = Vec::new();
-        for partition in self.node.partitions.values() {
-            jobs.extend(
-                read::jobs(&*partition.local_view(), after, MAX_PAGE).map_err(read_failed)?,
-            );
+        for partition in self.node.read_all(&reads, Freshness::Confirmed).await? {
+            jobs.extend(read::jobs(&*partition.view, after, MAX_PAGE).map_err(read_failed)?);
             jobs.sort_by_cached_key(Job::place);
             jobs.truncate(MAX_PAGE);
         }
@@ -139,7 +153,8 @@ impl Services {
         let (job, holder) = (Job::try_from(job)?, JobId::try_from(&message.holder[..])?);
         let (container, kind) = job.place();
         let partition = self.node.partition_for_container(&container)?;
-        if is_due_by_jump(&job, partition, self.node.now()) {
+        if kind == JobKind::Lifecycle && is_due_by_jump(&job, partition.clock_jump(self.node.now()))
+        {
             let why = "the clock has jumped ahead, so lifecycle rules wait for 15 minutes";
             return Err(Error::new(ErrorKind::Conflict, Subject::Request, why).into());
         }

@@ -2,6 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
+    node::foreign::{Freshness, PartitionRead, PartitionView},
     service::{Services, parse_container, read_failed},
 };
 use model::{
@@ -44,23 +45,31 @@ impl Services {
         message: v1::ListReplicationsRequest,
     ) -> Result<v1::Replications, RequestError> {
         let after = message.after.as_deref().map(ContainerId::try_from).transpose()?;
-        let (kind, clock) = (message.kind(), self.node.now());
+        let kind = message.kind();
+        let due_only = kind == Kind::Due;
         // Confirm leadership: a node that is cut off would never show new jobs.
         drop(self.node.directory().linearizable_view().await?);
-        if kind != Kind::Due {
-            self.node.catch_up_data(|_| true).await?;
-        } else if self.is_paused(WorkerId::Replication) {
+        if due_only && self.is_paused(WorkerId::Replication) {
             return Ok(v1::Replications::default());
         }
+        let reads = [match kind {
+            Kind::Replicas => PartitionRead::Replicas { after, limit: MAX_PAGE },
+            _ => PartitionRead::Replications { after, due_only, limit: MAX_PAGE },
+        }];
+        let partitions: Vec<PartitionView> = if due_only {
+            // A silent set could grant no lease, and must not stop the jobs of the others.
+            self.node.read_each(&reads, Freshness::Local).await.into_iter().flatten().collect()
+        } else {
+            self.node.read_all(&reads, Freshness::Confirmed).await?
+        };
         let (mut sources, mut replicas) = (BTreeMap::new(), BTreeMap::new());
-        for partition in self.node.data_partitions() {
-            let (view, now) = (partition.local_view(), partition.time(clock));
+        for PartitionView { view, time, .. } in partitions {
             if kind == Kind::Replicas {
                 for status in read::replicas(&*view, after, MAX_PAGE).map_err(read_failed)? {
                     replicas.insert(ContainerId::of(&status.account, &status.container), status);
                 }
             } else {
-                let page = read::replications(&*view, after, now, kind == Kind::Due, MAX_PAGE);
+                let page = read::replications(&*view, after, time, due_only, MAX_PAGE);
                 for status in page.map_err(read_failed)? {
                     sources.insert(ContainerId::of(&status.account, &status.container), status);
                 }
