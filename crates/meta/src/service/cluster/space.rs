@@ -1,4 +1,4 @@
-//! Reports on usage and space. Every node has all partitions, so one node answers from its replicas.
+//! Reports on usage and space. One node adds up all partitions, and fails if it cannot read one.
 
 use crate::{
     consensus::partition::RequestError,
@@ -13,7 +13,7 @@ impl Services {
         message: v1::GetUsageRequest,
     ) -> Result<v1::UsageReport, RequestError> {
         self.node.directory().check_is_leader()?;
-        self.node.catch_up_data(|_| true).await?;
+        self.node.confirm_all_partitions().await?;
         Ok(self.node.usage_report(None, message.limit).await?.into())
     }
 
@@ -24,7 +24,7 @@ impl Services {
         let account: AccountName = message.account.parse()?;
         let partition = self.node.partition_for_account(&account)?;
         partition.check_is_leader()?;
-        self.node.catch_up_data(|_| true).await?;
+        self.node.confirm_all_partitions().await?;
         // The report would call a missing account an internal error.
         state::read::show_account(&*partition.local_view(), &account).map_err(read_failed)?;
         Ok(self.node.usage_report(Some(&account), message.limit).await?.into())

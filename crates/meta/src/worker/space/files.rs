@@ -1,12 +1,12 @@
 //! Fetches the sizes of one volume's files, and assigns each file to the terms of a measurement.
 
-use crate::node::Node;
+use super::reads::KeyLookup;
+use crate::node::{Node, foreign::PartitionRead};
 use model::{
     Administrative, BlobId, ChunkName, Error, Liveness, SpaceMeasurement, Volume, VolumeId, Worker,
 };
 use proto::v1;
-use state::{Failure, read};
-use std::{collections::BTreeMap, sync::Arc};
+use state::read;
 
 /// One volume's share of the fields of [`SpaceMeasurement`] with the same names.
 #[derive(Default)]
@@ -25,7 +25,7 @@ pub(super) struct FileTally {
 pub(super) async fn measure_volume(
     node: &Node,
     volume: &Volume,
-    deleted: &Arc<Vec<BlobId>>,
+    deleted: &[BlobId],
 ) -> Result<Option<FileTally>, Error> {
     let is_serving = volume.exists()
         && volume.liveness == Liveness::Up
@@ -61,10 +61,7 @@ pub(super) async fn measure_volume(
         tally.on_disks += page.other_bytes;
         let files = page.files.len() as u64;
         if files > 0 {
-            let reader = node.clone();
-            let deleted = deleted.clone();
-            tally =
-                node.run_long_read(move || tally.with_files(&reader, id, &page, &deleted)).await?;
+            tally.add_files(node, id, &page, deleted).await?;
             node.usage.report.lock().measured_files += files;
             let rate = || node.registry.settings().rate(Worker::Comparison);
             node.workers.rate_limiter(Worker::Comparison, None).acquire(files, rate).await;
@@ -74,24 +71,31 @@ pub(super) async fn measure_volume(
 }
 
 impl FileTally {
-    fn with_files(
-        mut self,
+    async fn add_files(
+        &mut self,
         node: &Node,
         volume: VolumeId,
         page: &v1::MeasureFilesResponse,
         deleted: &[BlobId],
-    ) -> Result<Self, Failure> {
-        let mut views = BTreeMap::new();
+    ) -> Result<(), Error> {
+        let mut chunks: Vec<(ChunkName, VolumeId)> = Vec::new();
         for file in &page.files {
+            chunks.push((file.chunk.parse()?, volume));
+        }
+        let lookup = KeyLookup::<(ChunkName, VolumeId), Option<u64>> {
+            slot: |(chunk, _)| chunk.blob.slot(),
+            request: |(chunk, volume)| PartitionRead::Referenced(*chunk, *volume),
+            read: |view, (chunk, volume)| read::referenced_bytes(view, chunk, *volume),
+        };
+        let references = node.look_up_keys(chunks.clone(), lookup).await?;
+        for ((file, (chunk, _)), referenced_bytes) in page.files.iter().zip(chunks).zip(references)
+        {
             // Each name of a file takes an equal share, so no table of inodes is needed.
             let share = file.allocated / file.links.max(1);
             self.on_disks += share;
             self.shared += file.allocated - share;
 
-            let chunk: ChunkName = file.chunk.parse()?;
-            let partition = node.partition_for_slot(chunk.blob.slot())?;
-            let view = views.entry(partition.id()).or_insert_with(|| partition.local_view());
-            if let Some(fragment_bytes) = read::referenced_bytes(&**view, &chunk, volume)? {
+            if let Some(fragment_bytes) = referenced_bytes {
                 self.checksums += file.length.saturating_sub(fragment_bytes);
                 self.rounding += file.allocated as i64 - file.length as i64;
             } else if page.trash {
@@ -102,7 +106,7 @@ impl FileTally {
                 self.unreferenced += file.allocated;
             }
         }
-        Ok(self)
+        Ok(())
     }
 
     pub(super) fn add_to(&self, measurement: &mut SpaceMeasurement) {

@@ -31,7 +31,8 @@ pub async fn run(node: Node) {
         }
         let began = Instant::now();
         let applied = sum_of_applied_indexes(&node);
-        if rendered_at != Some(applied) {
+        // The local indexes do not show the changes in other sets.
+        if rendered_at != Some(applied) || node.has_sets() {
             match node.usage_report(None, ROWS).await {
                 Ok(report) => {
                     *node.usage.gauges.lock() = render(&report);

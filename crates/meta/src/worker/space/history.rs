@@ -46,14 +46,19 @@ pub async fn run(node: Node) {
     }
 }
 
-/// The last week's samples and a new one. `None` while a volume's heartbeat is missing.
+/// The last week's samples and a new one. `None` while a volume's heartbeat or another set's report is missing.
 fn samples_until_now(node: &Node) -> Result<Option<Vec<SpaceSample>>, Error> {
     if !node.registry.has_all_heartbeats()? {
         return Ok(None);
     }
     let mut repairs = 0;
-    for partition in node.data_partitions() {
-        repairs += read::status(&*partition.local_view()).map_err(internal_error)?.repairs;
+    for id in node.data_partition_ids() {
+        if let Some(partition) = node.readable(id) {
+            repairs += read::status(&*partition.local_view()).map_err(internal_error)?.repairs;
+        } else {
+            let Some(group) = node.foreign_group(id) else { return Ok(None) };
+            repairs += group.repairs;
+        }
     }
     let now = node.time();
     let mut samples = node.usage.samples.lock().clone();

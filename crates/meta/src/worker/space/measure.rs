@@ -4,14 +4,17 @@
 //! lost file makes the sum and the disks differ.
 
 use super::files::{FileTally, measure_volume};
-use crate::node::Node;
+use crate::node::{Node, foreign::PartitionRead};
 use futures::{FutureExt, StreamExt, stream};
-use model::{BlobId, DataKind, Error, SpaceMeasurement, SpaceReport, VolumeId};
+use model::{BlobId, DataKind, Error, PartitionId, SpaceMeasurement, SpaceReport, VolumeId};
 use state::read::{self, ChunkMapCursor, ChunkMapPage};
-use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc};
+use std::{collections::BTreeMap, panic::AssertUnwindSafe};
 
 /// Records plus metachunks in one read.
 const CHUNK_MAP_PAGE: usize = 8192;
+
+/// The same for a partition of another set, whose records must fit in a response.
+const FOREIGN_CHUNK_MAP_PAGE: usize = 512;
 
 const DELETION_PAGE: usize = 256;
 
@@ -63,10 +66,10 @@ fn record(node: &Node, outcome: Result<SpaceMeasurement, Error>) {
 async fn measure(node: &Node) -> Result<SpaceMeasurement, Error> {
     let mut measurement = SpaceMeasurement::default();
     measurement.began = node.time();
-    node.catch_up_data(|_| true).await?;
+    node.confirm_all_partitions().await?;
     measurement.sizes = node.usage_report(None, 1).await?.total;
     let expected = add_chunk_maps(node, &mut measurement).await?;
-    let deleted = Arc::new(deleted_blobs(node).await?);
+    let deleted = deleted_blobs(node).await?;
 
     let map = node.registry.map()?;
     let walks: Vec<_> =
@@ -94,13 +97,15 @@ async fn add_chunk_maps(
     measurement: &mut SpaceMeasurement,
 ) -> Result<ExpectedBytes, Error> {
     let mut expected = ExpectedBytes::new();
-    let partitions: Vec<_> = node.data_partitions().collect();
-    for partition in partitions {
+    for id in node.data_partition_ids() {
         let mut next = Some(ChunkMapCursor::default());
         while let Some(after) = next {
-            let partition = partition.clone();
-            let scan = move || read::chunk_maps(&*partition.local_view(), &after, CHUNK_MAP_PAGE);
-            let page = node.run_long_read(scan).await?;
+            let limit =
+                if node.readable(id).is_some() { CHUNK_MAP_PAGE } else { FOREIGN_CHUNK_MAP_PAGE };
+            let requests = vec![PartitionRead::ChunkMaps(after.clone(), limit)];
+            let scan = node
+                .scan_partition(id, requests, move |view| read::chunk_maps(view, &after, limit));
+            let page = scan.await?;
             add_page(&page, measurement, &mut expected);
             next = page.next;
         }
@@ -138,12 +143,14 @@ fn add_page(page: &ChunkMapPage, measurement: &mut SpaceMeasurement, expected: &
 /// The blobs in the deletion queues, sorted.
 async fn deleted_blobs(node: &Node) -> Result<Vec<BlobId>, Error> {
     let mut blobs = Vec::new();
-    for partition in node.partitions.values() {
+    for id in [PartitionId::DIRECTORY].into_iter().chain(node.data_partition_ids()) {
         let mut after = None;
         while blobs.len() + DELETION_PAGE <= MAX_DELETED_BLOBS {
-            let partition = partition.clone();
-            let scan = move || read::deleted_blobs(&*partition.local_view(), after, DELETION_PAGE);
-            let page = node.run_long_read(scan).await?;
+            let requests = vec![PartitionRead::DeletedBlobs(after, DELETION_PAGE)];
+            let scan = node.scan_partition(id, requests, move |view| {
+                read::deleted_blobs(view, after, DELETION_PAGE)
+            });
+            let page = scan.await?;
             let Some((last, _)) = page.last() else { break };
             after = Some(*last);
             blobs.extend(page.iter().map(|(_, blob)| *blob));

@@ -5,4 +5,5 @@ mod files;
 pub(super) mod gauges;
 pub(super) mod history;
 pub(super) mod measure;
+mod reads;
 mod usage;

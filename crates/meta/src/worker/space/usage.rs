@@ -1,11 +1,12 @@
-//! Adds up the counters of buckets, from the local replicas.
+//! Adds up the counters of buckets over all partitions.
 
-use crate::node::Node;
+use super::reads::KeyLookup;
+use crate::node::{Node, foreign::PartitionRead};
 use model::{
     AccountName, AccountUsage, BucketUsage, ContainerId, Error, ListQuery, ListedName,
     MAX_USAGE_ROWS, UsageReport,
 };
-use state::{Failure, read};
+use state::read;
 use std::{cmp::Reverse, collections::BTreeMap};
 
 const PAGE_BUCKETS: u32 = 1000;
@@ -22,27 +23,32 @@ impl Node {
             Some(account) => self.rank_buckets_of(account, &mut ranking).await?,
             None => self.rank_all_buckets(&mut ranking).await?,
         }
-        let node = self.clone();
-        let finish = move || -> Result<UsageReport, Failure> {
-            let mut report = ranking.finish();
-            for row in &mut report.accounts {
-                if let Some(quota) = node.account_quota(&row.account)? {
-                    row.set_quota(quota);
-                }
-            }
-            Ok(report)
+        let mut report = self.run_long_read(move || Ok(ranking.finish())).await?;
+        let names: Vec<AccountName> =
+            report.accounts.iter().map(|row| row.account.clone()).collect();
+        let lookup = KeyLookup::<AccountName, _> {
+            slot: |name| name.slot(),
+            request: |name| PartitionRead::Account(name.clone()),
+            read: read::account_quota,
         };
-        self.run_long_read(finish).await
+        let quotas = self.look_up_keys(names, lookup).await?;
+        for (row, quota) in report.accounts.iter_mut().zip(quotas) {
+            if let Some(quota) = quota {
+                row.set_quota(quota);
+            }
+        }
+        Ok(report)
     }
 
     async fn rank_all_buckets(&self, ranking: &mut Ranking) -> Result<(), Error> {
-        let partitions: Vec<_> = self.data_partitions().collect();
-        for partition in partitions {
+        for id in self.data_partition_ids() {
             let mut after: Option<ContainerId> = None;
             loop {
-                let partition = partition.clone();
-                let page = move || read::bucket_usages(&*partition.local_view(), after.as_ref());
-                let (buckets, next) = self.run_long_read(page).await?;
+                let requests = vec![PartitionRead::BucketUsages(after)];
+                let scan = self.scan_partition(id, requests, move |view| {
+                    read::bucket_usages(view, after.as_ref())
+                });
+                let (buckets, next) = scan.await?;
                 ranking.add(buckets);
                 if next.is_none() {
                     break;
@@ -62,10 +68,7 @@ impl Node {
         ranking.accounts.insert(account.clone(), AccountUsage::new(account.clone()));
         let mut next_marker = Some(String::new());
         while let Some(marker) = next_marker {
-            let node = self.clone();
-            let account = account.clone();
-            let (buckets, next) =
-                self.run_long_read(move || listed_buckets(&node, &account, marker)).await?;
+            let (buckets, next) = listed_buckets(self, account, marker).await?;
             ranking.add(buckets);
             next_marker = next;
         }
@@ -74,19 +77,29 @@ impl Node {
 }
 
 /// A page of an account's buckets, and the marker of the next page.
-fn listed_buckets(
+async fn listed_buckets(
     node: &Node,
     account: &AccountName,
     marker: String,
-) -> Result<(Vec<BucketUsage>, Option<String>), Failure> {
+) -> Result<(Vec<BucketUsage>, Option<String>), Error> {
     let query = ListQuery { marker, limit: PAGE_BUCKETS, ..ListQuery::default() };
-    let view = node.partition_for_account(account)?.local_view();
-    let listing = read::list_containers(&*view, account, &query)?;
-    let mut buckets = Vec::new();
+    let partition = node.partition_id(account.slot())?;
+    let requests = vec![PartitionRead::Listed(account.clone(), query.clone())];
+    let name = account.clone();
+    let scan = node.scan_partition(partition, requests, move |view| {
+        read::list_containers(view, &name, &query)
+    });
+    let listing = scan.await?;
+    let mut ids = Vec::new();
     for entry in listing.items.into_iter().filter_map(ListedName::entry) {
-        let id = ContainerId::of(account, &entry.name);
-        buckets.extend(read::bucket_usage(&*node.partition_for_container(&id)?.local_view(), &id)?);
+        ids.push(ContainerId::of(account, &entry.name));
     }
+    let lookup = KeyLookup::<ContainerId, _> {
+        slot: |id| id.slot(),
+        request: |id| PartitionRead::BucketUsage(*id),
+        read: read::bucket_usage,
+    };
+    let buckets = node.look_up_keys(ids, lookup).await?.into_iter().flatten().collect();
     Ok((buckets, listing.next.map(|(marker, _)| marker)))
 }
 
