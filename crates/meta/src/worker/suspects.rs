@@ -1,25 +1,118 @@
 //! Volumes that have lost a chunk are suspects: they may have lost more.
 //!
-//! Each partition counts the losses that it has confirmed on each volume. Every node has a replica of every partition,
+//! Each partition counts the losses that it has confirmed on each volume. With one set, every node has every partition,
 //! so all nodes see the sum. A volume is a suspect in a partition until that partition has
 //! [examined](super::examination) it since the sum last changed. The partition's record of the `repair` worker stores
 //! the counts as `alarms`, and the sums at the last examinations as `settled`.
+//!
+//! With several sets no node sees that sum. Losses are then counted in the directory's record too, which every node has.
+//! Once a volume has a count there, that count replaces the sum.
 
 use super::{PartitionLeader, internal_error};
-use crate::node::worker_state::suspects::VolumeLosses;
-use model::{Administrative, Error, Passes, VolumeId, Worker};
-
+use crate::{
+    config::PlantedFault,
+    consensus::partition::{Partition, RequestError},
+    node::{Node, worker_state::suspects::VolumeLosses},
+};
+use boxed::boxed;
+use futures::FutureExt;
+use model::{Administrative, Error, PartitionId, Passes, VolumeId, Worker};
+use proto::v1;
 use state::read;
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+use tokio::time::Instant;
+
+/// How long a report of losses is repeated: longer than an election in the directory.
+const REPORT_PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+fn loss_counts(partition: &Partition) -> Result<BTreeMap<VolumeId, u64>, Error> {
+    Ok(read::passes(&*partition.local_view(), Worker::Repair).map_err(internal_error)?.alarms)
+}
+
+impl Node {
+    /// Counts one loss on each volume in the directory, which this node must lead.
+    #[boxed]
+    pub(crate) async fn count_losses(
+        &self,
+        mut volumes: BTreeSet<VolumeId>,
+    ) -> Result<(), RequestError> {
+        // After this read, the map has every volume that the caller can know.
+        drop(self.directory().linearizable_view().await?);
+        let map = self.registry.logged_map()?;
+        volumes.retain(|id| map.volume(*id).is_some());
+        if !volumes.is_empty() {
+            let leader =
+                PartitionLeader { node: self.clone(), partition: self.directory().clone() };
+            leader.add_losses(volumes).await?;
+        }
+        Ok(())
+    }
+
+    /// Tells the directory of the volumes whose losses only local partitions have counted. A move would otherwise hide
+    /// those losses from the partitions on one side of it.
+    #[boxed]
+    pub(crate) async fn share_losses(&self) -> Result<(), RequestError> {
+        let shared = loss_counts(self.directory())?;
+        let mut volumes = BTreeSet::new();
+        for id in self.data_partition_ids() {
+            if let Some(partition) = self.readable(id) {
+                self.catch_up(partition).await?;
+                volumes.extend(loss_counts(partition)?.into_keys());
+            }
+        }
+        volumes.retain(|id| !shared.contains_key(id));
+        if volumes.is_empty() || self.hides_losses() {
+            return Ok(());
+        }
+        self.count_losses(volumes).await
+    }
+
+    fn hides_losses(&self) -> bool {
+        matches!(self.config.hooks.fault, Some(PlantedFault::LocalLosses))
+    }
+
+    fn must_report_losses(&self, volumes: &BTreeSet<VolumeId>) -> Result<bool, Error> {
+        let has_sets = self.has_sets() || self.registry.layout()?.has_sets();
+        let is_shared = loss_counts(self.directory())?.keys().any(|id| volumes.contains(id));
+        Ok((has_sets || is_shared) && !self.hides_losses())
+    }
+
+    /// Returns once the local replica of the directory has the losses. A loss that is counted twice does no harm.
+    #[boxed]
+    async fn report_losses(&self, volumes: &BTreeSet<VolumeId>) -> Result<(), Error> {
+        let send = |address: String| {
+            let peer = self.peers.get(&address).map_err(|error| proto::to_status(&error));
+            let request =
+                v1::ReportLossesRequest { volumes: volumes.iter().map(|id| id.0).collect() };
+            async move { peer?.report_losses(request).await.map(drop) }.boxed()
+        };
+        let began = Instant::now();
+        loop {
+            let outcome = match self.at_leader(PartitionId::DIRECTORY, &send).await {
+                Ok(()) => self.catch_up(self.directory()).await,
+                Err(error) => Err(error),
+            };
+            if outcome.is_ok() || began.elapsed() >= REPORT_PATIENCE {
+                return outcome;
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+}
 
 impl PartitionLeader {
     /// The volumes that this partition has not examined since their last loss. Those that are out need no
     /// examination.
     pub(crate) fn suspects(&self) -> Result<BTreeMap<VolumeId, VolumeLosses>, Error> {
         let mut cache = self.node.workers.suspects.cache.lock();
-        for (id, partition) in &self.node.partitions {
+        for partition in self.node.partitions.values() {
+            let id = partition.id();
             let applied = *partition.watch_applied().borrow();
-            if cache.records.get(id).is_some_and(|(at, _)| *at == applied) {
+            if cache.records.get(&id).is_some_and(|(at, _)| *at == applied) {
                 continue;
             }
             let record =
@@ -27,7 +120,7 @@ impl PartitionLeader {
             let alarms = record.alarms.clone();
             if cache
                 .records
-                .insert(*id, (applied, record))
+                .insert(id, (applied, record))
                 .is_none_or(|previous| previous.1.alarms != alarms)
             {
                 cache.update_sums();
@@ -52,6 +145,13 @@ impl PartitionLeader {
         if volumes.is_empty() || !self.records_passes() {
             return Ok(());
         }
+        if self.node.must_report_losses(&volumes)? {
+            self.node.report_losses(&volumes).await?;
+        }
+        self.add_losses(volumes).await
+    }
+
+    async fn add_losses(&self, volumes: BTreeSet<VolumeId>) -> Result<(), Error> {
         self.change_record(|record| {
             volumes.into_iter().for_each(|id| *record.alarms.entry(id).or_default() += 1);
         })

@@ -5,7 +5,10 @@ use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc};
 use tokio::time::Instant;
 
-/// A cache of the loss records of all partitions.
+/// Added to the directory's counts, so that none equals a local sum at which a volume was examined earlier.
+const SHARED_OFFSET: u64 = 1 << 32;
+
+/// A cache of the loss records of the local replicas.
 #[derive(Default)]
 pub(crate) struct SuspectVolumes {
     pub(crate) cache: Mutex<LossCache>,
@@ -34,10 +37,41 @@ impl LossCache {
         for (volume, losses) in self.records.values().flat_map(|(_, record)| &record.alarms) {
             *sums.entry(*volume).or_default() += losses;
         }
+        if let Some((_, directory)) = self.records.get(&PartitionId::DIRECTORY) {
+            for (volume, losses) in &directory.alarms {
+                sums.insert(*volume, SHARED_OFFSET + losses);
+            }
+        }
         for (volume, losses) in sums {
-            if self.sums.get(&volume).is_none_or(|known| known.losses != losses) {
+            let known = self.sums.get(&volume).map(|known| known.losses);
+            // The directory's replica is empty while it installs a snapshot.
+            let is_outdated = known.is_some_and(|known| known >= SHARED_OFFSET && known > losses);
+            if known != Some(losses) && !is_outdated {
                 self.sums.insert(volume, VolumeLosses { losses, last_loss_at: Instant::now() });
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_count_of_the_directory_replaces_the_local_sum_for_good() {
+        let volume = VolumeId(1);
+        let mut cache = LossCache::default();
+        let mut losses_after = |partition: PartitionId, count: Option<u64>| {
+            let alarms = count.map(|count| (volume, count)).into_iter().collect();
+            cache.records.insert(partition, (0, Passes { alarms, ..Passes::default() }));
+            cache.update_sums();
+            cache.sums[&volume].losses
+        };
+        assert_eq!(losses_after(PartitionId(1), Some(1)), 1);
+        assert_eq!(losses_after(PartitionId(2), Some(1)), 2);
+        assert_eq!(losses_after(PartitionId::DIRECTORY, Some(2)), SHARED_OFFSET + 2);
+        assert_eq!(losses_after(PartitionId(2), None), SHARED_OFFSET + 2);
+        assert_eq!(losses_after(PartitionId::DIRECTORY, None), SHARED_OFFSET + 2);
+        assert_eq!(losses_after(PartitionId::DIRECTORY, Some(3)), SHARED_OFFSET + 3);
     }
 }
