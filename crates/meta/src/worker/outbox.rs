@@ -5,6 +5,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,
 };
+use futures::FutureExt;
 use model::{Error, PartitionId};
 use proto::v1::{self, update_account_states_request as message};
 use state::{Command, DatedState, read};
@@ -123,23 +124,28 @@ impl Node {
         destination: PartitionId,
         states: Vec<DatedState>,
     ) -> Result<(), RequestError> {
-        let target = self.partition(destination)?;
-        if target.is_leader() {
+        if let Some(target) = self.partitions.get(&destination)
+            && target.is_leader()
+        {
             let command = Command::apply_container_states(target.feature_level(), source, states);
             target.propose(self.now(), None, command).await?;
             return Ok(());
         }
-        let leader = target.leader_address().ok_or_else(|| {
-            Error::unavailable(format!("partition {destination} currently has no leader"))
-        })?;
-        let mut request = tonic::Request::new(v1::UpdateAccountStatesRequest {
+        let message = v1::UpdateAccountStatesRequest {
             source: source.0,
             partition: destination.0,
             states: states.into_iter().map(state_to_proto).collect(),
-        });
-        request.set_timeout(DELIVERY_TIMEOUT);
-        let sent = self.peers.get(&leader)?.update_account(request).await;
-        sent.map(|_| ()).map_err(|status| proto::from_status(&status).into())
+        };
+        let send = |address: String| {
+            let peer = self.peers.get(&address).map_err(|error| proto::to_status(&error));
+            let mut request = tonic::Request::new(message.clone());
+            request.set_timeout(DELIVERY_TIMEOUT);
+            async move { peer?.update_account(request).await.map(drop) }.boxed()
+        };
+        let sent = tokio::time::timeout(DELIVERY_TIMEOUT, self.at_leader(destination, &send)).await;
+        let late =
+            |_| Error::unavailable(format!("partition {destination} did not respond in time"));
+        Ok(sent.map_err(late)??)
     }
 }
 
