@@ -1,8 +1,8 @@
 //! Divides the slots and the rates of repairs and moves among the metadata nodes that have such work.
 //!
-//! Each node counts them in its own replicas, so the nodes exchange no messages.
+//! Each node counts them in its own replicas, and in the last reports of the other sets.
 
-use crate::{consensus::partition::Partition, node::Node};
+use crate::node::Node;
 use model::Worker;
 use parking_lot::Mutex;
 use state::read;
@@ -60,14 +60,31 @@ impl Node {
         {
             return counts;
         }
-        let repairing =
-            self.count_leaders(|view| read::status(view).is_ok_and(|it| it.repairs > 0));
-        let moving = self.count_leaders(read::has_blobs);
-        last.insert((Instant::now(), NodeCounts { repairing, moving })).1
+        last.insert((Instant::now(), self.count_busy_nodes())).1
     }
 
-    fn count_leaders(&self, has_work: fn(&dyn kvstore::Read) -> bool) -> usize {
-        let busy = self.data_partitions().filter(|partition| has_work(&*partition.local_view()));
-        busy.filter_map(Partition::leader).collect::<BTreeSet<_>>().len()
+    fn count_busy_nodes(&self) -> NodeCounts {
+        let mut repairing = BTreeSet::new();
+        let mut moving = BTreeSet::new();
+        for id in self.data_partition_ids() {
+            if let Some(partition) = self.readable(id) {
+                let Some(leader) = partition.leader() else { continue };
+                let view = partition.local_view();
+                if read::status(&*view).is_ok_and(|status| status.repairs > 0) {
+                    repairing.insert(leader);
+                }
+                if read::has_blobs(&*view) {
+                    moving.insert(leader);
+                }
+            } else if let Some(group) = self.foreign_group(id) {
+                if group.repairs > 0 {
+                    repairing.insert(group.leader);
+                }
+                if group.has_blobs {
+                    moving.insert(group.leader);
+                }
+            }
+        }
+        NodeCounts { repairing: repairing.len(), moving: moving.len() }
     }
 }

@@ -5,7 +5,11 @@
 
 use super::{ABANDON_GRACE, gate::CommandGates, targets::sources};
 use crate::{
-    node::{chunk_rpc::find_volume, worker_state::locks::RepairGuard},
+    node::{
+        chunk_rpc::find_volume,
+        foreign::{Freshness, PartitionRead},
+        worker_state::locks::RepairGuard,
+    },
     worker::PartitionLeader,
 };
 use model::{ChunkName, ClusterMap, Error, ErrorKind, VolumeId, WriteId};
@@ -18,6 +22,9 @@ use std::time::Duration;
 
 /// Timeout for one chunk: 64 MiB from a busy disk, plus the wait for that disk.
 const DEADLINE: Duration = Duration::from_secs(120);
+
+/// How long a rebuild waits for another set to locate the origin of a link.
+const ORIGIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A metachunk whose chunk is to be rebuilt, as it was read from the metadata.
 pub struct RebuildTask<'a> {
@@ -127,6 +134,7 @@ impl RebuildTask<'_> {
         chunk: ChunkName,
         target: VolumeId,
     ) -> Result<v1::RebuildChunkResponse, Error> {
+        let origin_write = self.origin_write(chunk, target).await;
         let sources = source_chunks.iter().filter_map(|(name, volume)| {
             let address = self.map.volume(*volume)?.address.clone();
             let (position, write) = (name.position.into(), name.write.0);
@@ -141,15 +149,19 @@ impl RebuildTask<'_> {
             sources: sources.collect(),
             deadline: DEADLINE.as_millis() as u64,
             era: self.leader.node.registry.generation()?,
-            origin_write: Some(self.origin_write(chunk, target).map_or(0, |write| write.0)),
+            origin_write: Some(origin_write.map_or(0, |write| write.0)),
         };
         self.leader.node.rebuild_chunk(find_volume(self.map, target)?, request).await
     }
 
     /// The write id of the chunk whose file a link may share. A stale result only costs space.
-    fn origin_write(&self, chunk: ChunkName, target: VolumeId) -> Option<WriteId> {
+    async fn origin_write(&self, chunk: ChunkName, target: VolumeId) -> Option<WriteId> {
         let origin = &self.metachunk.origin;
-        let view = self.leader.node.partition_for_slot(origin.slot()).ok()?.local_view();
+        let node = &self.leader.node;
+        let id = node.partition_id(origin.slot()).ok()?;
+        let reads = [PartitionRead::Metachunk(*origin, chunk.metachunk)];
+        let reading = node.read_partition(id, &reads, Freshness::Local);
+        let view = tokio::time::timeout(ORIGIN_TIMEOUT, reading).await.ok()?.ok()?.view;
         let metachunk = read::find_metachunk(&*view, origin, chunk.metachunk).ok()??;
         let is_on_target =
             metachunk.volumes.get(usize::from(chunk.position)) == Some(&Some(target));
