@@ -8,6 +8,7 @@ mod clocks;
 mod cluster_time;
 mod disk;
 mod expiry;
+mod foreign;
 mod free_space;
 mod goals;
 mod hangs;
