@@ -200,6 +200,22 @@ impl v1::peer_server::Peer for Services {
         }))
     }
 
+    async fn read_partitions(
+        &self,
+        request: Request<v1::ReadPartitionsRequest>,
+    ) -> Result<Response<v1::ReadPartitionsResponse>, Status> {
+        self.node.serve_reads(request.into_inner()).await.map(Response::new).map_err(error_status)
+    }
+
+    async fn report_losses(
+        &self,
+        request: Request<v1::ReportLossesRequest>,
+    ) -> Result<Response<v1::Empty>, Status> {
+        let volumes = request.into_inner().volumes.into_iter().map(model::VolumeId).collect();
+        self.node.count_losses(volumes).await.map_err(error_status)?;
+        Ok(Response::new(v1::Empty {}))
+    }
+
     async fn read_index(
         &self,
         request: Request<v1::ReadIndexRequest>,
