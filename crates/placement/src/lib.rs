@@ -48,5 +48,5 @@ pub use error::Error;
 pub use goal::GoalRules;
 pub use moves::{MoveDecision, plan_move};
 pub use place::{Placement, VolumeLine, place};
-pub use sets::plan_partition_moves;
+pub use sets::{plan_partition_moves, room_for_partition};
 pub use spare::replacements;

@@ -9,6 +9,11 @@ const BASE_WEIGHT: u128 = 1 << 30;
 /// A replica needs room for its store and two snapshots.
 const ROOM_FACTOR: u64 = 3;
 
+/// The free bytes that a node needs to receive a partition of this size.
+pub fn room_for_partition(bytes: u64) -> u64 {
+    bytes.saturating_mul(ROOM_FACTOR)
+}
+
 #[derive(Clone, Copy)]
 struct SizedPartition {
     id: PartitionId,
@@ -21,7 +26,7 @@ impl SizedPartition {
     }
 
     fn needed_room(self) -> u64 {
-        self.bytes.saturating_mul(ROOM_FACTOR)
+        room_for_partition(self.bytes)
     }
 }
 
