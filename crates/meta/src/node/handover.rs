@@ -65,7 +65,12 @@ impl Node {
         if !has_new_silence {
             return;
         }
-        let mut candidates = led.first().map_or_else(Vec::new, |first| self.successors(first));
+        let mut candidates = Vec::new();
+        for id in led.iter().flat_map(|partition| self.successors(partition)) {
+            if !candidates.contains(&id) {
+                candidates.push(id);
+            }
+        }
         // The reports would make a node with a higher penalty hand the partitions back.
         candidates.retain(|id| self.link_penalty(*id) <= self.link_penalty(self.id.0));
         if candidates.is_empty() {

@@ -58,9 +58,18 @@ impl Balancer {
     }
 
     async fn hand_over_excess(&mut self, node: &Node, was_balanced: bool) {
+        let Ok(layout) = node.registry.layout() else { return };
         let applied = applied_indexes(node);
-        let mut led: Vec<_> = node.data_partitions().filter(|p| p.is_leader()).collect();
-        led.sort_by_key(|p| applied[&p.id()].saturating_sub(self.applied[&p.id()]));
+        // A new leader would start the copy of a moving partition again.
+        let may_hand_over = |partition: &&Partition| {
+            partition.is_leader()
+                && applied.contains_key(&partition.id())
+                && layout.assignment(partition.id()).moving.is_none()
+        };
+        let mut led: Vec<_> = node.data_partitions().filter(may_hand_over).collect();
+        led.sort_by_key(|p| {
+            applied[&p.id()].saturating_sub(self.applied.get(&p.id()).copied().unwrap_or(0))
+        });
         let Some(idlest) = led.first() else { return };
         let successors = node.successors(idlest);
         for id in idlest.peer_set().voters() {
@@ -96,8 +105,21 @@ impl Balancer {
 }
 
 fn has_excess(node: &Node) -> bool {
-    let share = node.partitions.len().div_ceil(node.directory().voter_count().max(1));
-    groups_led_by(node, node.id().0) > share + 1
+    groups_led_by(node, node.id().0) > fair_share(node) + 1
+}
+
+/// The groups in which this node's set votes, divided among the set's voters.
+fn fair_share(node: &Node) -> usize {
+    if !node.has_sets() {
+        return node.partitions.len().div_ceil(node.directory().voter_count().max(1));
+    }
+    let layout = node.registry.layout().unwrap_or_default();
+    let voters = layout.sets.get(&node.set).map_or(0, |set| set.members.voters.len());
+    node.partitions
+        .values()
+        .filter(|partition| partition.is_serving())
+        .count()
+        .div_ceil(voters.max(1))
 }
 
 fn groups_led_by(node: &Node, id: u64) -> usize {
