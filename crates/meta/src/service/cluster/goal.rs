@@ -1,7 +1,9 @@
 //! Sets a redundancy goal. The caller chooses the code; the leader checks that the cluster can meet the goal with it.
 
 use crate::{consensus::partition::RequestError, service::Services};
-use model::{Administrative, Class, ClusterMap, Error, Failures, Goal, Method, Policy, Volume};
+use model::{
+    Administrative, Class, ClusterMap, Error, Failures, Goal, Method, Policy, SetLayout, Volume,
+};
 use proto::v1;
 use state::{Command, SetGoal};
 
@@ -24,7 +26,7 @@ impl Services {
         // With an earlier epoch, the state machine rejects the command, or repeats its reply to an earlier attempt.
         if epoch >= map.epoch {
             check_volumes(&map, class.as_ref(), failures, policy.method)?;
-            check_voters(self.node.registry.members()?.voters.len(), failures)?;
+            check_voters(&*self.node.registry.layout()?, failures)?;
         }
         let make_default = message.make_default;
         let command = SetGoal { policy, class, failures, replaces, make_default, epoch };
@@ -68,10 +70,19 @@ fn check_volumes(
     })
 }
 
-fn check_voters(voters: usize, failures: Failures) -> Result<(), Error> {
+fn check_voters(layout: &SetLayout, failures: Failures) -> Result<(), Error> {
     let (needed, most) = (failures.voters(), Failures::MAX_HOSTS);
     if failures.hosts > most {
         return Err(Error::invalid(format!("a goal can cover the loss of {most} hosts at most")));
+    }
+    let formed = layout.sets.iter().filter(|(_, set)| set.is_formed());
+    let (voters, set) =
+        formed.map(|(id, set)| (set.members.voters.len(), *id)).min().unwrap_or_default();
+    if voters < needed && layout.has_sets() {
+        return Err(Error::invalid(format!(
+            "surviving the loss of {failures} needs {needed} voting metadata nodes in each set, \
+             but set {set} has {voters}: add nodes with `cairn token --role meta --set {set}`"
+        )));
     }
     if voters < needed {
         return Err(Error::invalid(format!(
