@@ -7,8 +7,8 @@ mod slow;
 use crate::{Config, consensus::raft::applied_sequence};
 use kvstore::Store;
 use model::{
-    Administrative, ClusterMap, Error, Goals, Liveness, Members, SetLayout, Subject, VolumeId,
-    VolumeReport, WorkerSettings,
+    Administrative, ClusterMap, Error, Goals, Liveness, SetLayout, Subject, VolumeId, VolumeReport,
+    WorkerSettings,
 };
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
@@ -45,7 +45,6 @@ pub struct ClusterRegistry {
     pub(crate) sleep: sleep::SleepStates,
     logged_map_cache: Mutex<Option<(u64, MapAndGoals)>>,
     settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
-    members: Mutex<Option<(u64, Arc<Members>)>>,
     layout: Mutex<Option<(u64, Arc<SetLayout>)>>,
     current: Mutex<Option<MergedMap>>,
     heartbeats: Mutex<BTreeMap<VolumeId, LastHeartbeat>>,
@@ -79,7 +78,6 @@ impl ClusterRegistry {
             slow: Mutex::default(),
             sleep: Default::default(),
             settings: Mutex::default(),
-            members: Mutex::default(),
             layout: Mutex::default(),
             started: Instant::now(),
             logged_map_cache: Mutex::default(),
@@ -147,17 +145,6 @@ impl ClusterRegistry {
         }
         let settings = state::read::worker_settings(&*self.directory.snapshot());
         cached.insert((applied, Arc::new(settings.unwrap_or_default()))).1.clone()
-    }
-
-    /// The members of set 0 according to the directory; none before the cluster exists.
-    pub fn members(&self) -> Result<Arc<Members>, Error> {
-        let (applied, mut cached) = (*self.applied.borrow(), self.members.lock());
-        if let Some((_, members)) = cached.as_ref().filter(|(at, _)| *at == applied) {
-            return Ok(members.clone());
-        }
-        let members = state::read::members(&*self.directory.snapshot());
-        let members = members.map_err(|e| Error::internal(e.to_string()))?;
-        Ok(cached.insert((applied, Arc::new(members))).1.clone())
     }
 
     /// The replica sets and their partitions according to the directory.

@@ -16,7 +16,7 @@ pub(crate) mod idle_compaction;
 mod job_gauges;
 mod liveness;
 pub(crate) mod maintenance;
-mod members;
+pub(crate) mod members;
 mod moves;
 mod outbox;
 mod parts;
@@ -114,6 +114,7 @@ impl Node {
         workers.spawn_loop(members::succession::run);
         workers.spawn_loop(members::succession::watch_for_broken_links);
         workers.spawn_loop(members::balance::run);
+        workers.spawn_loop(members::load::run);
         workers.spawn_loop(gauges::run);
         workers.spawn_loop(foreign::groups::run);
         workers.spawn_loop(job_gauges::run);
@@ -125,17 +126,14 @@ impl Node {
         workers.spawn_on_leader(Worker::Removal, self.directory(), |leader| {
             removal::RemovalWorker { leader }
         });
-        workers.spawn_on_leader(Worker::Members, self.directory(), |leader| members::GoalWorker {
-            leader,
-        });
+        workers.spawn_on_leader(Worker::Members, self.directory(), members::GoalWorker::new);
+        workers.spawn_on_leader(Worker::Members, self.directory(), members::PartitionMover::new);
         for partition in self.partitions.values() {
             workers.spawn_on_leader(Worker::Outbox, partition, outbox::OutboxWorker::new);
             workers.spawn_on_leader(Worker::Deletions, partition, |leader| {
                 deletion::DeletionWorker { leader }
             });
-            workers.spawn_on_leader(Worker::Members, partition, |leader| members::GroupWorker {
-                leader,
-            });
+            workers.spawn_on_leader(Worker::Members, partition, members::GroupWorker::new);
             if partition.id() != PartitionId::DIRECTORY {
                 workers.spawn_on_leader(Worker::Expiry, partition, expiry::ExpiryWorker::new);
                 workers.spawn_on_leader(Worker::Parts, partition, parts::PartsWorker::new);

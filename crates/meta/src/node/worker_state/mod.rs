@@ -26,7 +26,7 @@ use progress::RepairProgress;
 use scheduler::RepairScheduler;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicU32},
 };
 use suspects::SuspectVolumes;
 use target_load::TargetLoad;
@@ -50,6 +50,8 @@ pub(crate) struct WorkerState {
     pub(crate) examination_lock: tokio::sync::Mutex<()>,
     /// Serializes membership changes.
     pub(crate) membership_lock: tokio::sync::Mutex<()>,
+    /// The share of its recent time that this node has spent applying commands.
+    pub(crate) apply_permille: AtomicU32,
     pub(crate) older_generation: Mutex<OtherGeneration>,
 }
 

@@ -1,50 +1,119 @@
-//! The directory's part in a membership change: it updates addresses, sets the *goal* (the voters that all Raft groups
-//! are to have next), and removes nodes that have left.
+//! The directory's part in a membership change: it updates addresses, sets each replica set's *goal* (the voters that
+//! its Raft groups are to have next), and removes nodes that have left.
 
+use super::{reports::has_goal_voters, rules::check_new_voters, waiting::LoggedReason};
 use crate::{
-    consensus::partition::Partition,
     node::Node,
     peers::peer_set::PeerSet,
-    worker::{IDLE, PartitionLeader, status::status_to_proto},
+    worker::{IDLE, PartitionLeader},
 };
-use futures::future::join_all;
-use model::{Error, Member, MemberReport, Members, MembersReport, NodeId, VolumeId};
-use proto::v1;
+use model::{Error, Member, Members, PartitionId, SetChange, SetId, SetLayout};
 use state::{Command, SetMembers};
-use std::time::Duration;
+use std::{collections::BTreeMap, sync::Arc};
 use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// Timeout for a node's status, which it serves from memory.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// A replica that is at most this many entries behind has caught up.
-const MAX_LAG: u64 = 256;
-
 pub(in crate::worker) struct GoalWorker {
-    pub(in crate::worker) leader: PartitionLeader,
+    leader: PartitionLeader,
+    logged: BTreeMap<SetId, LoggedReason>,
 }
 
 impl BackgroundTask for GoalWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
-        let node = &self.leader.node;
-        let members = node.registry.members()?;
-        for Member { id, address: logged, .. } in &members.nodes {
-            let address = node.admission.address(id.0, logged);
-            if address != *logged {
-                self.leader.propose(Command::UpdateNode { id: *id, address }).await?;
+        let node = self.leader.node.clone();
+        let layout = node.registry.layout()?;
+        for Member { id, address: logged, .. } in layout.directory_members().nodes {
+            let address = node.admission.address(id.0, &logged);
+            if address != logged {
+                self.leader.propose(Command::UpdateNode { id, address }).await?;
                 return Ok(NextStep::More);
             }
         }
-        let Some(next) = next_membership(node, &members).await else { return Ok(IDLE) };
-        tracing::info!(voters = ?next.voters, nodes = next.nodes.len(), "changing the cluster's membership");
-        let _guard = node.workers.membership_lock.lock().await;
-        let command = SetMembers { expected: Members::clone(&members), members: next };
-        self.leader.propose(Command::SetMembers(Box::new(command))).await?;
-        Ok(NextStep::More)
+        for (id, set) in &layout.sets {
+            let next = if layout.has_sets() {
+                self.next_in_set(&layout, *id, &set.members).await?
+            } else {
+                next_membership(&node, &set.members).await
+            };
+            let Some(next) = next else { continue };
+            let named_set = layout.has_sets().then_some(id.0);
+            tracing::info!(set = named_set, voters = ?next.voters, nodes = next.nodes.len(), "changing the cluster's membership");
+            let _guard = node.workers.membership_lock.lock().await;
+            self.leader.propose(members_command(*id, set.members.clone(), next)).await?;
+            return Ok(NextStep::More);
+        }
+        Ok(if layout.has_sets() { NextStep::Wait(node.config.step_interval) } else { IDLE })
+    }
+}
+
+impl GoalWorker {
+    pub(in crate::worker) fn new(leader: PartitionLeader) -> Self {
+        Self { leader, logged: BTreeMap::new() }
+    }
+
+    /// Like [`next_membership`], for one of several sets.
+    async fn next_in_set(
+        &mut self,
+        layout: &Arc<SetLayout>,
+        set: SetId,
+        members: &Members,
+    ) -> Result<Option<Members>, Error> {
+        let has_leavers = members.nodes.iter().any(|member| member.leaving);
+        if !has_leavers && !can_change_voters(members) {
+            self.logged.remove(&set);
+            return Ok(None);
+        }
+        let node = &self.leader.node;
+        let map = node.registry.logged_map()?;
+        let (reports, troubles) = tokio::join!(node.ask_all_sets(layout), node.troubles(members));
+        let report = reports.members_report(set, members, &troubles, &map);
+        if report.changed == report.groups {
+            let mut next = members.clone();
+            next.nodes.retain(|member| {
+                let may_go = member.leaving && !members.voters.contains(&member.id);
+                !(may_go
+                    && reports.has_left(member.id, PartitionId::DIRECTORY)
+                    && reports.has_left_data(member.id))
+            });
+            if next != *members {
+                return Ok(Some(next));
+            }
+            if let Some(voters) = members.next_voter_set(&report.ready())
+                && check_new_voters(&map, set, members, &voters).is_ok()
+            {
+                return Ok(Some(Members { size: voters.len() as u32, voters, ..next }));
+            }
+        }
+        let ready = report.ready();
+        let reason = match report
+            .nodes
+            .iter()
+            .find(|node| !node.member.leaving && !ready.contains(&node.member.id))
+        {
+            Some(node) => {
+                let trouble = node.trouble.as_deref().unwrap_or("it has not caught up");
+                format!("{}: {trouble}", node.member.address)
+            }
+            None => "the set's partitions are still changing their members".to_owned(),
+        };
+        if self.logged.entry(set).or_default().update(&reason) {
+            tracing::info!(%set, reason, "a change of a replica set's members is waiting");
+        }
+        Ok(None)
+    }
+}
+
+/// The command that replaces the members of a set.
+pub(crate) fn members_command(set: SetId, expected: Members, members: Members) -> Command {
+    if set == SetId::FIRST {
+        Command::SetMembers(Box::new(SetMembers { expected, members }))
+    } else {
+        Command::ChangeSets(Box::new(SetChange::Members { set, expected, members }))
     }
 }
 
 /// The next membership, if a change is due. Nothing changes until all groups have reached the previous goal.
+///
+/// A cluster with one set uses the local replicas, because nodes of older releases do not report their groups.
 async fn next_membership(node: &Node, members: &Members) -> Option<Members> {
     let peer_sets = node.partitions.values().map(|partition| {
         partition.settled_peer_set().filter(|peer_set| has_goal_voters(peer_set, members))
@@ -56,73 +125,16 @@ async fn next_membership(node: &Node, members: &Members) -> Option<Members> {
             || peer_sets.iter().any(|peer_set| peer_set.nodes.contains_key(&member.id.0))
     });
     if next == *members {
-        members.next_voter_set(&members.nodes.iter().map(|member| member.id).collect())?;
-        next.voters = members.next_voter_set(&node.report_members(members).await.ready())?;
+        if !can_change_voters(members) {
+            return None;
+        }
+        next.voters = members.next_voter_set(&node.report_only_set(members).await.ready())?;
         next.size = next.voters.len() as u32;
     }
     Some(next)
 }
 
-fn has_goal_voters(peer_set: &PeerSet, members: &Members) -> bool {
-    peer_set.voters().into_iter().map(NodeId).eq(members.voters.iter().copied())
-}
-
-impl Node {
-    /// Asks every node how far it has caught up.
-    pub(crate) async fn report_members(&self, members: &Members) -> MembersReport {
-        let groups = self.partitions.values();
-        let changed = groups.clone().filter(|partition| {
-            partition.settled_peer_set().is_some_and(|peer_set| has_goal_voters(&peer_set, members))
-        });
-        let changed = changed.count() as u32;
-        let nodes = join_all(
-            members
-                .nodes
-                .iter()
-                .map(|member| self.report_member(member, members.voters.contains(&member.id))),
-        );
-        MembersReport { nodes: nodes.await, groups: groups.len() as u32, changed }
-    }
-
-    async fn report_member(&self, member: &Member, votes: bool) -> MemberReport {
-        let needed = |group: &Partition| {
-            let peer_set = group.peer_set();
-            let needed =
-                group.watch_applied().borrow().saturating_sub(MAX_LAG).max(peer_set.since.1);
-            peer_set.nodes.contains_key(&member.id.0).then_some(needed)
-        };
-        let needed: Vec<_> = self.partitions.values().map(needed).collect();
-        let mut report =
-            MemberReport { member: member.clone(), votes, copied: 0, leads: 0, trouble: None };
-        let Some(status) = self.status_of(member).await else {
-            return MemberReport { trouble: Some("it does not respond".to_owned()), ..report };
-        };
-        for (replica, needed) in status.replicas.iter().zip(needed) {
-            report.copied += u32::from(needed.is_some_and(|needed| replica.applied >= needed));
-            report.leads += u32::from(replica.state == "leader");
-        }
-        // A learner that lacks heartbeats is not ready: if it became the leader, it would mark those volumes down.
-        let lacks_heartbeats =
-            !votes && status.unheard.iter().any(|id| self.registry.has_heartbeat(VolumeId(*id)));
-        let error = Some(status.trouble).filter(|reason| !reason.is_empty());
-        report.trouble = error.or_else(|| {
-            lacks_heartbeats
-                .then(|| "it has not received a heartbeat from every chunk server yet".to_owned())
-        });
-        report
-    }
-
-    async fn status_of(&self, member: &Member) -> Option<v1::NodeStatus> {
-        if member.id == self.id() {
-            return self
-                .status()
-                .ok()
-                .map(|status| status_to_proto(status, None, Vec::new(), Vec::new()));
-        }
-        let mut peer = self.peers.directory(&member.address).ok()?;
-        let response =
-            tokio::time::timeout(STATUS_TIMEOUT, peer.get_status(v1::GetStatusRequest::default()))
-                .await;
-        Some(response.ok()?.ok()?.into_inner()).filter(|status| status.id == member.id.0)
-    }
+/// Whether the voters would change if all nodes were ready.
+fn can_change_voters(members: &Members) -> bool {
+    members.next_voter_set(&members.nodes.iter().map(|member| member.id).collect()).is_some()
 }

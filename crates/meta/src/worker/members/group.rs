@@ -1,79 +1,222 @@
-//! Changes the membership of one Raft group to match the member list in partition 0 (`PartitionId::DIRECTORY`).
+//! Changes the membership of one Raft group to match the members and the assignments in the directory.
 
+use super::{reports::MAX_LAG, waiting::LoggedReason};
 use crate::{
-    consensus::partition::{DEADLINE, Partition},
+    consensus::{
+        partition::{DEADLINE, Partition},
+        raft::{applied_sequence, raft_node},
+    },
     peers::peer_set::PeerSet,
-    worker::{IDLE, PartitionLeader},
+    worker::{IDLE, IDLE_INTERVAL, PartitionLeader, internal_error},
 };
-use model::{Error, Members, PartitionId};
-use openraft::{BasicNode, ChangeMembers};
-use std::collections::{BTreeMap, BTreeSet};
+use model::{Error, Holder, MoveStage, NodeId, PartitionId, SetId, SetLayout};
+use openraft::{BasicNode, ChangeMembers, Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use work::{BackgroundTask, NextStep, WorkMeter};
 
-type MembershipChange = ChangeMembers<u64, BasicNode>;
+pub(super) type MembershipChange = ChangeMembers<u64, BasicNode>;
+
+/// A node that is to become a voter must have responded to the leader within this time.
+const MAX_SILENCE: Duration = Duration::from_secs(1);
+
+/// How often a change that has to wait is considered again.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(in crate::worker) struct GroupWorker {
-    pub(in crate::worker) leader: PartitionLeader,
+    leader: PartitionLeader,
+    logged: LoggedReason,
 }
 
 impl BackgroundTask for GroupWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         let PartitionLeader { node, partition } = &self.leader;
-        if self.pending_change()?.is_none() {
-            return Ok(IDLE);
-        }
-        // A stale replica of partition 0 would revert the group's membership.
-        node.catch_up(node.directory()).await?;
-        let Some(change) = self.pending_change()? else { return Ok(IDLE) };
-        tracing::info!(partition = %partition.id(), ?change, "changing the membership of a partition");
-        match tokio::time::timeout(DEADLINE, partition.raft().change_membership(change, true)).await
-        {
-            Ok(Ok(_)) => Ok(NextStep::More),
-            Ok(Err(error)) => Err(Error::unavailable(error.to_string())),
-            Err(_) => {
-                Err(Error::unavailable("the membership change did not reach a quorum in time"))
+        let layout = node.registry.layout()?;
+        let since = partition.peer_set().since;
+        let Some(change) = self.pending_change(&layout) else {
+            if !layout.has_sets() {
+                return Ok(IDLE);
             }
+            return Ok(node.wait_for_layout(layout.epoch, IDLE_INTERVAL).await);
+        };
+        if let Some(reason) = self.reason_to_wait(&layout, &change).await {
+            if !layout.has_sets() {
+                return Ok(IDLE);
+            }
+            if self.logged.update(reason) {
+                tracing::info!(partition = %partition.id(), ?change, reason, "a change of a partition's membership is waiting");
+            }
+            return Ok(NextStep::Wait(RETRY_INTERVAL));
         }
+        // A layout that is older than the group's membership would revert that membership.
+        let confirmed = self.confirmed_layout().await?;
+        let is_current = partition.peer_set().since == since
+            && self.pending_change(&confirmed).as_ref() == Some(&change);
+        if !is_current {
+            return Ok(NextStep::Wait(RETRY_INTERVAL));
+        }
+        self.logged = LoggedReason::default();
+        tracing::info!(partition = %partition.id(), ?change, "changing the membership of a partition");
+        let changed =
+            tokio::time::timeout(DEADLINE, partition.raft().change_membership(change, true));
+        let reason = match changed.await {
+            Ok(Ok(_)) => return Ok(NextStep::More),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "the membership change did not reach a quorum in time".to_owned(),
+        };
+        tracing::info!(partition = %partition.id(), reason, "a change of a partition's membership will be retried");
+        Err(Error::unavailable(reason))
     }
 }
 
 impl GroupWorker {
-    fn pending_change(&self) -> Result<Option<MembershipChange>, Error> {
+    pub(in crate::worker) fn new(leader: PartitionLeader) -> Self {
+        Self { leader, logged: LoggedReason::default() }
+    }
+
+    async fn confirmed_layout(&self) -> Result<SetLayout, Error> {
+        let node = &self.leader.node;
+        node.catch_up(node.directory()).await?;
+        let view = node.directory().local_view();
+        if applied_sequence(&*view).is_none() {
+            return Err(Error::unavailable("the directory's replica is installing a snapshot"));
+        }
+        state::read::set_layout(&*view).map_err(internal_error)
+    }
+
+    fn pending_change(&self, layout: &SetLayout) -> Option<MembershipChange> {
         let PartitionLeader { node, partition } = &self.leader;
-        let members = node.registry.members()?;
-        let is_done = |other: &Partition| {
-            other.id() == PartitionId::DIRECTORY
-                || other
-                    .settled_peer_set()
-                    .is_some_and(|peer_set| next_change(&members, &peer_set).is_none())
-        };
-        // Partition 0 removes a node last, after all other partitions have finished their changes.
-        let may_remove_nodes =
-            || partition.id() != PartitionId::DIRECTORY || node.partitions.values().all(is_done);
-        let change = next_change(&members, &partition.peer_set());
-        Ok(change.filter(|change| {
-            !matches!(change, MembershipChange::RemoveNodes(_)) || may_remove_nodes()
-        }))
+        let id = partition.id();
+        let assigned = layout.assignment(id).incarnation_in(node.set);
+        if assigned != Some(partition.incarnation()) {
+            return None;
+        }
+        next_change(layout, id, &partition.peer_set(), &partition.incarnations())
+    }
+
+    async fn reason_to_wait(
+        &self,
+        layout: &Arc<SetLayout>,
+        change: &MembershipChange,
+    ) -> Option<&'static str> {
+        let PartitionLeader { node, partition } = &self.leader;
+        let is_moving = layout.assignment(partition.id()).moving.is_some();
+        match change {
+            MembershipChange::RemoveNodes(nodes) if partition.id() == PartitionId::DIRECTORY => {
+                let have_left = self.have_left_data(layout, nodes).await;
+                (!have_left).then_some("the nodes must first leave the other partitions")
+            }
+            // A leader that removed itself would leave the group to an election timeout.
+            MembershipChange::RemoveNodes(nodes) if is_moving && nodes.contains(&node.id().0) => {
+                Some("this node must first hand over its leadership")
+            }
+            // Joint consensus would stop the partition until a majority of the new voters is back.
+            MembershipChange::ReplaceAllVoters(voters)
+                if is_moving && !majority_keeps_up(partition, voters) =>
+            {
+                Some("a majority of the new voters must respond and catch up")
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether the data partitions have dropped these nodes. The directory drops a node last.
+    async fn have_left_data(&self, layout: &Arc<SetLayout>, nodes: &BTreeSet<u64>) -> bool {
+        let node = &self.leader.node;
+        if !layout.has_sets() {
+            return node.data_partitions().all(|partition| {
+                partition.settled_group().is_some_and(|(peer_set, incarnations)| {
+                    next_change(layout, partition.id(), &peer_set, &incarnations).is_none()
+                })
+            });
+        }
+        let reports = node.ask_all_sets(layout).await;
+        nodes.iter().all(|id| reports.has_left_data(NodeId(*id)))
     }
 }
 
-fn next_change(members: &Members, peer_set: &PeerSet) -> Option<MembershipChange> {
-    let goal: BTreeSet<u64> = members.voters.iter().map(|id| id.0).collect();
-    let requested = members
-        .nodes
-        .iter()
-        .filter(|member| !member.leaving || members.voters.contains(&member.id));
-    let requested: BTreeMap<u64, &String> =
-        requested.map(|member| (member.id.0, &member.address)).collect();
-    // The address in a single-member group is never used.
-    if requested.is_empty() || (requested.len() == 1 && peer_set.nodes.keys().eq(requested.keys()))
+fn majority_keeps_up(partition: &Partition, voters: &BTreeSet<u64>) -> bool {
+    let metrics = partition.metrics();
+    let needed = metrics.last_applied.map_or(0, |id| id.index).saturating_sub(MAX_LAG);
+    let matched = metrics.replication.unwrap_or_default();
+    let responses = metrics.heartbeat.unwrap_or_default();
+    let keeps_up = |id: &u64| {
+        let responds =
+            responses.get(id).is_some_and(|at| at.is_some_and(|at| at.elapsed() < MAX_SILENCE));
+        let has_log =
+            matched.get(id).is_some_and(|last| last.is_some_and(|last| last.index >= needed));
+        partition.is_on_node(*id) || (responds && has_log)
+    };
+    2 * voters.iter().copied().filter(keeps_up).count() > voters.len()
+}
+
+/// The nodes that a group is to have, each with the incarnation of its replica.
+fn wanted_replicas(layout: &SetLayout, id: PartitionId) -> BTreeMap<u64, u64> {
+    let assignment = layout.assignment(id);
+    let mut holders = vec![assignment.voting()];
+    if id == PartitionId::DIRECTORY {
+        let further = layout.sets.keys().filter(|set| **set != SetId::FIRST);
+        holders.extend(further.map(|set| Holder { set: *set, incarnation: 0 }));
+    } else if let Some(moving) = assignment.moving
+        && moving.stage == MoveStage::Copy
     {
+        holders.push(moving.to);
+    }
+    let mut wanted = BTreeMap::new();
+    for holder in holders {
+        let Some(set) = layout.sets.get(&holder.set) else { continue };
+        for member in &set.members.nodes {
+            if !member.leaving || set.members.voters.contains(&member.id) {
+                wanted.insert(member.id.0, holder.incarnation);
+            }
+        }
+    }
+    wanted
+}
+
+/// The next step from a group's membership towards the layout.
+pub(super) fn next_change(
+    layout: &SetLayout,
+    id: PartitionId,
+    peer_set: &PeerSet,
+    incarnations: &BTreeMap<u64, u64>,
+) -> Option<MembershipChange> {
+    let assignment = layout.assignment(id);
+    let voters = &layout.sets.get(&assignment.voting().set)?.members.voters;
+    let goal: BTreeSet<u64> = voters.iter().map(|id| id.0).collect();
+    let wanted = wanted_replicas(layout, id);
+    // The address in a single-member group is never used.
+    if goal.is_empty() || (wanted.len() == 1 && peer_set.nodes.keys().eq(wanted.keys())) {
         return None;
     }
-    let added = requested.iter().filter(|(id, address)| peer_set.nodes.get(id) != Some(address));
-    let added: BTreeMap<_, _> = added.map(|(id, address)| (*id, BasicNode::new(address))).collect();
+
+    // The leader would credit a new replica with the log of the discarded one, so that one leaves first.
+    let is_discarded =
+        |id: &u64| incarnations.get(id).is_some_and(|known| Some(known) != wanted.get(id));
+    let discarded: BTreeSet<u64> = wanted.keys().copied().filter(is_discarded).collect();
+    if !discarded.is_empty() {
+        let are_learners = discarded.is_disjoint(&peer_set.voters());
+        return are_learners.then_some(MembershipChange::RemoveNodes(discarded));
+    }
+
+    let mut added = BTreeMap::new();
+    let current_voters = peer_set.voters();
+    for member in layout.sets.values().flat_map(|set| &set.members.nodes) {
+        let id = member.id.0;
+        // The source of a move must stay reachable as long as it votes.
+        let is_needed = assignment.moving.is_some() && current_voters.contains(&id);
+        let incarnation = wanted.get(&id).or(incarnations.get(&id).filter(|_| is_needed));
+        if let Some(incarnation) = incarnation
+            && peer_set.nodes.get(&id) != Some(&member.address)
+        {
+            added.insert(id, raft_node(&member.address, *incarnation));
+        }
+    }
     let removed: BTreeSet<_> =
-        peer_set.nodes.keys().copied().filter(|id| !requested.contains_key(id)).collect();
+        peer_set.nodes.keys().copied().filter(|id| !wanted.contains_key(id)).collect();
     if !added.is_empty() {
         Some(MembershipChange::SetNodes(added))
     } else if peer_set.voter_sets != std::slice::from_ref(&goal) {

@@ -1,0 +1,28 @@
+//! Measures how much time this node spends applying commands, which shows when its set is overloaded.
+
+use crate::node::Node;
+use model::PartitionId;
+use std::{collections::BTreeMap, sync::atomic::Ordering, time::Duration};
+use tokio::time::{Instant, sleep};
+
+/// Long enough that a burst of writes does not call for more machines.
+const WINDOW: Duration = Duration::from_secs(5 * 60);
+
+pub(in crate::worker) async fn run(node: Node) {
+    loop {
+        let started = Instant::now();
+        let before = apply_micros(&node);
+        sleep(WINDOW).await;
+        let spent = apply_micros(&node)
+            .into_iter()
+            .filter_map(|(id, micros)| micros.checked_sub(*before.get(&id)?));
+        let permille = u128::from(spent.sum::<u64>()) / started.elapsed().as_millis().max(1);
+        node.workers.apply_permille.store(permille.min(1000) as u32, Ordering::Relaxed);
+    }
+}
+
+/// A replica that is still being copied replays its log as fast as it can, and does not count.
+fn apply_micros(node: &Node) -> BTreeMap<PartitionId, u64> {
+    let serving = node.data_partitions().filter(|partition| partition.is_serving());
+    serving.map(|partition| (partition.id(), partition.apply_micros())).collect()
+}

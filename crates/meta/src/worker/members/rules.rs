@@ -1,0 +1,107 @@
+//! The members that a replica set may have, in a cluster with several sets.
+
+use model::{
+    ClusterMap, Error, ErrorKind, Goals, MAX_VOTERS, Member, Members, NodeId, SetId, Subject,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The size of a new set, and the least size of any set.
+pub(crate) const MIN_VOTERS: usize = 3;
+
+/// Checks the members of a set after a join.
+pub(crate) fn check_join(map: &ClusterMap, set: SetId, members: &Members) -> Result<(), Error> {
+    let staying = addresses(members, |member| !member.leaving);
+    let size = if staying.len() > MIN_VOTERS { MAX_VOTERS } else { MIN_VOTERS };
+    check_hosts(map, set, members, &staying, size)
+}
+
+/// Checks the voters that are to follow those of `members`.
+pub(super) fn check_new_voters(
+    map: &ClusterMap,
+    set: SetId,
+    members: &Members,
+    voters: &BTreeSet<NodeId>,
+) -> Result<(), Error> {
+    let addresses = addresses(members, |member| voters.contains(&member.id));
+    check_hosts(map, set, members, &addresses, voters.len())
+}
+
+/// Checks the members of a set after some were marked as leaving.
+pub(crate) fn check_departure(
+    map: &ClusterMap,
+    goals: &Goals,
+    set: SetId,
+    members: &Members,
+) -> Result<(), Error> {
+    let size = members.size as usize;
+    if size < MIN_VOTERS {
+        let remedy = if set == SetId::FIRST {
+            "first drain and remove the other sets, which `cairn member list` shows".to_owned()
+        } else {
+            format!(
+                "to remove the whole set, run `cairn member drain --set {set}` and `cairn member remove --set {set}`"
+            )
+        };
+        return Err(conflict(format!("set {set} needs at least {MIN_VOTERS} voters: {remedy}")));
+    }
+    if size < members.voters.len() {
+        check_size(goals, set, size)?;
+    }
+    let loses_voter =
+        members.nodes.iter().any(|member| member.leaving && members.voters.contains(&member.id));
+    match members.next_voter_set(&members.nodes.iter().map(|member| member.id).collect()) {
+        Some(voters) if loses_voter => check_new_voters(map, set, members, &voters),
+        _ => Ok(()),
+    }
+}
+
+/// Checks that a set with this many voters meets every redundancy goal.
+pub(super) fn check_size(goals: &Goals, set: SetId, voters: usize) -> Result<(), Error> {
+    match goals.goals.iter().find(|goal| goal.failures.voters() > voters) {
+        Some(goal) => Err(conflict(format!(
+            "the redundancy goal of {} needs {} voters in set {set}, not {voters}: lower the goal, \
+             or add nodes with `cairn token --role meta --set {set}`",
+            goal.policy,
+            goal.failures.voters()
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// A node and its successor at the same address count once.
+fn addresses(members: &Members, is_selected: impl Fn(&Member) -> bool) -> BTreeSet<&str> {
+    let selected = members.nodes.iter().filter(|member| is_selected(member));
+    selected.map(|member| member.address.as_str()).collect()
+}
+
+/// Rejects `planned` addresses that give one host a majority of `size` voters. A set that already depends on one host
+/// passes, because its failed nodes must remain replaceable.
+fn check_hosts(
+    map: &ClusterMap,
+    set: SetId,
+    members: &Members,
+    planned: &BTreeSet<&str>,
+    size: usize,
+) -> Result<(), Error> {
+    let current = addresses(members, |member| members.voters.contains(&member.id));
+    let depends_on_one_host = host_with_majority(map, &current, members.voters.len()).is_some();
+    match host_with_majority(map, planned, size) {
+        Some(host) if !depends_on_one_host => Err(Error::invalid(format!(
+            "host {host} would have a majority of the {size} voters of set {set}, so the set would \
+             not survive the loss of one host: run the set's nodes on {size} different hosts"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+fn host_with_majority(map: &ClusterMap, addresses: &BTreeSet<&str>, size: usize) -> Option<String> {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for address in addresses {
+        *counts.entry(diagnosis::host_of_node(map, address)).or_default() += 1;
+    }
+    counts.into_iter().find(|(_, count)| 2 * count > size).map(|(host, _)| host.to_owned())
+}
+
+pub(super) fn conflict(message: String) -> Error {
+    Error::new(ErrorKind::Conflict, Subject::Node, message)
+}

@@ -1,0 +1,194 @@
+//! The decisions of a move, on set 0 with nodes 1 to 3 and set 1 with nodes 4 to 6.
+
+use super::{
+    group::{MembershipChange, next_change},
+    orders::apply_order,
+    planner::MovePlanner,
+    reports::GroupReports,
+    stages::{MoveStep, next_step},
+};
+use crate::{consensus::raft::raft_node, peers::peer_set::PeerSet};
+use model::{
+    Assignment, Holder, Member, Members, MoveStage, NodeId, PartitionId, PartitionMove, ReplicaSet,
+    SetChange, SetId, SetLayout,
+};
+use proto::v1::{
+    GroupsReport,
+    change_sets_request::{Change, Move},
+    groups_report::Group,
+};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
+
+const PARTITION: PartitionId = PartitionId(1);
+const TARGET: Holder = Holder { set: SetId(1), incarnation: 7 };
+
+type Nodes = RangeInclusive<u64>;
+
+fn address(id: u64) -> String {
+    format!("host{id}:1")
+}
+
+fn layout(stage: Option<MoveStage>) -> SetLayout {
+    let set = |ids: Nodes| {
+        let member = |id| Member { id: NodeId(id), address: address(id), leaving: false };
+        let nodes = ids.clone().map(member).collect();
+        ReplicaSet {
+            members: Members { nodes, voters: ids.map(NodeId).collect(), size: 3 },
+            draining: false,
+        }
+    };
+    let moving = stage.map(|stage| PartitionMove { to: TARGET, stage });
+    SetLayout {
+        sets: [(SetId::FIRST, set(1..=3)), (TARGET.set, set(4..=6))].into(),
+        assignments: [(PARTITION, Assignment { number: 8, home: Holder::default(), moving })]
+            .into(),
+        ..SetLayout::default()
+    }
+}
+
+fn peer_set(voters: Nodes, nodes: Nodes) -> PeerSet {
+    let nodes = nodes.map(|id| (id, address(id))).collect();
+    PeerSet { since: (1, 1), voter_sets: vec![voters.collect()], nodes }
+}
+
+fn incarnations(nodes: Nodes, in_target: u64) -> BTreeMap<u64, u64> {
+    nodes.map(|id| (id, if id > 3 { in_target } else { 0 })).collect()
+}
+
+/// All six nodes report the same membership, which gives set 1 the incarnation `named`.
+fn reports(layout: SetLayout, voters: Nodes, nodes: Nodes, named: u64) -> GroupReports {
+    let mut reports = GroupReports { layout: Arc::new(layout), nodes: BTreeMap::new() };
+    for (node, incarnation) in incarnations(1..=6, TARGET.incarnation) {
+        let group = Group {
+            partition: PARTITION.0,
+            incarnation,
+            applied: 1000,
+            leads: node == *voters.start(),
+            settled: Some(peer_set(voters.clone(), nodes.clone()).into()),
+            incarnations: incarnations(nodes.clone(), named),
+            ..Group::default()
+        };
+        let report =
+            GroupsReport { node, groups: vec![group], usable: 1 << 30, ..GroupsReport::default() };
+        reports.nodes.insert(NodeId(node), report);
+    }
+    reports
+}
+
+fn node(reports: &mut GroupReports, id: u64) -> &mut GroupsReport {
+    reports.nodes.get_mut(&NodeId(id)).expect("the node has reported")
+}
+
+fn step(reports: &GroupReports) -> MoveStep {
+    next_step(
+        reports,
+        PARTITION,
+        reports.layout.assignment(PARTITION).moving.expect("a move is running"),
+    )
+}
+
+#[test]
+fn a_group_follows_the_stages_of_a_move() {
+    let learners = (4..=6).map(|id| (id, raft_node(&address(id), 7))).collect();
+    let remove = |nodes: Nodes| Some(MembershipChange::RemoveNodes(nodes.collect()));
+    let switch = Some(MembershipChange::ReplaceAllVoters([4, 5, 6].into()));
+    for (stage, voters, nodes, named, expected) in [
+        (MoveStage::Copy, 1..=3, 1..=3, 7, Some(MembershipChange::SetNodes(learners))),
+        (MoveStage::Copy, 1..=3, 1..=6, 7, None),
+        (MoveStage::Switch, 1..=3, 1..=6, 7, switch),
+        (MoveStage::Switch, 4..=6, 1..=6, 7, remove(1..=3)),
+        (MoveStage::Switch, 4..=6, 4..=6, 7, None),
+        (MoveStage::Cancel, 1..=3, 1..=6, 7, remove(4..=6)),
+        // Learners of an earlier move leave, and voters of a later move stay.
+        (MoveStage::Copy, 1..=3, 1..=6, 4, remove(4..=6)),
+        (MoveStage::Copy, 4..=6, 1..=6, 10, None),
+    ] {
+        let group = peer_set(voters, nodes.clone());
+        let change =
+            next_change(&layout(Some(stage)), PARTITION, &group, &incarnations(nodes, named));
+        assert_eq!(change, expected, "{stage:?} with {group:?}");
+    }
+}
+
+#[test]
+fn the_directory_keeps_a_leaving_node_that_votes_in_its_set() {
+    let mut layout = layout(None);
+    let change = |layout: &SetLayout| {
+        next_change(
+            layout,
+            PartitionId::DIRECTORY,
+            &peer_set(1..=3, 1..=6),
+            &incarnations(1..=6, 0),
+        )
+    };
+    layout.sets.entry(TARGET.set).or_default().members.nodes[0].leaving = true;
+    assert_eq!(change(&layout), None);
+    assert!(apply_order(&mut layout, Change::Remove(1)).is_ok());
+    assert_eq!(change(&layout), Some(MembershipChange::RemoveNodes([4, 5, 6].into())));
+}
+
+#[test]
+fn a_copy_ends_when_every_target_has_caught_up() {
+    let copying = |named| reports(layout(Some(MoveStage::Copy)), 1..=3, 1..=6, named);
+    assert!(
+        matches!(step(&copying(4)), MoveStep::Wait(_)),
+        "the log of an earlier move is replayed"
+    );
+    let mut reports = copying(7);
+    assert_eq!(step(&reports), MoveStep::Switch);
+    node(&mut reports, 6).groups[0].applied = 500;
+    assert_eq!(step(&reports), MoveStep::Wait("host6:1 has not caught up".to_owned()));
+    reports.nodes.remove(&NodeId(6));
+    assert_eq!(step(&reports), MoveStep::Blocked("host6:1 of set 1 does not respond".to_owned()));
+    node(&mut reports, 5).usable = 0;
+    assert_eq!(step(&reports), MoveStep::Cancel);
+}
+
+#[test]
+fn a_switch_ends_only_with_a_settled_group_of_the_new_replicas() {
+    let switching = |nodes, named| reports(layout(Some(MoveStage::Switch)), 4..=6, nodes, named);
+    assert_ne!(step(&switching(1..=6, 7)), MoveStep::Finish);
+    assert_ne!(step(&switching(4..=6, 4)), MoveStep::Finish);
+    let mut reports = switching(4..=6, 7);
+    assert_eq!(step(&reports), MoveStep::Finish);
+    for id in 4..=6 {
+        node(&mut reports, id).groups[0].settled = None;
+    }
+    assert_ne!(step(&reports), MoveStep::Finish);
+}
+
+#[test]
+fn orders_can_be_repeated_and_a_switch_cannot_be_cancelled() {
+    let move_to = |to| Change::Relocate(Move { partition: PARTITION.0, to });
+    assert!(apply_order(&mut layout(Some(MoveStage::Switch)), move_to(0)).is_err());
+    let mut layout = layout(None);
+    for (order, change) in [
+        (move_to(1), SetChange::Begin { partition: PARTITION, number: 8, to: TARGET.set }),
+        (move_to(0), SetChange::Cancel { partition: PARTITION, number: 9 }),
+        (Change::Drain(1), SetChange::Drain { set: TARGET.set, draining: true }),
+    ] {
+        assert_eq!(apply_order(&mut layout, order), Ok(Some(change)));
+        assert_eq!(apply_order(&mut layout, order), Ok(None));
+    }
+    for order in
+        [Change::Remove(1), Change::Drain(0), Change::Drain(2), Change::Rate(0), move_to(2)]
+    {
+        assert!(apply_order(&mut layout, order).is_err(), "{order:?}");
+    }
+}
+
+#[test]
+fn a_drain_needs_room_but_not_all_of_its_own_nodes() {
+    let mut layout = layout(None);
+    layout.assignments.entry(PARTITION).or_default().home = TARGET;
+    layout.sets.entry(TARGET.set).or_default().draining = true;
+    layout.settings.paused = true;
+    let mut reports = reports(layout, 4..=6, 4..=6, 7);
+    reports.nodes.remove(&NodeId(6));
+    for (usable, fits) in [(1 << 30, true), (0, false)] {
+        node(&mut reports, 2).usable = usable;
+        let planner = MovePlanner { reports: &reports, goals: Arc::default(), fault: None };
+        assert_eq!(planner.check_drains().is_ok(), fits);
+        assert_eq!(planner.planned_moves()[0].obstacle.is_none(), fits);
+    }
+}

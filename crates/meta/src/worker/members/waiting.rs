@@ -1,0 +1,33 @@
+//! How the workers of this folder wait for each other.
+
+use crate::node::Node;
+use std::time::Duration;
+use tokio::time::{Instant, sleep_until, timeout_at};
+use work::NextStep;
+
+impl Node {
+    /// Waits until the layout's epoch differs from `epoch`, but at most for `limit`.
+    pub(super) async fn wait_for_layout(&self, epoch: u64, limit: Duration) -> NextStep {
+        let deadline = Instant::now() + limit;
+        let mut applied = self.directory().watch_applied();
+        while self.registry.layout().is_ok_and(|layout| layout.epoch == epoch) {
+            let has_applied = matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(())));
+            if !has_applied {
+                sleep_until(deadline).await;
+                break;
+            }
+        }
+        NextStep::Wait(Duration::ZERO)
+    }
+}
+
+/// What a worker last logged that it waits for.
+#[derive(Default)]
+pub(super) struct LoggedReason(Option<String>);
+
+impl LoggedReason {
+    /// Records a reason, and returns whether it differs from the previous one.
+    pub(super) fn update(&mut self, reason: &str) -> bool {
+        self.0.replace(reason.to_owned()).as_deref() != Some(reason)
+    }
+}
