@@ -290,8 +290,11 @@ calls! {
 calls! {
     membership_server::Membership:
     join: JoinRequest => Empty;
+    join_set: JoinRequest => Empty;
     get_members: Empty => MembersReport;
     change_members: ChangeMembersRequest => ChangeMembersResponse;
+    get_sets: Empty => SetsReport;
+    change_sets: ChangeSetsRequest => SetsReport;
     create_token: CreateTokenRequest => CreateTokenResponse;
     redeem_token: RedeemTokenRequest => RedeemTokenResponse with is_plaintext;
 }

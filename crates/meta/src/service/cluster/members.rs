@@ -4,51 +4,80 @@ use crate::{
     consensus::partition::RequestError,
     peers::clock_skew::MAX_JOIN_SKEW,
     service::{Services, read_failed},
+    worker::members::{
+        members_command,
+        rules::{MIN_VOTERS, check_departure, check_join},
+    },
 };
 use model::{
-    Error, Members, NodeId,
+    Error, MAX_VOTERS, Members, NodeId, SetId, SetLayout,
     error_condition::{cluster_needs_level, join_clock_skew},
     level,
 };
 use proto::v1;
-use state::{Command, SetMembers, read};
-use std::net::SocketAddr;
+use state::read;
+use std::{
+    collections::BTreeSet,
+    net::SocketAddr,
+    sync::{Arc, atomic::Ordering},
+};
 
 impl Services {
-    async fn members(&self) -> Result<Members, RequestError> {
-        read::members(&*self.node.directory().linearizable_view().await?).map_err(read_failed)
+    pub(super) async fn latest_layout(&self) -> Result<Arc<SetLayout>, RequestError> {
+        let view = self.node.directory().linearizable_view().await?;
+        read::set_layout(&*view).map(Arc::new).map_err(read_failed)
+    }
+
+    /// An upgrade raises the directory last, so all partitions have its level.
+    pub(super) fn check_cluster_level(&self, needed: u32) -> Result<(), Error> {
+        let level = self.node.directory().feature_level();
+        if level >= needed {
+            return Ok(());
+        }
+        if self.node.admission.awaits_upgrade.load(Ordering::Relaxed) {
+            return Err(Error::unavailable("the cluster is still starting"));
+        }
+        Err(cluster_needs_level(needed, level))
     }
 
     pub(crate) async fn get_members(
         &self,
         _: v1::Empty,
     ) -> Result<v1::MembersReport, RequestError> {
-        Ok(self.node.report_members(&self.members().await?).await.into())
+        Ok(self.node.report_members(&self.latest_layout().await?).await?.into())
     }
 
-    /// Changes the members, one change at a time.
+    /// Changes the members of a set, one change at a time.
     async fn update_members(
         &self,
-        change: impl FnOnce(&mut Members) -> Result<(), Error>,
+        set: SetId,
+        change: impl FnOnce(&SetLayout, &mut Members) -> Result<(), Error>,
     ) -> Result<Members, RequestError> {
         let _guard = self.node.workers.membership_lock.lock().await;
-        let (directory, expected) = (self.node.directory(), self.members().await?);
-        if directory.feature_level() < level::MEMBERS {
-            return Err(cluster_needs_level(level::MEMBERS, directory.feature_level()).into());
-        }
+        let layout = self.latest_layout().await?;
+        self.check_cluster_level(if set == SetId::FIRST { level::MEMBERS } else { level::SETS })?;
+        let expected = layout.sets.get(&set).map(|set| set.members.clone()).unwrap_or_default();
         let mut members = expected.clone();
-        change(&mut members)?;
+        change(&layout, &mut members)?;
         if members != expected {
-            let command =
-                Command::SetMembers(Box::new(SetMembers { expected, members: members.clone() }));
-            self.propose(directory, &self.node.seams.random_bytes::<16>(), command).await?;
+            let command = members_command(set, expected, members.clone());
+            self.propose(self.node.directory(), &self.node.seams.random_bytes::<16>(), command)
+                .await?;
         }
         Ok(members)
+    }
+
+    pub(crate) async fn join_set(
+        &self,
+        joiner: v1::JoinRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        self.join(joiner).await
     }
 
     pub(crate) async fn join(&self, joiner: v1::JoinRequest) -> Result<v1::Empty, RequestError> {
         self.node.directory().check_is_leader()?;
         self.check_joiner(&joiner)?;
+        let set = SetId(joiner.set);
         let v1::JoinRequest { id, address, .. } = joiner;
         if self.node.identify(&address).await.ok().is_none_or(|responder| responder.id != id) {
             let why = format!(
@@ -57,7 +86,20 @@ impl Services {
             );
             return Err(Error::unavailable(why).into());
         }
-        self.update_members(|members| members.join(NodeId(id), &address)).await?;
+        self.update_members(set, |layout, members| match layout.set_of(NodeId(id)) {
+            Some(known) if known == set => Ok(()),
+            Some(known) => Err(Error::invalid(format!(
+                "node {id} belongs to set {known}: to join set {set}, empty its data directory"
+            ))),
+            None if set == SetId::FIRST => members.join(NodeId(id), &address),
+            None => {
+                check_accepts_nodes(layout, set, members)?;
+                members.size = members.size.max(MIN_VOTERS as u32);
+                members.join(NodeId(id), &address)?;
+                check_join(&*self.node.registry.logged_map()?, set, members)
+            }
+        })
+        .await?;
         self.node.admission.set_address(id, &address);
         Ok(v1::Empty {})
     }
@@ -95,11 +137,21 @@ impl Services {
         &self,
         request: v1::ChangeMembersRequest,
     ) -> Result<v1::ChangeMembersResponse, RequestError> {
-        let ready = self.node.report_members(&self.members().await?).await.ready();
+        let layout = self.latest_layout().await?;
+        let set = set_of_nodes(&layout, &request.nodes)?;
+        let ready = self.node.report_members(&layout).await?.ready();
         let members = self
-            .update_members(|members| match request.replace {
-                true => request.nodes.iter().try_for_each(|name| members.replace(name)),
-                false => members.remove(&request.nodes, &ready),
+            .update_members(set, |layout, members| {
+                if request.replace {
+                    request.nodes.iter().try_for_each(|name| members.replace(name))?;
+                } else {
+                    members.remove(&request.nodes, &ready)?;
+                }
+                if layout.has_sets() {
+                    let (map, goals) = self.node.registry.map_and_goals()?;
+                    check_departure(&map, &goals, set, members)?;
+                }
+                Ok(())
             })
             .await?;
         let leaving = members
@@ -110,6 +162,40 @@ impl Services {
             .collect();
         Ok(v1::ChangeMembersResponse { leaving })
     }
+}
+
+/// Checks that a set other than set 0 can get a node now. The node retries after these errors.
+fn check_accepts_nodes(layout: &SetLayout, set: SetId, members: &Members) -> Result<(), Error> {
+    let first = layout.directory_members();
+    let voters = first.voters.len().min(first.size as usize);
+    if ![MIN_VOTERS, MAX_VOTERS].contains(&voters) {
+        return Err(Error::unavailable(format!(
+            "set {set} can form once set 0 has three or five voters, and set 0 has {voters}: see \
+             `cairn member list`"
+        )));
+    }
+    let all_leave = !members.nodes.is_empty() && members.nodes.iter().all(|member| member.leaving);
+    if members.voters.is_empty() && all_leave {
+        return Err(Error::unavailable(format!("set {set} is still being removed")));
+    }
+    Ok(())
+}
+
+/// The set of the nodes with these ids or addresses.
+fn set_of_nodes(layout: &SetLayout, names: &[String]) -> Result<SetId, Error> {
+    if !layout.has_sets() {
+        return Ok(SetId::FIRST);
+    }
+    let mut all = layout.directory_members();
+    all.voters.extend(layout.sets.values().flat_map(|set| &set.members.voters));
+    let mut sets = BTreeSet::new();
+    for name in names {
+        sets.extend(layout.set_of(all.find_by_name(name)?.id));
+    }
+    if sets.len() > 1 {
+        return Err(Error::invalid("the nodes belong to different sets: change one set at a time"));
+    }
+    Ok(sets.pop_first().unwrap_or(SetId::FIRST))
 }
 
 fn is_loopback(address: &str) -> bool {

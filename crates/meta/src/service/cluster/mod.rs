@@ -8,5 +8,6 @@ pub(crate) mod lost;
 pub(crate) mod members;
 pub(crate) mod peer;
 pub(crate) mod recovery;
+mod sets;
 mod space;
 pub(crate) mod workers;

@@ -200,6 +200,13 @@ impl v1::peer_server::Peer for Services {
         }))
     }
 
+    async fn get_groups(
+        &self,
+        _: Request<v1::Empty>,
+    ) -> Result<Response<v1::GroupsReport>, Status> {
+        Ok(Response::new(self.node.groups_report()))
+    }
+
     async fn read_partitions(
         &self,
         request: Request<v1::ReadPartitionsRequest>,

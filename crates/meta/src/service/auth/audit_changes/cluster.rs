@@ -2,7 +2,7 @@
 
 use super::Changes;
 use crate::service::auth::match_message;
-use proto::v1::{self, mark_volume_request::Mark};
+use proto::v1::{self, change_sets_request::Change, mark_volume_request::Mark};
 use std::any::Any;
 
 impl Changes {
@@ -45,6 +45,12 @@ impl Changes {
             },
             RaiseLevelRequest => self.add(format!("partition {}, level {}", m.partition, m.level)),
             ChangeMembersRequest => self.add(String::from(if m.replace { "replace" } else { "remove" })),
+            ChangeSetsRequest => {
+                if let Some(change) = m.change {
+                    self.add(describe_set_change(change));
+                }
+                self.add_if(m.plan, "dry run");
+            },
             CreateTokenRequest => self.add(format!("valid for {} s", m.seconds)),
             FinishRecoveryRequest => {
                 self.add(format!("partition {}", m.partition));
@@ -63,5 +69,19 @@ impl Changes {
             }
         }
         self.add_if(make_default, "default");
+    }
+}
+
+fn describe_set_change(change: Change) -> String {
+    match change {
+        Change::Drain(set) => format!("drain set {set}"),
+        Change::Keep(set) => format!("cancel the drain of set {set}"),
+        Change::Remove(set) => format!("remove set {set}"),
+        Change::Relocate(order) => {
+            format!("move partition {} to set {}", order.partition, order.to)
+        }
+        Change::Rate(bytes_per_second) => format!("rate {bytes_per_second}"),
+        Change::Paused(true) => "pause balancing".to_owned(),
+        Change::Paused(false) => "resume balancing".to_owned(),
     }
 }

@@ -1,0 +1,31 @@
+//! The `Membership` service: replica sets, and the moves of partitions between them.
+
+use crate::{consensus::partition::RequestError, service::Services};
+use model::{Error, level};
+use proto::v1;
+
+impl Services {
+    pub(crate) async fn get_sets(&self, _: v1::Empty) -> Result<v1::SetsReport, RequestError> {
+        Ok(self.node.report_sets(&self.latest_layout().await?).await?.into())
+    }
+
+    pub(crate) async fn change_sets(
+        &self,
+        request: v1::ChangeSetsRequest,
+    ) -> Result<v1::SetsReport, RequestError> {
+        let order = request
+            .change
+            .ok_or_else(|| Error::invalid("the request names no change of the sets"))?;
+        let guard = self.node.workers.membership_lock.lock().await;
+        let layout = self.latest_layout().await?;
+        self.check_cluster_level(level::SETS)?;
+        let next = if request.plan {
+            self.node.plan_order(&layout, order).await?
+        } else {
+            self.node.execute_order(&layout, order).await?;
+            self.latest_layout().await?
+        };
+        drop(guard);
+        Ok(self.node.report_sets(&next).await?.into())
+    }
+}
