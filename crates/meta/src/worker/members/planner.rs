@@ -99,8 +99,8 @@ impl MovePlanner<'_> {
             return Ok(());
         }
         Err(conflict(format!(
-            "copying partition {id} to set {to} would take more than {} hours: the --rate of \
-             `cairn member move` must be above {} a second",
+            "copying partition {id} to set {to} would take more than {} hours: with \
+             `cairn member move --rate RATE`, allow more than {} a second",
             seconds / 3600,
             format_bytes(needed)
         )))
