@@ -41,6 +41,7 @@ pub mod machine;
 pub mod network;
 pub mod object_model;
 pub mod observer;
+pub mod raft_group;
 pub mod random;
 pub mod replacement;
 pub mod run;

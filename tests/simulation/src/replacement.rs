@@ -1,13 +1,9 @@
 //! Detects the progress of a metadata node's replacement from the replicas' state stores.
 
-use crate::{cluster::Cluster, invariant::convergence::partitions, network::address};
+use crate::{
+    cluster::Cluster, invariant::convergence::partitions, network::address, raft_group::Group,
+};
 use kvstore::{MemoryStore, Store};
-use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The keys under which a replica stores its last applied entry and its last applied membership.
-const APPLIED_KEY: &[u8] = &[0, 1];
-const MEMBERSHIP_KEY: &[u8] = &[0, 2];
 
 /// The steps of a membership change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +68,9 @@ impl Replacement {
             return (!joiner_stores.is_empty()).then_some(Step::Started);
         };
         let includes_joiner = |group: &Group| group.nodes.contains_key(&id.0);
-        let has_caught_up = |store| Group::of(store).is_some_and(|group| includes_joiner(&group));
+        let has_caught_up = |store: &MemoryStore| {
+            Group::of(&*store.snapshot()).is_some_and(|group| includes_joiner(&group))
+        };
         let voter_sets =
             |group: &Group| group.voter_sets.iter().filter(|voters| voters.contains(&id.0)).count();
         if !groups.iter().any(includes_joiner) {
@@ -94,8 +92,7 @@ impl Replacement {
     /// The machine that currently has a role.
     pub fn machine(&self, victim: Victim, cluster: &Cluster<'_>) -> Option<String> {
         let (_, groups) = newest_membership(cluster)?;
-        let leads =
-            |name: &String| groups[0].nodes.get(&groups[0].last.leader) == Some(&address(name));
+        let leads = |name: &String| groups[0].leader() == Some(name.as_str());
         let mut names = cluster.metas().into_iter().map(|machine| machine.name().to_owned());
         match victim {
             Victim::Joiner => Some(self.joiner.clone()),
@@ -112,7 +109,8 @@ impl Replacement {
 fn newest_membership(cluster: &Cluster<'_>) -> Option<(model::Members, Vec<Group>)> {
     let (metas, mut members, mut groups) = (cluster.metas(), None, Vec::new());
     for replicas in partitions(&metas).values() {
-        let read = replicas.iter().filter_map(|(_, store)| Some((Group::of(store)?, store)));
+        let read =
+            replicas.iter().filter_map(|(_, store)| Some((Group::of(&*store.snapshot())?, store)));
         let (group, store) = read.max_by_key(|(group, _)| group.last.index)?;
         if groups.is_empty() {
             members = state::read::members(&*store.snapshot()).ok();
@@ -120,31 +118,4 @@ fn newest_membership(cluster: &Cluster<'_>) -> Option<(model::Members, Vec<Group
         groups.push(group);
     }
     Some((members?, groups))
-}
-
-/// The id of a log entry, as the consensus library encodes it.
-#[derive(Deserialize)]
-struct LogId {
-    _term: u64,
-    leader: u64,
-    index: u64,
-}
-
-/// A Raft group, as of one replica's last applied entry.
-struct Group {
-    last: LogId,
-    /// One set of voters, or two during joint consensus.
-    voter_sets: Vec<BTreeSet<u64>>,
-    /// The addresses of voters and learners.
-    nodes: BTreeMap<u64, String>,
-}
-
-impl Group {
-    fn of(store: &MemoryStore) -> Option<Self> {
-        let view = store.snapshot();
-        let last = postcard::from_bytes(&view.get(APPLIED_KEY).ok()??).ok()?;
-        let (_, voter_sets, nodes): (Option<LogId>, _, _) =
-            postcard::from_bytes(&view.get(MEMBERSHIP_KEY).ok()??).ok()?;
-        Some(Self { last, voter_sets, nodes })
-    }
 }

@@ -1,13 +1,10 @@
 //! In-memory state stores that lose unsynced batches in a crash.
 
-use crate::{observer::Observer, random::Rng};
+use crate::{observer::Observer, raft_group::APPLIED_KEY, random::Rng};
 use kvstore::{Change, Error, MemoryStore, Read, Store};
 use meta::{OpenStores, PartitionStores};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, path::Path, sync::Arc};
-
-/// The key under which a replica stores its last applied log entry.
-const APPLIED_KEY: &[u8] = &[0, 1];
 
 /// The key prefixes of containers, version records, chunk map pages, the expiry index, parts and events; then of inline
 /// data, packs, pack usage, pack member lists and packs to compact.

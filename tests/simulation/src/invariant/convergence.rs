@@ -5,15 +5,16 @@
 //! has been scanned for the chunks of lost volumes. All small objects are packed, and no pack contains data of a removed
 //! object. Then the [counters](super::counters) must be correct, and [lost chunks rebuilt](super::redundancy).
 
-use crate::machine::{HORIZON_SECONDS, Machine};
+use crate::{
+    machine::{HORIZON_SECONDS, Machine},
+    network::address,
+    raft_group::{APPLIED_KEY, Group},
+};
 use kvstore::{MemoryStore, Store};
-use model::VolumeId;
+use model::{PartitionId, SetId, SetLayout, VolumeId};
 use state::{Failure, read};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The key under which a replica stores its last applied log entry.
-const APPLIED_KEY: &[u8] = &[0, 1];
 
 /// The name of partition 0, the directory, which holds the cluster map and the users, and has no chunks.
 pub const DIRECTORY: &str = "p0";
@@ -28,7 +29,7 @@ pub fn check(machines: &[Machine], lost: &[VolumeId]) -> Option<String> {
     })
 }
 
-/// The replicas of each partition, with their node names.
+/// The replicas of each partition, with their node names. Only the set that votes in a partition counts.
 pub fn partitions(machines: &[Machine]) -> BTreeMap<String, Vec<(&str, Arc<MemoryStore>)>> {
     let mut partitions: BTreeMap<String, Vec<(&str, Arc<MemoryStore>)>> = BTreeMap::new();
     for machine in machines {
@@ -36,7 +37,39 @@ pub fn partitions(machines: &[Machine]) -> BTreeMap<String, Vec<(&str, Arc<Memor
             partitions.entry(partition).or_default().push((machine.name(), store));
         }
     }
+    if let Some(layout) = partitions.get(DIRECTORY).and_then(|replicas| newest_layout(replicas)) {
+        partitions.retain(|partition, replicas| {
+            replicas.retain(|(machine, _)| holds(&layout, machine, partition_id(partition)));
+            !replicas.is_empty()
+        });
+    }
     partitions
+}
+
+fn newest_layout(directories: &[(&str, Arc<MemoryStore>)]) -> Option<SetLayout> {
+    let views = directories.iter().map(|(_, store)| store.snapshot());
+    let newest = views.max_by_key(|view| Group::of(&**view).map(|group| group.last.index))?;
+    read::set_layout(&*newest).ok()
+}
+
+/// The partition whose state store has this name.
+pub fn partition_id(store: &str) -> PartitionId {
+    let id = store.strip_prefix('p').and_then(|number| number.parse().ok());
+    id.unwrap_or_else(|| unreachable!("a state store is named {store}"))
+}
+
+/// The replica set of a machine's metadata node.
+pub fn set_of(layout: &SetLayout, machine: &str) -> Option<SetId> {
+    let address = address(machine);
+    let mut sets = layout.sets.iter();
+    sets.find(|(_, set)| set.members.nodes.iter().any(|node| node.address == address))
+        .map(|(id, _)| *id)
+}
+
+/// Whether a machine must have a complete replica of a partition.
+pub fn holds(layout: &SetLayout, machine: &str, id: PartitionId) -> bool {
+    let is_everywhere = id == PartitionId::DIRECTORY || !layout.has_sets();
+    is_everywhere || set_of(layout, machine) == Some(layout.assignment(id).voting().set)
 }
 
 /// The volumes that were removed from the cluster map. With shortened worker periods, faults can keep even a healthy
@@ -111,12 +144,11 @@ fn find_pending_work(store: &MemoryStore, lost: &[VolumeId]) -> Option<String> {
 
 /// Checks that each replica's stored state hash matches its records.
 pub fn check_hashes(machines: &[Machine]) -> Option<String> {
-    for machine in machines {
-        for (partition, store) in machine.stores().map(|s| s.all()).unwrap_or_default() {
+    for (partition, replicas) in partitions(machines) {
+        for (name, store) in replicas {
             let view = store.snapshot();
             let (stored, computed) = (read::state_hash(&*view), read::compute_state_hash(&*view));
             if format!("{stored:?}") != format!("{computed:?}") {
-                let name = machine.name();
                 return Some(format!(
                     "{name} {partition} stores hash {stored:?}, but its records hash to \
                  {computed:?}"
