@@ -6,9 +6,11 @@ use crate::{
     observer::Observer,
     random::Rng,
     run::Options,
+    sets::SetsPlan,
     sites::{Site, link::SiteLink},
     small::{delayed_puts::DelayedPuts, settings::Settings},
 };
+use model::SetId;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use turmoil::Sim;
 
@@ -21,7 +23,7 @@ pub const LONG_TICK: Duration = Duration::from_millis(10);
 /// The tick of the health scenario, which mostly waits.
 const HEALTH_TICK: Duration = Duration::from_millis(20);
 
-/// The tick of the scenarios of re-encoding, replication and the network, whose seeds must be cheap.
+/// The tick of the scenarios of re-encoding, replication, the network and replica sets, whose seeds must be cheap.
 const COARSE_TICK: Duration = Duration::from_millis(25);
 
 /// The minimum latency of a message.
@@ -45,7 +47,7 @@ pub struct Cluster<'a> {
     pub machines: Vec<Machine>,
     /// The names of the client hosts.
     pub clients: Vec<String>,
-    /// Metadata nodes whose data was corrupted. The cluster may reject them, and then they stay off.
+    /// Metadata nodes that were corrupted or removed. The cluster may reject them, and then they stay off.
     pub damaged: BTreeSet<String>,
     /// The corrupted nodes that were rejected.
     pub rejected: BTreeSet<String>,
@@ -66,12 +68,19 @@ pub struct ClusterSize {
 
 impl Cluster<'_> {
     /// Creates a cluster whose machines boot for the first time.
-    pub fn new(size: &ClusterSize, options: &Options, rng: &Rng, observer: &Observer) -> Self {
+    pub fn new(
+        size: &ClusterSize,
+        options: &Options,
+        sets: Option<SetsPlan>,
+        rng: &Rng,
+        observer: &Observer,
+    ) -> Self {
         let (small_scenario, fast_maintenance) =
             (options.small_scenario, options.fast_maintenance());
         let tick = match options {
             Options { health: true, .. } => HEALTH_TICK,
             _ if options.reencode || options.replication || options.network => COARSE_TICK,
+            _ if sets.is_some() => COARSE_TICK,
             _ if small_scenario || fast_maintenance => LONG_TICK,
             _ => TICK,
         };
@@ -96,6 +105,10 @@ impl Cluster<'_> {
         if options.replication || options.network {
             small = Settings::for_site(rng.fork("small"));
         }
+        if let Some(plan) = &sets {
+            small.small_bytes = plan.small_bytes();
+            small.packer.check_interval *= 4;
+        }
         let mut context = ClusterContext {
             observer: observer.clone(),
             secret: [7; 32],
@@ -106,6 +119,8 @@ impl Cluster<'_> {
             small_scenario,
             reencode: options.reencode,
             network: options.network,
+            sets,
+            set: SetId::FIRST,
             partitions: options.partitions,
             short_capabilities: options.reencode
                 && !options.has_faults()
@@ -146,12 +161,18 @@ impl Cluster<'_> {
 
     /// Starts a new metadata node, and returns its name. The node joins the others, or is restored from `backup`.
     pub fn add_meta(&mut self, rng: &Rng, backup: Option<&[u8]>) -> String {
+        self.add_meta_to(SetId::FIRST, rng, backup)
+    }
+
+    /// Like [`Self::add_meta`], for any replica set.
+    pub fn add_meta_to(&mut self, set: SetId, rng: &Rng, backup: Option<&[u8]>) -> String {
         let name = format!("meta-{}", self.metas().len() + self.retired.len());
         let machine = Machine::meta(&name, rng, &self.context.observer);
         backup.into_iter().for_each(|bytes| machine.receive_backup(bytes));
         let context = ClusterContext {
             metas: vec![address(&name)],
             join: self.context.metas.clone(),
+            set,
             ..self.context.clone()
         };
         self.context.metas.push(address(&name));
@@ -193,7 +214,9 @@ impl Cluster<'_> {
             observer.set_now(self.sim.elapsed().as_micros() as u64);
             observer.verify_packs();
         }
-        self.sim.step().map(drop)
+        let stepped = self.sim.step();
+        self.context.observer.verify_groups();
+        stepped.map(drop)
     }
 
     /// Looks up a machine by name.

@@ -5,6 +5,7 @@
 
 pub mod addresses;
 pub mod aliases;
+pub mod all_partitions;
 pub mod bucket_owner;
 pub mod caught_up;
 pub mod convergence;
@@ -18,10 +19,13 @@ pub mod gc_safety;
 pub mod goal_met;
 pub mod healed;
 pub mod health_tolerance;
+pub mod kept_vote;
 pub mod layout_only;
 pub mod linearizable;
 pub mod locked_redundancy;
+pub mod logged_by_majority;
 pub mod mirrored;
+pub mod moves_end;
 pub mod no_resurrection;
 pub mod null_version;
 pub mod numbered_versions;
@@ -38,6 +42,7 @@ pub mod responses;
 pub mod rewound;
 pub mod self_healing;
 pub mod small_data;
+pub mod spare_voters;
 pub mod switched;
 pub mod timely_denial;
 pub mod true_verdict;
@@ -122,6 +127,14 @@ pub enum Invariant {
     Quota = 36,
     /// 37: after a host has stopped with the cluster's consent, reads and writes continue.
     MayStop = 37,
+    /// 38: each committed entry is on the synced disks of a majority of its group's voters.
+    LoggedByMajority = 38,
+    /// 39: a node's vote in a partition never falls.
+    KeptVote = 39,
+    /// 40: a list of jobs and a backup cover all partitions, or fail.
+    AllPartitions = 40,
+    /// 41: once faults stop, moves of partitions end, and each node has exactly the replicas of its set.
+    MovesEnd = 41,
 }
 
 impl fmt::Display for Invariant {

@@ -20,7 +20,9 @@
 //! | `small` | small objects and packs after each log entry; delayed PUTs |
 //! | `layouts` | the blobs of each version after each log entry, and the steps of re-encoding |
 //! | `stage` | the stages of packing and re-encoding, at which faults are aimed |
+//! | `raft_group` | a group's last entry and membership, as seen in a state store |
 //! | `replacement` | the steps of replacing a metadata node, as seen in the state stores |
+//! | `sets` | the steps of a partition's move between replica sets, and each replica's log |
 //! | `sites` | two clusters: the link between them, their bucket after each log entry, its writers and operator |
 //! | `invariant` | the checkers, one file per invariant |
 
@@ -45,6 +47,7 @@ pub mod raft_group;
 pub mod random;
 pub mod replacement;
 pub mod run;
+pub mod sets;
 pub mod sites;
 pub mod small;
 pub mod stage;

@@ -4,14 +4,16 @@ mod daemons;
 
 use crate::{
     disk::{DiskCopy, DiskDevice},
+    invariant::Invariant,
     network::{Flakiness, RequestDropper},
     observer::Observer,
     random::Rng,
+    sets::SetsPlan,
     sites::link::SiteLink,
     small::{delayed_puts::DelayedPuts, settings::Settings},
     state_stores::{SimStores, StoresCopy},
 };
-use model::{Method, Policy};
+use model::{Method, Policy, SetId};
 use parking_lot::Mutex;
 use std::{
     fmt::Display,
@@ -64,6 +66,10 @@ pub struct ClusterContext {
     pub reencode: bool,
     /// Whether this is the [network scenario](crate::run::Options::network).
     pub network: bool,
+    /// The choices of the seed, in the [scenario of replica sets](crate::run::Options::sets).
+    pub sets: Option<SetsPlan>,
+    /// The replica set that a new node joins.
+    pub set: SetId,
     /// The number of data partitions.
     pub partitions: u32,
     /// Whether capabilities expire within seconds, so that slow readers must locate their versions again.
@@ -109,7 +115,13 @@ impl ClusterContext {
         self.observer.note(format_args!("{machine} starts"));
         let exit_reason = match process.await {
             Ok(()) => "no error".to_owned(),
-            Err(error) => error.to_string(),
+            Err(error) => {
+                let is_unexpected = self.sets.is_some()
+                    && !self.observer.with_groups(|tracker| tracker.may_exit.contains(&machine));
+                let fault = is_unexpected.then(|| format!("{machine} exits: {error}"));
+                self.observer.report(Invariant::Convergence, fault);
+                error.to_string()
+            }
         };
         self.observer.note(format_args!("{machine} exits: {exit_reason}"));
         self.exited_machines.lock().push(machine);
@@ -291,6 +303,15 @@ impl Machine {
     pub fn log_segments(&self) -> Vec<PathBuf> {
         let mut files = self.device().files(Path::new(META_DIR));
         files.retain(|file| file.extension().is_some_and(|extension| extension == "wal"));
+        files
+    }
+
+    /// The snapshots of all incarnations of a partition, which is named like its state store.
+    pub fn snapshot_files(&self, partition: &str) -> Vec<PathBuf> {
+        let mut files = self.device().files(&Path::new(META_DIR).join("snapshots"));
+        files.retain(|file| {
+            file.iter().any(|name| name.to_string_lossy().split('-').next() == Some(partition))
+        });
         files
     }
 

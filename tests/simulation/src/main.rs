@@ -3,11 +3,16 @@
 //! Each seed runs in its own process, so that it can be replayed exactly. The runtime drops a crashed machine's tasks
 //! in an order that depends on how many tasks the process has spawned before.
 
+use meta::PlantedFault;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use simulation::run::{Options, RunResult, run};
+use simulation::{
+    run::{Options, RunResult, run},
+    sets::Variant,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt::Debug,
     process::{Command, ExitCode, Stdio},
     sync::atomic::{AtomicU64, Ordering},
     time::{Duration, Instant},
@@ -30,10 +35,13 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --rights with either: an operator denies what a user keeps requesting
        --clocks with either: short runs in which all metadata clocks are wrong, and then right again
        --replication with either: short runs with two sites, lost disks, restores, failovers, switches and rewinds
-       --network with either: short runs with three partitions, a quota, faulty links, and a host that may stop";
+       --network with either: short runs with three partitions, a quota, faulty links, and a host that may stop
+       --sets with either: short runs in which a partition moves to another replica set, and a node loses power
+         --variant NAME: what else happens, in place of the seed's choice
+         --plant NAME: a deliberate bug, which a checker must find";
 
 /// The flags that select a scenario other than the default.
-const SCENARIOS: [&str; 10] = [
+const SCENARIOS: [&str; 11] = [
     "--small",
     "--health",
     "--years",
@@ -44,15 +52,30 @@ const SCENARIOS: [&str; 10] = [
     "--clocks",
     "--replication",
     "--network",
+    "--sets",
 ];
 
-/// The flag of a scenario.
-type Scenario = Option<&'static str>;
+/// The bugs that `--plant` can put into the metadata nodes.
+const PLANTED_FAULTS: [PlantedFault; 7] = [
+    PlantedFault::DiscardEarly,
+    PlantedFault::DropVote,
+    PlantedFault::NoFence,
+    PlantedFault::LocalUsage,
+    PlantedFault::LocalLosses,
+    PlantedFault::SkipSilentSet,
+    PlantedFault::NoMargin,
+];
+
+/// The bug that `--plant` can put into the operator.
+const VOTERS_TOGETHER: &str = "VotersTogether";
+
+/// The arguments that select a scenario and its options.
+type Scenario<'a> = &'a [&'a str];
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let scenario = SCENARIOS.into_iter().find(|flag| arguments.iter().any(|arg| arg == flag));
-    let options = match scenario {
+    let flag = SCENARIOS.into_iter().find(|flag| arguments.iter().any(|arg| arg == flag));
+    let mut options = match flag {
         None => Options::default(),
         Some("--small") => Options::small(),
         Some("--health") => Options::health(),
@@ -63,8 +86,21 @@ fn main() -> ExitCode {
         Some("--clocks") => Options::clocks(),
         Some("--replication") => Options::replication(),
         Some("--network") => Options::network(),
+        Some("--sets") => Options::sets(),
         Some(_) => Options::years(),
     };
+    let mut scenario: Vec<&str> = Vec::from_iter(flag);
+    for (position, argument) in arguments.iter().enumerate() {
+        if argument == "--variant" || argument == "--plant" {
+            let name = arguments.get(position + 1).map_or("", String::as_str);
+            if let Err(error) = choose(&mut options, argument, name) {
+                eprintln!("{argument} {error}");
+                return ExitCode::from(2);
+            }
+            scenario.extend([argument.as_str(), name]);
+        }
+    }
+    let scenario = scenario.as_slice();
     match Request::parse(&arguments) {
         Some(Request::Trace(seed)) => trace(seed, options, scenario),
         Some(Request::One(seed)) => run_one(seed, &options, scenario),
@@ -74,6 +110,25 @@ fn main() -> ExitCode {
             ExitCode::from(2)
         }
     }
+}
+
+/// Applies `--variant` or `--plant`.
+fn choose(options: &mut Options, flag: &str, name: &str) -> Result<(), String> {
+    let sets = options.sets.as_mut().ok_or("needs --sets")?;
+    if flag == "--variant" {
+        sets.variant = Some(find_named(&Variant::ALL, name)?);
+    } else if name == VOTERS_TOGETHER {
+        options.bugs.counts_voters_together = true;
+    } else {
+        let fault = find_named(&PLANTED_FAULTS, name);
+        sets.fault = Some(fault.map_err(|error| format!("{error}, or {VOTERS_TOGETHER}"))?);
+    }
+    Ok(())
+}
+
+fn find_named<T: Debug + Copy>(choices: &[T], name: &str) -> Result<T, String> {
+    let found = choices.iter().find(|choice| format!("{choice:?}") == name);
+    found.copied().ok_or_else(|| format!("needs one of {choices:?}"))
 }
 
 enum Request {
@@ -99,6 +154,7 @@ impl Request {
                 "--one" => return number().map(Self::One),
                 "--from" => from = number()?,
                 "--threads" => threads = number()?,
+                "--variant" | "--plant" => _ = arguments.next(),
                 flag if SCENARIOS.contains(&flag) => {}
                 text => count = Some(text.parse().ok()?),
             }
@@ -107,7 +163,7 @@ impl Request {
     }
 }
 
-fn trace(seed: u64, options: Options, scenario: Scenario) -> ExitCode {
+fn trace(seed: u64, options: Options, scenario: Scenario<'_>) -> ExitCode {
     // Print the logs of the code under test, as selected by RUST_LOG.
     let filter = tracing_subscriber::EnvFilter::from_default_env();
     let logger = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
@@ -118,7 +174,7 @@ fn trace(seed: u64, options: Options, scenario: Scenario) -> ExitCode {
 }
 
 /// Runs a seed, and prints its totals as JSON on the last line.
-fn run_one(seed: u64, options: &Options, scenario: Scenario) -> ExitCode {
+fn run_one(seed: u64, options: &Options, scenario: Scenario<'_>) -> ExitCode {
     let result = run(seed, options);
     if !result.violations.is_empty() {
         report(&result, scenario);
@@ -131,7 +187,7 @@ fn run_one(seed: u64, options: &Options, scenario: Scenario) -> ExitCode {
 }
 
 /// Runs a seed in a child process.
-fn run_in_subprocess(seed: u64, scenario: Scenario) -> Result<RunTotals, String> {
+fn run_in_subprocess(seed: u64, scenario: Scenario<'_>) -> Result<RunTotals, String> {
     let run = || {
         let program = std::env::current_exe()?;
         let mut command = Command::new(program);
@@ -204,7 +260,13 @@ impl RunTotals {
     }
 
     /// Prints the summary, and returns the exit code.
-    fn print_summary(&self, from: u64, count: u64, seconds: f64, scenario: Scenario) -> ExitCode {
+    fn print_summary(
+        &self,
+        from: u64,
+        count: u64,
+        seconds: f64,
+        scenario: Scenario<'_>,
+    ) -> ExitCode {
         let Self { done, violated, events, simulated, operations, completed, .. } = self;
         println!("operations {operations:?}; definite results {completed:?}");
         for (kind, counts) in &self.requests {
@@ -229,7 +291,7 @@ impl RunTotals {
     }
 }
 
-fn run_many(from: u64, count: u64, threads: u64, scenario: Scenario) -> ExitCode {
+fn run_many(from: u64, count: u64, threads: u64, scenario: Scenario<'_>) -> ExitCode {
     let started = Instant::now();
     let seconds = || started.elapsed().as_secs_f64();
     let (next, tally) = (AtomicU64::new(0), Mutex::new(RunTotals::default()));
@@ -264,14 +326,11 @@ fn run_many(from: u64, count: u64, threads: u64, scenario: Scenario) -> ExitCode
 }
 
 /// The command that replays a seed.
-fn command(seed: u64, scenario: Scenario) -> String {
-    format!(
-        "tests/simulate --seed {seed}{}",
-        scenario.map_or(String::new(), |flag| format!(" {flag}"))
-    )
+fn command(seed: u64, scenario: Scenario<'_>) -> String {
+    format!("tests/simulate --seed {seed} {}", scenario.join(" ")).trim_end().to_owned()
 }
 
-fn report(result: &RunResult, scenario: Scenario) {
+fn report(result: &RunResult, scenario: Scenario<'_>) {
     let RunResult { seed, violations, hash, events, simulated, operations, .. } = result;
     println!(
         "seed {seed}: {} violations, {events} events in {simulated:.1?}, operations {operations:?}, \
@@ -283,7 +342,7 @@ fn report(result: &RunResult, scenario: Scenario) {
         println!("  {violation}");
     }
     if let more @ 1.. = violations.len().saturating_sub(MAX_PRINTED_VIOLATIONS) {
-        println!("  and {more} more");
+        println!("  and {more} more, of which the last is {}", violations[violations.len() - 1]);
     }
     if !violations.is_empty() {
         println!("  to reproduce: {}", command(*seed, scenario));

@@ -67,6 +67,7 @@ pub fn with_fixed_date(routes: Routes) -> Routes {
 pub struct RequestDropper {
     reports: Arc<Mutex<Option<Rng>>>,
     blocked: Arc<Mutex<Vec<&'static str>>>,
+    without_entries: Arc<Mutex<Option<String>>>,
 }
 
 impl RequestDropper {
@@ -80,12 +81,23 @@ impl RequestDropper {
         self.blocked.lock().push(method);
     }
 
+    /// Drops the log entries and snapshots that are sent to one machine, or to none. All other requests arrive.
+    pub fn withhold_entries(&self, machine: Option<&str>) {
+        *self.without_entries.lock() = machine.map(str::to_owned);
+    }
+
     /// Wraps the routes of a metadata node in the layer that drops requests.
-    pub fn intercept(&self, routes: Routes) -> Routes {
+    pub fn intercept(&self, machine: &str, routes: Routes) -> Routes {
         let drops = self.clone();
+        let machine = machine.to_owned();
         let pass = move |request: Request, next: Next| {
             let path = request.uri().path();
-            let is_dropped = drops.blocked.lock().iter().any(|method| path.contains(method))
+            let carries_entries =
+                path.ends_with("/AppendEntries") || path.ends_with("/InstallSnapshot");
+            let is_withheld =
+                carries_entries && drops.without_entries.lock().as_ref() == Some(&machine);
+            let is_dropped = is_withheld
+                || drops.blocked.lock().iter().any(|method| path.contains(method))
                 || path.ends_with("/GetUpkeep")
                     && drops.reports.lock().as_mut().is_some_and(|rng| rng.one_in(2));
             async move {

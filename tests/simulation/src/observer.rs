@@ -1,6 +1,7 @@
 //! Watches a simulation from outside. Every event passes through here, and is added to a hash on which two runs of a
 //! seed must agree. The checkers that do not need the clients' history run here too.
 
+mod groups;
 mod health;
 mod layouts;
 mod small;
@@ -9,11 +10,17 @@ use crate::{
     cluster::LONG_TICK,
     disk::DiskDevice,
     invariant::{
-        Invariant, Violation, convergence::DIRECTORY, durable_commit::DurableCommit,
-        gc_safety::GcSafety, health_tolerance::LossTracker, locked_redundancy, replicas::Replicas,
+        Invariant, Violation,
+        convergence::{DIRECTORY, partition_id},
+        durable_commit::DurableCommit,
+        gc_safety::GcSafety,
+        health_tolerance::LossTracker,
+        locked_redundancy,
+        replicas::Replicas,
     },
     layouts::{LayoutTracker, Layouts},
     machine::EPOCH_SECONDS,
+    sets::tracker::GroupTracker,
     small::tracker::SmallObjectTracker,
     version_records::RecordWatcher,
     versions::ledger::Ledger,
@@ -70,6 +77,8 @@ struct State {
     tracker: SmallObjectTracker,
     layouts: LayoutTracker,
     tracks_layouts: bool,
+    groups: GroupTracker,
+    tracks_groups: bool,
     losses: LossTracker,
     leader: String,
     totals: BTreeMap<String, u64>,
@@ -133,6 +142,7 @@ impl Observer {
         state.restored = true;
         state.partitions.clear();
         state.replicas = Replicas::default();
+        state.groups = GroupTracker::default();
         state.layouts.versions = backed_up;
     }
 
@@ -288,6 +298,9 @@ impl Observer {
         };
         self.note(format_args!("{node} {partition} applied {applied:02x?} {hash}"));
         let mut guard = self.0.lock();
+        if guard.tracks_groups {
+            guard.groups.on_applied(node, partition_id(partition), view);
+        }
         let is_first = match guard.replicas.record_applied(node, partition, applied, hash) {
             Ok(is_first) => is_first,
             Err(message) => return guard.violate(Invariant::Replicas, message),

@@ -9,6 +9,7 @@ use crate::{
     invariant::{Invariant, Violation, linearizable, no_resurrection, readable, responses},
     observer::Observer,
     random::Rng,
+    sets::SetsOptions,
     sites::Incident,
     versions::{object_paths, owner::Script},
     workload::ClientBugs,
@@ -48,6 +49,8 @@ pub struct Options {
     /// Whether this is the network scenario: daemons watch their links, most faults hit links, an account fills its
     /// quota, and a host is stopped if the cluster allows it.
     pub network: bool,
+    /// If set, this is the scenario of [replica sets](crate::sets), which stops at its first violation.
+    pub sets: Option<SetsOptions>,
     /// The number of data partitions.
     pub partitions: u32,
     /// What happens in the replication scenario. With `None`, the seed decides.
@@ -108,6 +111,7 @@ impl Default for Options {
             clocks: false,
             replication: false,
             network: false,
+            sets: None,
             partitions: 1,
             incident: None,
             clients: 3,
@@ -167,6 +171,12 @@ impl Options {
     /// The [network](Self::network) scenario.
     pub fn network() -> Self {
         Self { network: true, partitions: 3, operations: 10, requests: 12, ..Self::small() }
+    }
+
+    /// The scenario of [replica sets](Self::sets).
+    pub fn sets() -> Self {
+        let sets = Some(SetsOptions::default());
+        Self { sets, enabled_faults: FaultSet::NONE, owners: 0, ..Self::small() }
     }
 
     /// Whether any fault may be injected.
@@ -317,6 +327,7 @@ fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
         && !options.clocks
         && !options.replication
         && !options.network
+        && options.sets.is_none()
         && rng.one_in(seeds))
     .then(|| Duration::from_millis(rng.within(millis)))
 }

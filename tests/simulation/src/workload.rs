@@ -10,6 +10,7 @@ mod reads;
 mod reencode;
 mod rights;
 pub mod samples;
+pub mod sets;
 mod writes;
 
 use crate::{
@@ -124,6 +125,8 @@ pub struct ClientBugs {
     pub ignores_quota: bool,
     /// Asks whether a host may stop without the reports about links.
     pub ignores_links: bool,
+    /// Judges which hosts may fail by a majority of all metadata nodes, whatever their sets.
+    pub counts_voters_together: bool,
 }
 
 /// A client that runs the workload.

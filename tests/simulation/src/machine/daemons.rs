@@ -5,6 +5,7 @@ use crate::{
     buckets::webhook,
     network::{PORT, S3_PORT, SimListener, address, with_fixed_date},
     random::Rng,
+    sets::SetsPlan,
     small::delayed_puts,
     state_stores::SimStores,
     workload::{ClientRole, connect},
@@ -68,6 +69,9 @@ impl Machine {
         if context.fast_maintenance || context.reencode {
             config.upload_limit = Duration::from_secs(8);
         }
+        if let Some(plan) = &context.sets {
+            self.configure_sets(&mut config, context, plan);
+        }
         let client =
             connect(context, &rng.lock(), ClientRole::Operator).map_err(boxed_with_causes)?;
         let clock = self.0.clock.clone();
@@ -94,9 +98,10 @@ impl Machine {
             Arc::new(move || node.ready())
         };
         let packer = Packer::attach(&node, client.clone(), context.small.packer.clone());
-        let routes = context
-            .request_dropper
-            .intercept(delayed_puts::intercept(Services::routes(node.clone()), context));
+        let routes = context.request_dropper.intercept(
+            self.name(),
+            delayed_puts::intercept(Services::routes(node.clone()), context),
+        );
         let app = App::new(node.gate(), with_fixed_date(routes), None, health, None);
         let listener = SimListener::bind(PORT).await.map_err(boxed_message)?;
         let serving = transport::serve(listener, app, pending(), Duration::ZERO);
@@ -115,6 +120,20 @@ impl Machine {
                 None => Ok(()),
             },
         }
+    }
+
+    fn configure_sets(&self, config: &mut meta::Config, context: &ClusterContext, plan: &SetsPlan) {
+        config.set = Some(context.set);
+        config.step_interval = Duration::from_millis(100);
+        config.delete_grace = Duration::from_secs(1);
+        if plan.snapshots_often() {
+            config.snapshot_log_bytes = 1;
+        }
+        let observer = context.observer.clone();
+        let name = self.name().to_owned();
+        config.hooks.fault = plan.fault;
+        config.hooks.on_log =
+            Some(Arc::new(move |partition, event| observer.on_log(&name, partition, event)));
     }
 
     async fn serve_chunks(

@@ -8,6 +8,7 @@ mod network;
 mod reencode;
 mod replication;
 mod rights;
+mod sets;
 mod steps;
 mod years;
 
@@ -19,12 +20,14 @@ use crate::{
     invariant::{Invariant, bucket_owner, convergence, counters, orphan_parts, redundancy},
     observer::Observer,
     random::Rng,
+    sets::SetsPlan,
     sites::Incident,
     small::delayed_puts,
     versions::owner::AccountOwner,
     workload::{ClientRole, WorkloadClient},
 };
 use futures::future::{OptionFuture, join};
+use model::VolumeId;
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
@@ -118,6 +121,12 @@ pub(super) fn run_scenario(
     if options.reencode || options.members {
         observer.track_layouts();
     }
+    let sets_plan = options.sets.map(|sets| SetsPlan::new(seed, sets));
+    if let Some(plan) = &sets_plan {
+        options.size = Some(plan.cluster_size());
+        options.partitions = plan.partitions();
+        observer.track_groups();
+    }
     let options = &options;
     let size = options.size.clone().unwrap_or_else(|| ClusterSize {
         // Three nodes take more than twice as long to simulate as one.
@@ -132,7 +141,7 @@ pub(super) fn run_scenario(
         volumes: (0..4).map(|_| 1 + rng.below(2)).collect(),
         gateways: options.owners as usize,
     });
-    let mut cluster = Cluster::new(&size, options, &rng, observer);
+    let mut cluster = Cluster::new(&size, options, sets_plan, &rng, observer);
     let mut runner = ScenarioRunner {
         cluster: &mut cluster,
         options,
@@ -144,6 +153,9 @@ pub(super) fn run_scenario(
     };
     if let Some(incident) = options.incident {
         return runner.replicate(incident);
+    }
+    if let Some(plan) = sets_plan {
+        return runner.move_between_sets(plan);
     }
     runner.start(upgrade_delay(seed, options).is_none())?;
     if options.members {
@@ -203,13 +215,13 @@ impl ScenarioRunner<'_, '_> {
         mut condition: impl FnMut(&mut Cluster<'_>) -> bool,
     ) -> Result<(), String> {
         let end = self.cluster.elapsed() + timeout;
+        let stops_at_violation = self.options.only.is_some() || self.options.sets.is_some();
         while !condition(self.cluster) {
             if self.cluster.elapsed() > end {
                 return Err(format!("timed out after {timeout:?} waiting for {goal}"));
             }
-            if self.options.only.is_some() && !self.cluster.context.observer.violations().is_empty()
-            {
-                return Err("the checker has fired".to_owned());
+            if stops_at_violation && !self.cluster.context.observer.violations().is_empty() {
+                return Err(format!("a checker fired during the wait for {goal}"));
             }
             self.cluster.step().map_err(|error| error.to_string())?;
             *self.simulated = self.cluster.elapsed();
@@ -404,15 +416,7 @@ impl ScenarioRunner<'_, '_> {
         self.run_until("the faults to wear off", START_TIMEOUT, &mut None, |cluster| {
             cluster.elapsed() >= recovered_at
         })?;
-        self.history.begin_final_read();
-        let done = DoneCounter::default();
-        let owner = OptionFuture::from(self.owner(FINAL_READER, 0)?.map(AccountOwner::read_all));
-        self.spawn_client(FINAL_READER, &done, |worker| async move {
-            join(worker.read_all(), owner).await;
-            Ok(())
-        })?;
-        self.run_until("the final read", FINISH_TIMEOUT, &mut None, |_| *done.lock() == 1)?;
-        self.hook(RunPhase::FinalReadDone);
+        self.read_finally()?;
         let done = self.repaired.clone();
         // After months of automatic maintenance, no lost volume is left to mark out.
         let lost =
@@ -432,8 +436,26 @@ impl ScenarioRunner<'_, '_> {
         if self.options.reencode {
             self.await_goal()?;
         }
+        self.converge(&lost)
+    }
+
+    fn read_finally(&mut self) -> Result<(), String> {
+        self.history.begin_final_read();
+        let done = DoneCounter::default();
+        let owner = OptionFuture::from(self.owner(FINAL_READER, 0)?.map(AccountOwner::read_all));
+        self.spawn_client(FINAL_READER, &done, |worker| async move {
+            join(worker.read_all(), owner).await;
+            Ok(())
+        })?;
+        self.run_until("the final read", FINISH_TIMEOUT, &mut None, |_| *done.lock() == 1)?;
+        self.hook(RunPhase::FinalReadDone);
+        Ok(())
+    }
+
+    /// Waits until the cluster is idle, and checks its state. The volumes in `lost` were marked out.
+    fn converge(&mut self, lost: &[VolumeId]) -> Result<(), String> {
         let pending_work =
-            |cluster: &Cluster<'_>| convergence::check(&cluster.active_machines(), &lost);
+            |cluster: &Cluster<'_>| convergence::check(&cluster.active_machines(), lost);
         let fast_clock = self.options.small_scenario && self.cluster.metas().len() == 1;
         let is_idle = |cluster: &mut Cluster<'_>| {
             let is_poll_tick = cluster.elapsed().as_millis().is_multiple_of(POLL_MILLIS);

@@ -15,7 +15,8 @@ impl WorkloadClient {
         sleep(PAUSE).await;
         let cluster = self.client.cluster();
         let report = retry_until_ok(|| cluster.members()).await;
-        if report.nodes.iter().filter(|node| node.votes).count().is_multiple_of(2) {
+        let voters = report.nodes.iter().filter(|node| node.votes).count();
+        if voters.is_multiple_of(2) && context.sets.is_none() {
             context.observer.report_violation(
                 Invariant::Convergence,
                 format!("an even number of voters: {report:?}"),

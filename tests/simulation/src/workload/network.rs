@@ -17,13 +17,16 @@ use tokio::time::sleep;
 const TENANT: &str = "tenant";
 
 /// The account whose objects show that the cluster serves.
-const WITNESS: &str = "witness";
+pub(super) const WITNESS: &str = "witness";
 
 /// How long `cairn cluster health --may-stop` waits for a new census.
-const CENSUS_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const CENSUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An account, with one container in each partition.
-fn spread_account(name: &str, partitions: u32) -> Result<(AccountName, Vec<ContainerName>), Error> {
+pub(super) fn spread_account(
+    name: &str,
+    partitions: u32,
+) -> Result<(AccountName, Vec<ContainerName>), Error> {
     let account: AccountName = name.parse()?;
     let table = PartitionTable::even(partitions);
     let mut containers = BTreeMap::new();
