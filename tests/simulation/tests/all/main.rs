@@ -13,4 +13,5 @@ mod replication;
 mod responses;
 mod rights;
 mod seeds;
+mod sets;
 mod small;

@@ -63,6 +63,7 @@ fn a_seed_is_deterministic() {
         "1 --reencode",
         "3 --replication",
         "1 --network",
+        "1 --sets",
         "3",
         "17",
         "167",
