@@ -12,7 +12,8 @@ use crate::{
 };
 use bytes::Bytes;
 use client::{
-    AccountName, ContainerName, DocumentKind, Error, GoalRequest, ObjectName, PolicyName, SetOrder,
+    AccountName, ContainerName, DocumentKind, Error, ErrorKind, GoalRequest, ObjectName,
+    PolicyName, SetOrder,
 };
 use futures::{TryStreamExt, future::join_all};
 use model::{ContainerId, Failures, PartitionId, PartitionTable};
@@ -84,7 +85,13 @@ impl WorkloadClient {
     pub async fn order(&self, order: SetOrder) -> Result<(), Error> {
         let cluster = self.client.cluster();
         self.history.observer().note(format_args!("the operator orders {order:?}"));
-        retry_for_a_while(async || cluster.change_sets(order).await).await.map(drop)
+        let removes = matches!(order, SetOrder::Remove(_));
+        let send = async || match cluster.change_sets(order).await {
+            // An earlier attempt has removed the set.
+            Err(error) if removes && error.kind() == ErrorKind::NotFound => Ok(()),
+            result => result.map(drop),
+        };
+        retry_for_a_while(send).await
     }
 
     /// The cluster's own report of its sets, and of what each move waits for.
