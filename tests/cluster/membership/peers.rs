@@ -19,9 +19,13 @@ impl<'a> Servers<'a> {
 
     /// Starts server `n`, with the first `peers` servers as its peers.
     fn start(&self, n: usize, peers: usize) -> Daemon {
-        let (address, peers) = (&self.addresses[n], self.addresses[..peers].join(","));
+        self.start_with(n, &format!("--peers {}", self.addresses[..peers].join(",")))
+    }
+
+    fn start_with(&self, n: usize, flags: &str) -> Daemon {
+        let address = &self.addresses[n];
         let flags = format!(
-            "--data {n} --volume {n}/a=host{n}.a --listen {address} --peers {peers} --secret secret"
+            "--data {n} --volume {n}/a=host{n}.a --listen {address} --secret secret {flags}"
         );
         server(self.scene, &format!("server{n}"), &flags)
     }
@@ -37,7 +41,7 @@ impl<'a> Servers<'a> {
 
 fn server(scene: &Scene, name: &str, flags: &str) -> Daemon {
     let line = format!("server --partitions 2 --swift-listen none {flags}");
-    scene.daemon(name, &line.split(' ').map(str::to_owned).collect::<Vec<_>>())
+    scene.daemon(name, &line.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
 }
 
 fn wait_for_log(daemon: &Daemon, text: &str) {
@@ -109,6 +113,45 @@ fn the_first_peer_returns_without_its_disks_and_replaces_itself() {
 }
 
 #[test]
+fn two_sets_form_and_remember_their_cluster_when_servers_lose_their_metadata() {
+    let scene = Scene::new();
+    let servers = Servers::new(&scene, 6);
+    let (first, second) = servers.addresses.split_at(3);
+    let peers = format!("--peers {}/{}", first.join(","), second.join(","));
+    let mut daemons: Vec<_> = (0..3).map(|n| servers.start_with(n, &peers)).collect();
+    daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
+    // Until the first volumes have registered, all servers on 127.0.0.1 count as one host.
+    daemons.extend((3..6).map(|n| servers.start_with(n, &peers)));
+    daemons[3..].iter_mut().for_each(|daemon| drop(daemon.ready()));
+    let store = servers.store(0);
+    store.cli(&["member", "list", "--voters", "6", "--wait", "2m"]).ok();
+    let sets_at = |address: &str| -> Vec<_> {
+        let members = store.cli(&["member", "list", "--json"]).lines();
+        let at_address = members.iter().filter(|member| member["address"] == address);
+        at_address.map(|member| member["set"].as_u64().unwrap()).collect()
+    };
+    assert_eq!(sets_at(&first[2]), [0]);
+    assert_eq!(sets_at(&second[2]), [1]);
+
+    // Without the list, only the cluster knows the server's set.
+    daemons[5].kill();
+    std::fs::remove_dir_all(scene.path("5/meta")).unwrap();
+    daemons[5] = servers.start_with(5, "");
+    let sets = eventually("the new node has joined", TIMEOUT, || {
+        Some(sets_at(&second[2])).filter(|sets| sets.len() == 2)
+    });
+    assert_eq!(sets, [1, 1]);
+
+    // Only set 1 can tell that the cluster exists.
+    daemons[..3].iter_mut().for_each(Daemon::kill);
+    for (n, daemon) in daemons[..3].iter_mut().enumerate() {
+        std::fs::remove_dir_all(scene.path(n.to_string())).unwrap();
+        *daemon = servers.start_with(n, &peers);
+    }
+    wait_for_log(&daemons[0], "waiting to join the cluster");
+}
+
+#[test]
 fn separate_stores_do_not_pass_for_a_cluster() {
     let scene = Scene::new();
     let servers = Servers::new(&scene, 3);
@@ -147,6 +190,8 @@ fn wrong_settings_create_no_store() {
         (format!("--peers {a},{b},{c}"), "secret is missing"),
         (format!("--peers {a},{b},{c} --secret secret --join {b}"), "only one"),
         ("--data d --peers a:1,b:1,c:1 --secret secret".to_owned(), "cannot reach"),
+        (format!("--peers {a},{b},{c}/d:1 --secret secret"), "in each replica set"),
+        (format!("--data d --peers {a},{b},{c} --secret secret --set 1"), "in set 0"),
         ("--data minio".to_owned(), "MinIO's data"),
     ] {
         let exit = server(&scene, "server", &format!("--listen {a} {flags}")).exited();

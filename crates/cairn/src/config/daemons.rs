@@ -2,7 +2,7 @@
 
 use super::{
     AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, MINIO_MARKER,
-    MetricsDetail, SettingsFile, TimeSpan, Volume, VolumeSpec,
+    MetricsDetail, Peers, SettingsFile, TimeSpan, Volume, VolumeSpec,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     policy::{fitting_cluster_policy, fitting_policy},
@@ -67,7 +67,7 @@ section! {
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_JOIN", list())]
         join: Vec<String>,
         /// Addresses of the three to five servers that hold the metadata, the same list on every
-        /// server; the servers then form a cluster by themselves
+        /// server; the servers then form a cluster by themselves. A / begins a further replica set
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_PEERS", list())]
         peers: Vec<String>,
         /// File with the cluster secret [default: DATA/secret, which a new store creates]
@@ -91,7 +91,7 @@ pub struct ServerSettings {
     /// Whether `minio server` has created the store, or is about to.
     pub is_minio_store: bool,
     /// Empty unless the servers form their cluster by themselves.
-    pub peers: Vec<String>,
+    pub peers: Peers,
     pub secret: Option<PathBuf>,
     pub apply: Option<PathBuf>,
     pub chunk: chunk::Config,
@@ -107,7 +107,8 @@ impl ServerSettings {
         drop_empty_addresses(&mut args.server.join);
         drop_empty_addresses(&mut args.server.peers);
         let mut section = args.server.over(file.server);
-        check_peers(&section)?;
+        let peers = Peers::parse(&section.peers);
+        check_peers(&peers, &section)?;
         let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
         let limits = args.transfer.over(args.common.limits.over(file.limits));
         let metadata = args.metadata.over(file.metadata);
@@ -154,7 +155,7 @@ impl ServerSettings {
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
             metrics: args.metrics.over(file.metrics).detail(),
             audit: args.audit.over(file.audit).settings("server")?,
-            peers: section.peers,
+            peers,
             secret: section.secret,
             apply: section.apply,
             chunk: chunk_config(volumes, metadata.reserve, section.disk_sleep_after)?,
@@ -165,28 +166,15 @@ impl ServerSettings {
     }
 }
 
-fn check_peers(section: &ServerSection) -> anyhow::Result<()> {
-    let peers = &section.peers;
-    let is_address = |peer: &str| {
-        let (host, port) = peer.rsplit_once(':').unwrap_or_default();
-        !host.is_empty() && !host.contains(['/', ' ', '{']) && port.parse::<u16>().is_ok()
-    };
-    let fault = if peers.is_empty() {
+fn check_peers(peers: &Peers, section: &ServerSection) -> anyhow::Result<()> {
+    if section.peers.is_empty() {
         return Ok(());
-    } else if let Some(peer) = peers.iter().find(|peer| !is_address(peer)) {
-        format!("has {peer:?}: write each address as HOST:PORT, such as node1:7800")
-    } else if let Some(n) = (1..peers.len()).find(|n| peers[..*n].contains(&peers[*n])) {
-        format!("has {} twice", peers[n])
-    } else if !(3..=model::MAX_VOTERS).contains(&peers.len()) {
-        format!(
-            "needs three to five addresses, not {}. Further servers get the same list, and a \
-             single server gets none",
-            peers.len()
-        )
-    } else if !section.join.is_empty() {
-        "replaces --join (CAIRN_JOIN): set only one of them".to_owned()
+    }
+    peers.check()?;
+    let fault = if !section.join.is_empty() {
+        "replaces --join (CAIRN_JOIN): set only one of them"
     } else if section.listen.is_none() {
-        "needs an address that the other servers can reach: set --listen (CAIRN_LISTEN)".to_owned()
+        "needs an address that the other servers can reach: set --listen (CAIRN_LISTEN)"
     } else if section.secret.is_none() {
         return Err(missing_secret_error());
     } else {
@@ -254,7 +242,8 @@ section! {
         /// Directory for the Raft log, the database and snapshots
         #[arg(long, value_name = "DIR", variable = "CAIRN_DATA")]
         data: Option<PathBuf>,
-        /// Addresses of all metadata nodes, including this one [default: only this node]
+        /// Addresses of all metadata nodes, including this one; a / begins a further replica set
+        /// [default: only this node]
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_PEERS", list())]
         peers: Vec<String>,
         /// Metadata nodes of an existing cluster; a new node joins that cluster instead of creating
@@ -277,7 +266,7 @@ pub struct MetaSettings {
     pub data: PathBuf,
     pub address: ListenAddress,
     /// Empty for a cluster of one node.
-    pub peers: Vec<String>,
+    pub peers: Peers,
     pub secret: PathBuf,
     pub metadata: MetadataSettings,
 }
@@ -289,6 +278,12 @@ impl MetaSettings {
         drop_empty_addresses(&mut args.meta.join);
         drop_empty_addresses(&mut args.meta.peers);
         let section = args.meta.over(file.meta);
+        let peers = Peers::parse(&section.peers);
+        // A list of blanks must not pass for a cluster of one node.
+        let is_blank = peers.is_empty() && !section.peers.is_empty();
+        if peers.has_sets() || is_blank {
+            peers.check()?;
+        }
         let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
         let metadata = args.metadata.over(file.metadata);
         Ok(Self {
@@ -298,7 +293,7 @@ impl MetaSettings {
             audit: args.audit.over(file.audit).settings("meta")?,
             data: section.data.ok_or_else(|| usage!("a metadata node needs --data DIR"))?,
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
-            peers: section.peers,
+            peers,
             secret: section.secret.ok_or_else(missing_secret_error)?,
             metadata: MetadataSettings::new(
                 metadata,

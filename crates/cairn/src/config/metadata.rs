@@ -5,7 +5,7 @@ use super::{
     section::{ArgExt, section},
 };
 use crate::failure::usage;
-use model::{MAX_SMALL_BYTES, Policy, PolicyName};
+use model::{MAX_SMALL_BYTES, Policy, PolicyName, SetId};
 use std::{fmt::Display, ops::RangeInclusive, path::PathBuf, time::Duration};
 
 /// The default storage policy of a cluster with enough volumes.
@@ -98,6 +98,10 @@ section! {
               help_default = default(|config| ByteSize(config.reserve_bytes))
                   + " for metadata, 1% of the disk for volumes")]
         reserve: Option<ByteSize>,
+        /// Replica set that a new node joins, in a cluster with more than five metadata nodes
+        /// [default: the set in --peers or in the data directory, else 0]
+        #[arg(long, value_name = "NUMBER", variable = "CAIRN_SET")]
+        set: Option<u32>,
     }
 }
 
@@ -220,6 +224,22 @@ impl MetadataSettings {
         self.join = addresses;
     }
 
+    /// The node's replica set, if the settings determine one.
+    pub fn replica_set(&self) -> Option<SetId> {
+        self.section.set.map(SetId)
+    }
+
+    /// Puts the node into the set to which its address belongs. Fails if the operator has named another.
+    pub fn assign_set(&mut self, set: SetId) -> anyhow::Result<()> {
+        if let Some(other) = self.replica_set().filter(|other| *other != set) {
+            return Err(usage!(
+                "--set (CAIRN_SET) is {other}, but --peers has this node in set {set}: remove --set"
+            ));
+        }
+        self.section.set = Some(set.0);
+        Ok(())
+    }
+
     /// The settings of the node's packer.
     pub fn packer(&self) -> packer::Config {
         let default = packer::Config::default();
@@ -237,6 +257,7 @@ impl MetadataSettings {
         meta::Config {
             peers,
             join: self.join.clone(),
+            set: self.replica_set(),
             shared_settings: section.shared_settings(self.tls, partitions),
             takeover_after: section.takeover_after.map_or(default.takeover_after, |s| s.0),
             partitions,

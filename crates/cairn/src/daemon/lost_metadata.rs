@@ -2,16 +2,20 @@
 
 use super::auto_upgrade::shell_quote;
 use crate::config::ServerSettings;
+use anyhow::Context;
 use chunk::identity::{KnownVolumes, VolumeIdentity};
 use client::{Client, Credentials};
 use disk::{Disk, OsDisk};
-use model::{ClusterId, ClusterMap};
-use std::{io::ErrorKind::WouldBlock, path::Path, sync::Arc, time::Duration};
+use model::{ClusterId, MAX_VOTERS, SetId};
+use std::{io::ErrorKind::WouldBlock, path::Path, time::Duration};
 use tokio::{task::spawn_blocking, time::timeout};
 use transport::Secret;
 
 /// The timeout for reading the volumes' identities, and for the other members' response.
 const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The timeout for the report on the replica sets, for which the leader first waits for this silent server.
+const SETS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// If the metadata is missing but the volumes belong to a cluster, makes the server rejoin that cluster; fails if no
 /// other member responds. Writes nothing, so the directory stays empty for a restore.
@@ -22,9 +26,18 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
     }
     let Some(cluster) = cluster_of_volumes(config, data).await else { return Ok(()) };
     let address = config.address.advertise.as_ref().unwrap_or(&config.address.listen).clone();
-    if let Some(map) =
-        map_from_members(config, data, &address).await.filter(|map| map.cluster == cluster)
+    if let Some(client) = client_of_members(config, data, &address, TIMEOUT)
+        && let Ok(map) = client.cluster().map().await
+        && map.cluster == cluster
     {
+        let may_have_sets = map.nodes.len() > MAX_VOTERS;
+        if may_have_sets && config.metadata.replica_set().is_none() {
+            let set = former_set(config, data, &address).await.context(
+                "this server's metadata is missing, and the cluster did not report the server's \
+                 replica set: start again, or add --set NUMBER, which is 0 if there is only one set",
+            )?;
+            config.metadata.assign_set(set)?;
+        }
         // A restored cluster has no old member to replace.
         let step = match map.nodes.iter().any(|node| node.address == address) {
             true => format!("run `cairn member replace {address}`"),
@@ -74,18 +87,27 @@ fn cluster_of_volume(path: &Path) -> Option<ClusterId> {
     (!is_served).then_some(cluster)
 }
 
-/// Fetches the cluster map from the other members, whose addresses are in the operator's credentials.
-async fn map_from_members(
+/// The replica set of the member at `address`, or set 0 if there is no such member.
+async fn former_set(config: &ServerSettings, data: &Path, address: &str) -> anyhow::Result<SetId> {
+    let client = client_of_members(config, data, address, SETS_TIMEOUT);
+    let client = client.context("cannot read the credentials or the cluster secret")?;
+    let sets = client.cluster().sets().await?.sets;
+    let own = sets.iter().find(|set| set.nodes.iter().any(|node| node.member.address == address));
+    Ok(own.map_or(SetId::FIRST, |set| set.set))
+}
+
+/// A client of the other members, whose addresses are in the operator's credentials.
+fn client_of_members(
     config: &ServerSettings,
     data: &Path,
     own_address: &str,
-) -> Option<Arc<ClusterMap>> {
+    deadline: Duration,
+) -> Option<Client> {
     let credentials = Credentials::read(data.join(Credentials::FILE)).ok()?;
     let others: Vec<_> =
         credentials.addresses().iter().filter(|other| *other != own_address).cloned().collect();
     let secret = config.secret.clone().unwrap_or_else(|| data.join("secret"));
     let secret = Secret::read(&secret).ok().filter(|_| !others.is_empty())?;
     let client = Client::builder().seeds(others).access_key(secret.access_key());
-    let client = client.connector(config.tls.connector(&secret)).deadline(TIMEOUT).build().ok()?;
-    client.cluster().map().await.ok()
+    client.connector(config.tls.connector(&secret)).deadline(deadline).build().ok()
 }

@@ -6,6 +6,7 @@ use super::{
     data_dir::DataDir,
     exporter, listen,
     packing::PackerTask,
+    peers::further_set_exists,
     process::{self, DaemonProcess},
     stop::StopSignal,
     welcome::ReadyReport,
@@ -15,12 +16,13 @@ use anyhow::Context;
 use client::Client;
 use disk::OsDisk;
 use meta::{FjallStores, Node, Seams, Services};
+use model::SetId;
 use std::{
     sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 use tokio::{sync::mpsc::UnboundedReceiver, task::JoinHandle};
-use transport::{App, Connect, Health, Secret, Warnings};
+use transport::{App, Connect, Health, Keys, Secret, Warnings};
 
 /// The interval of readiness checks at startup.
 pub const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -30,11 +32,11 @@ pub const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const FIRST_VOLUMES_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// Runs the node until it is stopped, then shuts it down gracefully.
-pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
+pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
     let keys = Secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
-    let peers = validate_peers(config.peers, &address)?;
+    let peers = Box::pin(founding_peers(&mut config, &address, &keys)).await?;
     let connector = config.tls.connector(&keys.secret);
     let client = Client::builder()
         .seeds(peers.clone())
@@ -108,6 +110,31 @@ pub fn spawn_workers(node: &Node, client: Client, stop: &StopSignal) -> JoinHand
             () = Box::pin(backups::run(node.clone(), client)) => {}
         }
     })
+}
+
+/// The peers with which this node would create the cluster. Makes the node join instead if the node is listed in a
+/// further replica set, or if such a set already exists.
+async fn founding_peers(
+    config: &mut MetaSettings,
+    address: &str,
+    keys: &Keys,
+) -> anyhow::Result<Vec<String>> {
+    let peers = &config.peers;
+    let Some(set) = peers.set_of(address).filter(|_| peers.has_sets()) else {
+        return validate_peers(peers.all(), address);
+    };
+    config.metadata.assign_set(set)?;
+    let connector = config.tls.connector(&keys.secret);
+    let is_new = meta::is_new(&OsDisk, &config.data);
+    let must_join = set != SetId::FIRST
+        || (is_new && further_set_exists(peers, &connector, &keys.daemon).await);
+    if !must_join {
+        return Ok(peers.first_set().to_vec());
+    }
+    if config.metadata.join().is_empty() {
+        config.metadata.set_join(peers.join_addresses(address));
+    }
+    Ok(vec![address.to_owned()])
 }
 
 /// Validates the peers, which must include this node.

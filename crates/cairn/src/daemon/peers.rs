@@ -1,10 +1,11 @@
 //! `cairn server --peers`: servers with the same settings form and maintain a cluster without an operator.
 //!
 //! Only the first peer ever creates a cluster, and only when every other peer reports that it has never been in one.
-//! The others always join. So a server that has lost its disks cannot start a second cluster.
+//! The others always join. So a server that has lost its disks cannot start a second cluster. The peers of further
+//! replica sets need not respond, but one that reports a cluster also prevents a new one.
 
 use crate::{
-    config::ServerSettings,
+    config::{Peers, ServerSettings},
     failure::{chain, usage},
 };
 use anyhow::{anyhow, ensure};
@@ -12,7 +13,7 @@ use chunk::ChunkServer;
 use client::Client;
 use futures::future::join_all;
 use meta::Node;
-use model::{Administrative, ErrorKind, Liveness, NodeId, Volume};
+use model::{Administrative, ErrorKind, Liveness, MAX_VOTERS, NodeId, SetId, Volume};
 use proto::v1::{IdentifyRequest, IdentifyResponse, peer_client::PeerClient};
 use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -51,16 +52,28 @@ pub async fn join(
     meta_dir: &Path,
     keys: &Keys,
 ) -> anyhow::Result<()> {
-    if is_loopback(address) && !config.peers.iter().all(|peer| is_loopback(peer)) {
+    if is_loopback(address) && !config.peers.all().iter().all(|peer| is_loopback(peer)) {
         return Err(usage!(
             "the peers cannot reach this server at {address}: change --advertise. In a container, \
              use the command `server`, because the default command overrides CAIRN_ADVERTISE"
         ));
     }
-    let others: Vec<_> = config.peers.iter().filter(|peer| *peer != address).cloned().collect();
-    let may_create = config.peers[0] == address && meta::is_new(&disk::OsDisk, meta_dir);
+    let is_new = meta::is_new(&disk::OsDisk, meta_dir);
+    if let Some(set) = config.peers.set_of(address) {
+        config.metadata.assign_set(set)?;
+    } else if is_new && config.metadata.replica_set().is_some() {
+        return Err(usage!(
+            "{address} is not in --peers, so this server holds no metadata: add the address to its \
+             set there, or remove --set (CAIRN_SET)"
+        ));
+    }
+    let others = config.peers.join_addresses(address);
+    let may_create = config.peers.first_set()[0] == address && is_new;
     let connector = config.tls.connector(&keys.secret);
-    if !may_create || cluster_exists(&others, &connector, &keys.daemon).await? {
+    if !may_create
+        || cluster_exists(&others, &connector, &keys.daemon).await?
+        || further_set_exists(&config.peers, &connector, &keys.daemon).await
+    {
         config.metadata.set_join(others);
     }
     Ok(())
@@ -133,6 +146,17 @@ async fn cluster_exists(
     retry("for all peers to start, each with its entry of --peers as --advertise", attempt).await
 }
 
+/// Whether a peer outside set 0 responds, and belongs to a cluster.
+pub async fn further_set_exists(
+    peers: &Peers,
+    connector: &Arc<dyn Connect>,
+    key: &AccessKey,
+) -> bool {
+    let addresses = peers.further_sets();
+    let responses = join_all(addresses.iter().map(|peer| identify(peer, connector, key))).await;
+    responses.into_iter().flatten().any(|response| response.initialized)
+}
+
 /// If this node has taken over the address of a voter, replaces that voter, whose data is lost.
 pub async fn replace_old_member(client: &Client, id: NodeId, address: &str) {
     let attempt = async || {
@@ -189,8 +213,16 @@ pub async fn wait_for_voters(client: &Client) {
         let report = client.cluster().members().await?;
         let voters = report.nodes.iter().filter(|node| node.votes).count();
         ensure!(voters >= MIN_VOTERS, "only {voters} of them votes; see `cairn member list`");
-        ensure!(report.changed == report.groups, "the voters are changing");
+        let is_settled = report.changed == report.groups
+            || (voters > MAX_VOTERS && is_first_set_settled(client).await?);
+        ensure!(is_settled, "the voters are changing");
         Ok(())
     };
     retry("for the peers to copy the metadata", attempt).await;
+}
+
+/// The other sets have three voters before they get a partition, so no server needs to wait for them.
+async fn is_first_set_settled(client: &Client) -> anyhow::Result<bool> {
+    let sets = client.cluster().sets().await?.sets;
+    Ok(sets.iter().any(|set| set.set == SetId::FIRST && set.changed == set.groups))
 }

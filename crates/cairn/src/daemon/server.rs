@@ -29,8 +29,9 @@ use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use client::{Client, Credentials};
 use futures::future::OptionFuture;
-use model::ClusterMap;
+use model::{ClusterMap, SetId};
 use std::{
+    convert::Infallible,
     io::{IsTerminal, stdout},
     path::PathBuf,
     sync::{Arc, OnceLock},
@@ -63,10 +64,11 @@ pub async fn run(
     if config.is_minio_store && !has_started {
         data.mark_as_minio_store()?;
     }
-    let has_peers = !config.peers.is_empty();
+    let all_peers = config.peers.all();
+    let has_peers = !all_peers.is_empty();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let meta_dir = data.path().join("meta");
-    let has_node = !has_peers || config.peers.contains(&address) || has_node(&data);
+    let has_node = !has_peers || all_peers.contains(&address) || has_node(&data);
     // The wait for the peers has no limit, and process 1 of a container ignores signals for which it has no handler.
     let mut signals = has_peers.then(ShutdownSignals::new).transpose()?;
     if let Some(signals) = &mut signals {
@@ -164,7 +166,7 @@ pub async fn run(
     let watch_cluster = async {
         match node {
             Some(node) => {
-                peers::find_other_cluster(node, &config.peers, &shared_connector, &key).await
+                peers::find_other_cluster(node, &all_peers, &shared_connector, &key).await
             }
             None => Some(poll_map(&client, &latest_map).await),
         }
@@ -189,7 +191,14 @@ pub async fn run(
                 }
                 Ok(())
             };
-            tokio::try_join!(start_node(node, &client), Box::pin(replace))?;
+            let join = async { tokio::try_join!(start_node(node, &client), Box::pin(replace)) };
+            let is_in_further_set =
+                config.metadata.replica_set().is_some_and(|set| set != SetId::FIRST);
+            let register = Box::pin(register_while_joining(&client, &upgraded));
+            tokio::select! {
+                joined = Box::pin(join) => joined?,
+                never = register, if is_in_further_set => match never {},
+            };
         }
         let file = data.path().join(Credentials::FILE);
         // A server with credentials has been in a complete cluster, and must start whatever has become of it. A restored
@@ -206,7 +215,7 @@ pub async fn run(
         let public_key = config.tls.public_key(&keys.secret);
         let has_file = if has_peers {
             let create = async || {
-                operator::ensure_own(&client, &address, &config.peers, public_key, &file).await
+                operator::ensure_own(&client, &address, &all_peers, public_key, &file).await
             };
             Box::pin(peers::retry("to create this server's credentials", create)).await;
             true
@@ -305,6 +314,18 @@ async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
     node.set_delays_commits(false);
     node.set_awaits_upgrade(false);
     Ok(())
+}
+
+/// Lets the volumes register before their server's node has joined. No further replica set forms during a recovery, and
+/// the recovery needs these volumes. A cluster that has volumes is past its first upgrade.
+async fn register_while_joining(client: &Client, upgraded: &Notify) -> Infallible {
+    let has_volumes = async || {
+        anyhow::ensure!(!client.cluster().map().await?.volumes.is_empty(), "it has no volumes yet");
+        Ok(())
+    };
+    peers::retry("for the cluster", has_volumes).await;
+    upgraded.notify_one();
+    std::future::pending().await
 }
 
 /// A warning if the default policy needs more volumes than exist.
