@@ -142,6 +142,10 @@ pub struct TokenCommand {
     /// Daemon that the new machine will run
     #[arg(long)]
     pub role: MachineRole,
+    /// Replica set that a server or metadata node joins, in a cluster with more than five metadata
+    /// nodes; an unused number begins a new set [default: 0]
+    #[arg(long, value_name = "NUMBER")]
+    pub set: Option<u32>,
     /// Lifetime of the token, at most 1d
     #[arg(long, value_name = "TIME", default_value = "1h")]
     pub lifetime: TimeSpan,

@@ -30,12 +30,15 @@ const REDEEM_TIMEOUT: Duration = Duration::from_secs(15);
 struct JoinToken {
     token: OneTimeToken,
     role: MachineRole,
+    /// A replica set other than set 0. The text has `ROLE:SET`, which a release without sets rejects.
+    set: Option<u32>,
     addresses: Vec<String>,
 }
 
 impl JoinToken {
     fn encode(&self) -> String {
-        let text = format!("{} {}", self.role.name(), self.addresses.join(" "));
+        let set = self.set.map(|set| format!(":{set}")).unwrap_or_default();
+        let text = format!("{}{set} {}", self.role.name(), self.addresses.join(" "));
         let bytes = [&self.token.public_key.0[..], &self.token.secret, text.as_bytes()].concat();
         format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes))
     }
@@ -47,9 +50,14 @@ impl JoinToken {
         let (key, rest) = bytes.split_first_chunk()?;
         let (secret, text) = rest.split_first_chunk()?;
         let (role, addresses) = str::from_utf8(text).ok()?.split_once(' ')?;
+        let (role, set) = match role.split_once(':') {
+            Some((role, set)) => (role, Some(set.parse().ok()?)),
+            None => (role, None),
+        };
         Some(Self {
             token: OneTimeToken { public_key: PublicKey(*key), secret: *secret },
             role: MachineRole::from_str(role, false).ok()?,
+            set,
             addresses: addresses.split(' ').map(str::to_owned).collect(),
         })
     }
@@ -60,9 +68,15 @@ pub async fn token(command: TokenCommand, output: Output) -> anyhow::Result<()> 
     struct JoinTokenView {
         token: String,
         role: MachineRole,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        set: Option<u32>,
         seconds: u64,
     }
-    let TokenCommand { role, lifetime, access } = command;
+    let TokenCommand { role, set, lifetime, access } = command;
+    if set.is_some() && !matches!(role, MachineRole::Server | MachineRole::Meta) {
+        return Err(usage!("--set needs --role server or --role meta, which hold the metadata"));
+    }
+    let set = set.filter(|set| *set != 0);
     let cluster = session::open(&access, output).await?.cluster();
     let token = cluster.create_token(TokenKind::Machine, lifetime.0).await?;
     let mut addresses: Vec<_> =
@@ -82,8 +96,9 @@ pub async fn token(command: TokenCommand, output: Output) -> anyhow::Result<()> 
         break;
     }
     let view = JoinTokenView {
-        token: JoinToken { token, role, addresses }.encode(),
+        token: JoinToken { token, role, set, addresses }.encode(),
         role,
+        set,
         seconds: lifetime.0.as_secs(),
     };
     Ok(output.show(&view, |view| view.token.clone())?)
@@ -143,10 +158,14 @@ pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
     let role_settings =
         toml::to_string(&Table::from_iter([(role.name().to_owned(), section.into())]))?;
     let welcome = join_token.token.redeem(&join_token.addresses, REDEEM_TIMEOUT).await?;
-    let write_result = welcome.secret.write(&secret).and_then(|()| {
-        transport::write_private(&config, &format!("{role_settings}\n{}", welcome.settings))
-    });
-    write_result.context("the token has been used: empty the directory, and create a new token")?;
+    let write_files = || {
+        let shared_settings = with_set(&welcome.settings, join_token.set)?;
+        welcome.secret.write(&secret)?;
+        transport::write_private(&config, &format!("{role_settings}\n{shared_settings}"))?;
+        anyhow::Ok(())
+    };
+    write_files()
+        .context("the token has been used: empty the directory, and create a new token")?;
     output.show(&JoinView { role, config, secret }, |joined| {
         format!("This machine has the cluster's secret and settings. Start it with:\n  cairn {} --config {}", role.name(), shell_quote(&joined.config))
     })?;
@@ -161,6 +180,16 @@ pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
         );
     }
     Ok(())
+}
+
+/// Adds the replica set to the `[metadata]` section of the cluster's shared settings.
+fn with_set(settings: &str, set: Option<u32>) -> anyhow::Result<String> {
+    let Some(set) = set else { return Ok(settings.to_owned()) };
+    let mut sections: Table = settings.parse()?;
+    let metadata = sections.get_mut("metadata").and_then(Value::as_table_mut);
+    let metadata = metadata.context("the cluster sent no [metadata] settings")?;
+    metadata.insert("set".to_owned(), Value::Integer(set.into()));
+    Ok(toml::to_string(&sections)?)
 }
 
 /// Builds the section of `cairn.toml` for the joining daemon's role, such as `[chunk]`.
@@ -216,4 +245,27 @@ fn role_section(
     settings.extend(command.advertise.as_deref().map(|address| ("advertise", address.into())));
     settings.extend((!volumes.is_empty()).then(|| ("volumes", volumes.into())));
     Ok(settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_carries_its_set_into_the_settings() {
+        for (set, text) in [(None, "meta a:1"), (Some(7), "meta:7 a:1")] {
+            let token = OneTimeToken { public_key: PublicKey([1; 32]), secret: [2; 16] };
+            let addresses = vec!["a:1".to_owned()];
+            let line = JoinToken { token, role: MachineRole::Meta, set, addresses }.encode();
+            let bytes = URL_SAFE_NO_PAD.decode(&line[PREFIX.len()..]).unwrap();
+            assert!(bytes.ends_with(text.as_bytes()));
+
+            let parsed = JoinToken::parse(&line).unwrap();
+            let settings = with_set("[metadata]\npartitions = 2\n[cluster]\n", parsed.set).unwrap();
+            let sections: Table = settings.parse().unwrap();
+            let number = |key: &str| sections["metadata"].get(key).and_then(Value::as_integer);
+            assert_eq!(number("set"), set.map(i64::from));
+            assert_eq!(number("partitions"), Some(2));
+        }
+    }
 }
