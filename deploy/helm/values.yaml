@@ -12,6 +12,10 @@ imagePullSecrets: []
 replicas: 1
 # Allows one change of `replicas` that needs manual steps, such as "5-to-3".
 confirmScaling: ""
+# For metadata that outgrows one pod: the first sets x setSize pods share it. setSize is 3 or 5.
+metadata:
+  sets: 1
+  setSize: 5
 
 # Each pod's claim for the metadata. An empty storageClass means the default class.
 data:

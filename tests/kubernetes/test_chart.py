@@ -45,6 +45,8 @@ def test_the_values_in_the_manual_are_accepted() -> None:
         ("replica=3", "replica.* not allowed"),
         ("replicas=0", "replicas.*1"),
         ("replicas=2", "two servers lose their majority"),
+        ("replicas=9,metadata.sets=2", "need 10 replicas"),
+        ("metadata.setSize=4", "setSize.*one of"),
         ("volumes.count=0", "count.*1"),
         ("volumes.size=50GB", "size.*pattern"),
         ("image.repository=", "image.repository is empty"),
@@ -188,3 +190,27 @@ def test_unsafe_scaling_is_refused(plane: ControlPlane) -> None:
         release.apply(replicas=3)
     with pytest.raises(Refused, match="would leave out the claim volume2"):
         release.apply(volumes={"count": 1})
+
+
+@pytest.mark.parametrize(
+    ("setting", "ordinals"),
+    [
+        ("replicas=4", "0,1,2,3"),
+        ("replicas=7,metadata=null", "0,1,2,3,4"),
+        ("replicas=7,metadata.sets=2,metadata.setSize=3", "0,1,2/3,4,5"),
+        ("replicas=10,metadata.sets=2", "0,1,2,3,4/5,6,7,8,9"),
+    ],
+)
+def test_the_first_pods_form_the_sets(setting: str, ordinals: str) -> None:
+    peers = render("--set", setting)["ConfigMap"]["data"]["peers"]
+    assert re.sub(r"cairn-(\d+)[^,/]*", r"\1", peers) == ordinals
+
+
+def test_no_pod_changes_its_set(plane: ControlPlane) -> None:
+    release = Release(plane, "sets")
+    release.apply(replicas=3)
+    release.apply(replicas=6, metadata={"sets": 2, "setSize": 3})
+    for metadata in ({"sets": 2, "setSize": 5}, {"sets": 1, "setSize": 3}):
+        with pytest.raises(Refused, match="take cairn-3 out of set 1"):
+            release.apply(replicas=10, metadata=metadata)
+    release.apply(replicas=3, metadata={"sets": 1}, confirmScaling="6-to-3")

@@ -13,6 +13,15 @@
 .{{ include "cairn.name" . }}-pods.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:7800
 {{- end -}}
 
+{{/* The defaults are repeated for `helm upgrade --reuse-values` from a chart without these values. */}}
+{{- define "cairn.sets" -}}
+{{- (.Values.metadata).sets | default 1 -}}
+{{- end -}}
+
+{{- define "cairn.setSize" -}}
+{{- (.Values.metadata).setSize | default 5 -}}
+{{- end -}}
+
 {{- define "cairn.selector" -}}
 app.kubernetes.io/name: cairn
 app.kubernetes.io/instance: {{ include "cairn.name" . | quote }}

@@ -12,6 +12,11 @@
 {{- if eq $replicas 2 -}}
   {{- fail "replicas is 2, but two servers lose their majority when either stops: use 1, or 3 and more" -}}
 {{- end -}}
+{{- $sets := include "cairn.sets" . | int -}}
+{{- $setSize := include "cairn.setSize" . | int -}}
+{{- if and (gt $sets 1) (lt $replicas (mul $sets $setSize)) -}}
+  {{- fail (printf "%d metadata sets of %d pods need %d replicas, not %d" $sets $setSize (mul $sets $setSize) $replicas) -}}
+{{- end -}}
 {{- if and .Values.ingress.hosts.swift (not .Values.swift.enabled) -}}
   {{- fail "ingress.hosts.swift needs swift.enabled" -}}
 {{- end -}}
@@ -50,6 +55,18 @@
   {{- $inUse := dig "data" "secret" $contents (lookup "v1" "Secret" $.Release.Namespace $mounted) -}}
   {{- if ne (b64dec $inUse | trim) (b64dec $contents | trim) -}}
     {{- fail (printf "the Secret %s is not a copy of the cluster secret in %s. See \"The cluster secret\" %s" $secret $mounted $manual) -}}
+  {{- end -}}
+{{- end -}}
+
+{{- $peers := dig "data" "peers" "" (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-peers")) -}}
+{{- range $set, $addresses := splitList "/" $peers | compact -}}
+  {{- range splitList "," $addresses -}}
+    {{- $pod := splitList "." . | first -}}
+    {{- $ordinal := splitList "-" $pod | last | int -}}
+    {{- $keepsSet := and (lt $set $sets) (eq (div $ordinal $setSize) $set) -}}
+    {{- if and (lt $ordinal $replicas) (not $keepsSet) -}}
+      {{- fail (printf "metadata.sets and metadata.setSize would take %s out of set %d, but a pod cannot change its set. See \"Add replica sets\" %s" $pod $set $manual) -}}
+    {{- end -}}
   {{- end -}}
 {{- end -}}
 

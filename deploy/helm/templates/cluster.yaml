@@ -1,7 +1,12 @@
 {{- if gt (int .Values.replicas) 1 }}
 {{- $peers := list }}
-{{- range until (min .Values.replicas 5 | int) }}
+{{- $setSize := include "cairn.setSize" . | int }}
+{{- range until (include "cairn.sets" . | mul $setSize | min .Values.replicas | int) }}
   {{- $peers = append $peers (printf "%s-%d%s" (include "cairn.name" $) . (include "cairn.addressSuffix" $)) }}
+{{- end }}
+{{- $sets := list }}
+{{- range chunk $setSize $peers }}
+  {{- $sets = append $sets (join "," .) }}
 {{- end }}
 # The list is outside the pod template, so that scaling restarts no pod.
 apiVersion: v1
@@ -9,7 +14,7 @@ kind: ConfigMap
 metadata:
   {{- include "cairn.metadata" (list . "-peers") | nindent 2 }}
 data:
-  peers: {{ join "," $peers | quote }}
+  peers: {{ join "/" $sets | quote }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -28,6 +28,11 @@
   {{- $_ := set $files "remotes.toml" (include "cairn.remotes" (dict "remotes" . "secrets" $secrets)) }}
 {{- end }}
 {{- $annotations := deepCopy .Values.podAnnotations }}
+{{- /* A running pod reads its peers, and so joins a new set, only when it restarts. */}}
+{{- $layout := printf "%sx%s" (include "cairn.sets" .) (include "cairn.setSize" .) }}
+{{- if and $isCluster (ne $layout "1x5") }}
+  {{- $_ := set $annotations "cairn/sets" $layout }}
+{{- end }}
 {{- range $file, $contents := $files }}
   {{- $_ := set $annotations (print "apply.cairn/" $file) (kindIs "string" $contents | ternary $contents (toJson $contents)) }}
 {{- end }}
