@@ -128,6 +128,10 @@ pub trait Disk: Send + Sync + 'static {
     /// Creates a hard link; fails with `AlreadyExists` if the target exists.
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()>;
     fn remove_file(&self, path: &Path) -> io::Result<()>;
+    /// Removes an empty directory.
+    fn remove_dir(&self, _path: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Creates a directory in an existing parent, unless the directory exists. The caller must sync the parent.
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         self.create_dir_all(path)
