@@ -1,7 +1,7 @@
 //! Metadata nodes: partitions as Raft groups, their services and their workers.
 //!
-//! A [`Node`] hosts a replica of the directory (partition 0) and of every data partition. The rules of the
-//! metadata are in the pure [`state`] crate. This crate replicates their commands, serves linearizable
+//! A [`Node`] hosts a replica of the directory (partition 0) and of every data partition of its replica set. The
+//! rules of the metadata are in the pure [`state`] crate. This crate replicates their commands, serves linearizable
 //! reads, and runs each partition's side effects (delivering its outbox, deleting chunks, recording which
 //! volumes are up).
 //!

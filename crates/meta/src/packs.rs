@@ -13,6 +13,7 @@ pub use crate::node::packer::{
     PackerAttachment, PackerBackend, PartitionHandle,
     reencoding::{ReencodeData, ReencodeItem},
 };
+pub use crate::node::replicas::tasks::ReplicaTasks;
 pub use placement::{BlobPlacer, BlobPurpose};
 pub use redundancy::PackRedundancy;
 pub use reencode::ReencodeTarget;

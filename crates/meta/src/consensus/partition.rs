@@ -1,14 +1,16 @@
 //! A replica of one partition: how the rest of the crate proposes commands and reads state.
 
+mod incarnation;
+
 use super::{
     proposals::{CommandLanes, LaneSender, PendingCommand, propose_batches},
-    raft::{EncodedEntry, Membership, Raft, TypeConfig},
+    raft::{EncodedEntry, Membership, Raft, SnapshotDir, TypeConfig, address_of},
 };
 use crate::{
     peers::{admission_state::AdmissionState, connections::PeerConnections, peer_set::PeerSet},
     storage::{
-        applied_state::AppliedState, free_space::SpaceMonitor, goal_watch::GoalWatch,
-        log_time::LogTime,
+        applied_state::AppliedState, fence::StorageFence, free_space::SpaceMonitor,
+        goal_watch::GoalWatch, log_time::LogTime,
     },
 };
 use bytes::Bytes;
@@ -19,7 +21,14 @@ use openraft::{
     async_runtime::WatchReceiver,
     errors::{LinearizableReadError, RaftError},
 };
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
+    time::Duration,
+};
 use tokio::sync::{
     Mutex,
     mpsc::{self, error::SendTimeoutError},
@@ -93,6 +102,10 @@ pub struct ReplicaParts {
     pub opened_at: u64,
     /// The log time and feature level of the applied state.
     pub applied_state: Arc<AppliedState>,
+    pub incarnation: u64,
+    pub snapshots: SnapshotDir,
+    /// Guards `store` and the log.
+    pub fence: Arc<StorageFence>,
 }
 
 /// A replica of a partition. Cheap to clone.
@@ -122,6 +135,10 @@ struct PartitionInner {
     handover_at: parking_lot::Mutex<Option<Instant>>,
     /// The timers as they were last set.
     timers: parking_lot::Mutex<Option<Timers>>,
+    is_closed: Arc<AtomicBool>,
+    received_bytes: AtomicU64,
+    /// The tasks behind `proposals` and `readers`.
+    tasks: [tokio::task::JoinHandle<()>; 2],
 }
 
 /// The cursors of a partition's workers.
@@ -147,14 +164,14 @@ impl Partition {
     ) -> Self {
         let (proposals, queue) = CommandLanes::new();
         let (readers, requests) = mpsc::unbounded_channel();
-        tokio::spawn(propose_batches(
+        let proposing = tokio::spawn(propose_batches(
             replica.raft.clone(),
             replica.store.clone(),
             admission.clone(),
             peers,
             queue,
         ));
-        tokio::spawn(confirm_reads(replica.raft.clone(), requests));
+        let confirming = tokio::spawn(confirm_reads(replica.raft.clone(), requests));
         let cursors = Mutex::default();
         let [last_leader_message, yields_until] = [Instant::now(); 2].map(parking_lot::Mutex::new);
         Self {
@@ -172,6 +189,9 @@ impl Partition {
                 yields_until,
                 handover_at: Default::default(),
                 timers: Default::default(),
+                is_closed: Arc::default(),
+                received_bytes: AtomicU64::new(0),
+                tasks: [proposing, confirming],
             }),
         }
     }
@@ -265,9 +285,11 @@ impl Partition {
         self.inner.replica.raft.metrics().borrow_watched().membership_config.voter_ids().count()
     }
 
-    /// Whether this replica is yielding leadership.
+    /// Whether this replica is yielding leadership. A closed replica does so for good.
     pub fn is_yielding(&self) -> bool {
-        self.inner.admission.is_yielding() || Instant::now() < *self.inner.yields_until.lock()
+        self.is_closed()
+            || self.inner.admission.is_yielding()
+            || Instant::now() < *self.inner.yields_until.lock()
     }
 
     /// Yields leadership for at least some time.
@@ -309,11 +331,7 @@ impl Partition {
 
     /// The membership, unless a change is in progress.
     pub fn settled_peer_set(&self) -> Option<PeerSet> {
-        let metrics = self.metrics();
-        let peer_set = peer_set_of(&metrics.membership_config);
-        (peer_set.voter_sets.len() == 1
-            && metrics.last_applied >= *metrics.membership_config.log_id())
-        .then_some(peer_set)
+        settled_peer_set_of(&self.metrics())
     }
 
     /// The recovery in progress, if any. An unreadable record counts as a recovery, so that nothing is deleted.
@@ -338,7 +356,7 @@ impl Partition {
         let leader =
             metrics.current_leader.filter(|leader| !(is_yielding && self.is_on_node(*leader)))?;
         let node = metrics.membership_config.nodes().find(|(id, _)| **id == leader)?;
-        Some(self.inner.admission.address(leader, &node.1.addr))
+        Some(self.inner.admission.address(leader, address_of(node.1)))
     }
 
     /// Replicates a command, and returns its result once it is applied locally. `clock` is this node's clock.
@@ -439,7 +457,11 @@ impl Partition {
         }
         self.check_is_leader()?;
         self.await_unless_disk_hangs(false, self.confirm_leadership()).await?;
-        Ok(self.inner.replica.store.snapshot())
+        let view = self.inner.replica.store.snapshot();
+        if self.is_closed() {
+            return Err(RequestError::NotLeader { leader: None, proposed: false });
+        }
+        Ok(view)
     }
 
     /// A view that includes everything acknowledged [`proto::RECENT_READ_AGE`] ago, if this replica leads and a quorum has
@@ -555,7 +577,8 @@ async fn confirm_reads(
 fn read_error(error: RaftError<TypeConfig, LinearizableReadError<TypeConfig>>) -> RequestError {
     match error {
         RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => {
-            RequestError::NotLeader { leader: forward.leader_node.map(|n| n.addr), proposed: false }
+            let leader = forward.leader_node.map(|node| address_of(&node).to_owned());
+            RequestError::NotLeader { leader, proposed: false }
         }
         RaftError::APIError(LinearizableReadError::QuorumNotEnough(error)) => {
             Error::unavailable(error.to_string()).into()
@@ -597,12 +620,18 @@ async fn submit(
     }
 }
 
+fn settled_peer_set_of(metrics: &RaftMetrics<TypeConfig>) -> Option<PeerSet> {
+    let peer_set = peer_set_of(&metrics.membership_config);
+    let is_applied = metrics.last_applied >= *metrics.membership_config.log_id();
+    (peer_set.voter_sets.len() == 1 && is_applied).then_some(peer_set)
+}
+
 /// Converts a group's Raft membership.
 fn peer_set_of(membership: &Membership) -> PeerSet {
     PeerSet {
         since: membership.log_id().map_or((0, 0), |id| (id.leader_id.term, id.index)),
         voter_sets: membership.membership().get_joint_config().clone(),
-        nodes: membership.nodes().map(|(id, node)| (*id, node.addr.clone())).collect(),
+        nodes: membership.nodes().map(|(id, node)| (*id, address_of(node).to_owned())).collect(),
     }
 }
 

@@ -6,7 +6,7 @@ pub use lanes::{CommandLanes, LaneSender};
 
 use super::{
     partition::{DEADLINE, RequestError, unknown_outcome},
-    raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, TypeConfig, sequence},
+    raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, TypeConfig, address_of, sequence},
 };
 use crate::peers::{
     admission_state::AdmissionState, connections::PeerConnections, window::MIN_WINDOW_BYTES,
@@ -213,7 +213,7 @@ fn send_replies(
                 _ => (None, true),
             };
             for reply_to in senders {
-                let leader = leader.as_ref().map(|node| node.addr.clone());
+                let leader = leader.as_ref().map(|node| address_of(node).to_owned());
                 let _ = reply_to.send(Err(RequestError::NotLeader { leader, proposed }));
             }
         }

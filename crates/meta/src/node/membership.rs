@@ -2,7 +2,7 @@
 
 use super::Node;
 use crate::peers::peer_set::PeerSet;
-use model::ClusterMap;
+use model::{ClusterMap, SetId};
 use openraft::{Instant, ServerState};
 use proto::v1;
 use std::{collections::BTreeSet, time::Duration};
@@ -57,14 +57,16 @@ impl Node {
     /// Whether this node is part of a majority of the directory's group.
     pub(crate) fn is_in_majority(&self) -> bool {
         let metrics = self.directory().metrics();
+        let hears_leader =
+            || self.admission.is_admitted() && self.directory().leader_silence() < QUORUM_TIMEOUT;
         match metrics.state {
             ServerState::Leader => {
                 self.is_sole_voter()
                     || metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < QUORUM_TIMEOUT)
             }
-            ServerState::Follower => {
-                self.admission.is_admitted() && self.directory().leader_silence() < QUORUM_TIMEOUT
-            }
+            ServerState::Follower => hears_leader(),
+            // Only the first set votes in the directory.
+            ServerState::Learner => self.set != SetId::FIRST && hears_leader(),
             _ => false,
         }
     }

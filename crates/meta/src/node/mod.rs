@@ -1,7 +1,8 @@
 //! A metadata node: its replicas, and the state that its services and workers share.
 //!
-//! `open` and `replica` start it. `registry` has the cluster map, `chunk_rpc` calls chunk servers, and `packer` calls
-//! the packer. The other modules each hold one part of the shared state.
+//! `open` and `replica` start it, and `replicas` follows moves of partitions. `registry` has the cluster map,
+//! `chunk_rpc` calls chunk servers, and `packer` calls the packer.
+//! The other modules each hold one part of the shared state.
 
 mod activity;
 pub(crate) mod backlog;
@@ -21,6 +22,7 @@ pub(crate) mod quotas;
 pub(crate) mod registry;
 mod remotes;
 mod replica;
+pub(crate) mod replicas;
 mod time;
 mod usage;
 mod vaults;
@@ -32,10 +34,7 @@ pub(crate) use replica::LEASE;
 
 use crate::{
     Config, Error,
-    consensus::{
-        partition::{DEADLINE, Partition, RequestError, Timers},
-        raft::SnapshotDir,
-    },
+    consensus::partition::{DEADLINE, Partition, RequestError, Timers},
     node::{
         backlog::InlineBacklog,
         downloads::ActiveDownloads,
@@ -47,10 +46,10 @@ use crate::{
         worker_state::{RepairState, WorkerState},
     },
     peers::{admission_state::AdmissionState, connections::PeerConnections, peer_set::PeerSet},
-    seams::Seams,
+    seams::{PartitionStores, Seams},
     storage::{free_space::SpaceMonitor, identity::NodeIdentity},
 };
-use model::{AccountName, ContainerId, NodeId, PartitionId, Slot, level};
+use model::{AccountName, ContainerId, NodeId, PartitionId, SetId, Slot, level};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -84,8 +83,9 @@ pub struct NodeState {
     pub(crate) seams: Seams,
     pub(crate) identity: Mutex<NodeIdentity>,
     pub(crate) id: NodeId,
-    pub(crate) partitions: BTreeMap<PartitionId, Partition>,
-    pub(crate) snapshots: BTreeMap<PartitionId, SnapshotDir>,
+    pub(crate) set: SetId,
+    pub(crate) partitions: replicas::ReplicaTable,
+    stores: Arc<dyn PartitionStores>,
     pub(crate) peers: Arc<PeerConnections>,
     /// This node's admission state, and its records of its peers.
     pub(crate) admission: Arc<AdmissionState>,
@@ -157,7 +157,7 @@ impl Node {
 
     /// The local replica of the directory.
     pub(crate) fn directory(&self) -> &Partition {
-        &self.partitions[&PartitionId::DIRECTORY]
+        &self.partitions.directory
     }
 
     /// The partition that stores a slot.
@@ -190,7 +190,8 @@ impl Node {
             let may_lead = !partition.is_yielding();
             let has_leader = partition.observed_silence() < replica::MIN_OBSERVED_SILENCE
                 && partition.leader_address().is_some();
-            let elections = may_lead && !has_leader && self.admission.is_admitted();
+            let elections =
+                may_lead && !has_leader && self.admission.is_admitted() && partition.may_campaign();
             // An idle node has no peers.
             let heartbeats = may_lead && !self.workers.idle.is_idle();
             partition.set_timers(Timers { elections, heartbeats });
@@ -295,7 +296,7 @@ impl Node {
         self.admission.clock_skew().map(|skew| skew.to_string())
     }
 
-    /// Whether this node can serve: the cluster exists and every partition has a leader.
+    /// Whether this node can serve: the cluster exists and every partition that it serves has a leader.
     pub fn ready(&self) -> Result<(), String> {
         if let Some(why) = self.unavailable_reason() {
             return Err(why);
@@ -308,7 +309,9 @@ impl Node {
         if self.directory().metrics().state.is_leader() && !self.is_in_majority() {
             return Err("it cannot reach a majority of the metadata nodes".to_owned());
         }
-        let leaderless = |p: &&Partition| !p.has_leader();
+        let is_needed =
+            |p: &Partition| !self.has_sets() || p.id() == PartitionId::DIRECTORY || p.is_serving();
+        let leaderless = |p: &&Partition| !p.has_leader() && is_needed(p);
         match self.partitions.values().filter(leaderless).count() {
             0 => Ok(()),
             1 => Err("1 partition has no leader".to_owned()),

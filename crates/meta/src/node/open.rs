@@ -8,24 +8,26 @@ use super::{
     policies::PoliciesInUse,
     registry::ClusterRegistry,
     replica::ReplicaOpener,
+    replicas::ReplicaTable,
     worker_state::{RepairState, WorkerState},
 };
 use crate::{
     Config, Error,
+    consensus::partition::Partition,
     peers::{admission_state::AdmissionState, connections::PeerConnections},
     seams::{PartitionStores, Seams},
     storage::{
         boot_records::Boot,
         free_space::{Ballast, SpaceMonitor},
         identity::NodeIdentity,
+        replica_record::snapshot_dir,
     },
 };
 use boxed::boxed;
-use model::{NodeId, PartitionId};
+use model::{NodeId, PartitionId, SetId};
 use openraft::{async_runtime::WatchReceiver, errors::Fatal};
 use parking_lot::Mutex;
 use std::{
-    collections::BTreeMap,
     path::PathBuf,
     sync::{
         Arc,
@@ -62,12 +64,13 @@ impl Node {
         if let Some(why) = identity.as_ref().and_then(|i| i.quarantined.clone()) {
             return Err(Error::Quarantined { path: config.data_dir, why });
         }
+        let set = own_set(identity.as_ref(), &config)?;
         let ballast = Ballast::open(&config, seams.disk.clone()).await;
         if identity.is_none() {
-            create_directories(&config, &seams)?;
+            create_directories(&config, &seams, set)?;
         }
         let wal = open_log(&config, &seams).await?;
-        let (identity, boot) = begin_boot(identity, &config, &seams, &wal)?;
+        let (identity, boot) = begin_boot(identity, set, &config, &seams, &wal)?;
         let admission = AdmissionState::new(identity.id.0, boot, wal.clone(), seams.clock.clone());
         let admission = Arc::new(
             admission.map_err(|why| Error::Identity { path: config.data_dir.clone(), why })?,
@@ -76,7 +79,7 @@ impl Node {
         let stores = open_stores(&seams, &config)?;
         let peers = Arc::new(PeerConnections::new(seams.connector.clone(), keys.daemon.clone()));
 
-        let mut opener = ReplicaOpener {
+        let opener = ReplicaOpener {
             config: &config,
             seams: &seams,
             wal: &wal,
@@ -84,14 +87,16 @@ impl Node {
             admission: &admission,
             space: &space,
             id: identity.id,
-            partitions: BTreeMap::new(),
-            snapshots: BTreeMap::new(),
+            set,
+            stores: &*stores,
         };
-        for number in 0..=identity.partitions {
-            opener.open_replica(PartitionId(number), &*stores).await?;
+        let directory = opener.open_replica(PartitionId::DIRECTORY, 0).await?;
+        let partitions = ReplicaTable::new(directory.clone(), identity.partitions);
+        for number in 1..=identity.partitions {
+            if let Some(replica) = opener.resume(PartitionId(number)).await? {
+                partitions.insert(replica);
+            }
         }
-        let ReplicaOpener { partitions, snapshots, .. } = opener;
-        let directory = &partitions[&PartitionId::DIRECTORY];
         let registry =
             ClusterRegistry::new(directory.store().clone(), directory.watch_applied(), &config);
         let (fatal, fatal_errors) = mpsc::unbounded_channel();
@@ -127,8 +132,9 @@ impl Node {
                 first_due: Mutex::default(),
                 config,
                 seams,
+                set,
                 partitions,
-                snapshots,
+                stores,
                 peers,
                 admission,
                 registry,
@@ -143,6 +149,7 @@ impl Node {
             node.admission.set_address(node.id.0, &node.config.address);
             node.start_participating()?;
         }
+        node.start_following_directory();
         Ok((node, fatal_errors))
     }
 
@@ -150,6 +157,7 @@ impl Node {
     #[boxed]
     pub async fn close(&self) {
         self.is_closing.store(true, Ordering::Release);
+        let _no_change_meanwhile = self.partitions.change_lock.lock().await;
         for partition in self.partitions.values() {
             if let Err(error) = partition.raft().shutdown().await {
                 tracing::warn!(partition = %partition.id(), %error, "cannot shut down a replica cleanly");
@@ -183,33 +191,60 @@ impl Node {
             }
         });
         for partition in self.partitions.values() {
-            let mut metrics = partition.raft().metrics();
-            let (id, fatal) = (partition.id(), self.fatal.clone());
-            let data_dir = self.config.data_dir.clone();
-            let is_closing = self.is_closing.clone();
-            tokio::spawn(async move {
-                let stopped = metrics.wait_until(|m| m.running_state.is_err()).await;
-                let why = match stopped.map(|m| m.running_state) {
-                    // Openraft also reports a failed task of the state machine as a plain stop.
-                    Ok(Err(Fatal::Stopped)) if is_closing.load(Ordering::Acquire) => return,
-                    Ok(Ok(())) => return,
-                    Ok(Err(why)) => why.to_string(),
-                    // A panic drops the sender of the metrics.
-                    Err(_) => "its Raft task panicked".to_owned(),
-                };
-                let error = Error::Partition { partition: id, why };
-                let _ = fatal.send(error.or_full(&data_dir));
-            });
+            self.watch_for_failure_of(partition);
         }
+    }
+
+    pub(super) fn watch_for_failure_of(&self, partition: &Partition) {
+        let is_discarded = partition.closed_flag();
+        let mut metrics = partition.raft().metrics();
+        let (id, fatal) = (partition.id(), self.fatal.clone());
+        let data_dir = self.config.data_dir.clone();
+        let is_closing = self.is_closing.clone();
+        tokio::spawn(async move {
+            let stopped = metrics.wait_until(|m| m.running_state.is_err()).await;
+            if is_discarded.load(Ordering::Acquire) {
+                return;
+            }
+            let why = match stopped.map(|m| m.running_state) {
+                // Openraft also reports a failed task of the state machine as a plain stop.
+                Ok(Err(Fatal::Stopped)) if is_closing.load(Ordering::Acquire) => return,
+                Ok(Ok(())) => return,
+                Ok(Err(why)) => why.to_string(),
+                // A panic drops the sender of the metrics.
+                Err(_) => "its Raft task panicked".to_owned(),
+            };
+            let error = Error::Partition { partition: id, why };
+            let _ = fatal.send(error.or_full(&data_dir));
+        });
     }
 }
 
+/// The node's replica set. Only a new node takes it from the configuration.
+fn own_set(identity: Option<&NodeIdentity>, config: &Config) -> Result<SetId, Error> {
+    let recorded = identity.map(|identity| identity.set);
+    let set = config.set.or(recorded).unwrap_or(SetId::FIRST);
+    let why = match recorded {
+        Some(recorded) if recorded != set => format!(
+            "its node belongs to replica set {recorded}, but the configuration has set {set}; a \
+             node cannot change its set, so set it back, or join with an empty directory"
+        ),
+        None if set != SetId::FIRST && config.join.is_empty() => format!(
+            "a node of replica set {set} cannot create a cluster; name a metadata node of the \
+             cluster with --join"
+        ),
+        _ => return Ok(set),
+    };
+    Err(Error::Identity { path: config.data_dir.clone(), why })
+}
+
 /// Creates a new node's directories together, so that they share their syncs.
-fn create_directories(config: &Config, seams: &Seams) -> Result<(), Error> {
+fn create_directories(config: &Config, seams: &Seams, set: SetId) -> Result<(), Error> {
     let dir = &config.data_dir;
     let snapshots = dir.join("snapshots");
+    let last = if set == SetId::FIRST { config.partitions } else { 0 };
     let partitions: Vec<_> =
-        (0..=config.partitions).map(|number| snapshots.join(format!("p{number}"))).collect();
+        (0..=last).map(|number| snapshot_dir(dir, PartitionId(number), 0)).collect();
     disk::create_dirs(&*seams.disk, dir, &[dir.join("log"), snapshots.clone()])
         .and_then(|()| disk::create_dirs(&*seams.disk, &snapshots, &partitions))
         .map_err(|source| Error::Io { action: "create directories in", path: dir.clone(), source })
@@ -233,6 +268,7 @@ pub(crate) async fn open_log(config: &Config, seams: &Seams) -> Result<Wal, Erro
 /// Persists a new boot record. Rejects a data directory with missing parts.
 fn begin_boot(
     identity: Option<NodeIdentity>,
+    set: SetId,
     config: &Config,
     seams: &Seams,
     wal: &Wal,
@@ -269,6 +305,7 @@ fn begin_boot(
     let random = || u64::from_le_bytes(seams.random_bytes());
     let mut identity =
         identity.unwrap_or_else(|| NodeIdentity::new(NodeId(random().max(1)), config.partitions));
+    identity.set = set;
     identity.joining |=
         identity.cluster.is_none() && identity.founding.is_none() && !config.join.is_empty();
     let boot = identity.begin_boot(random(), wal.recovered_sequence());

@@ -67,6 +67,11 @@ impl PartitionHandle {
     fn new(node: &Node, partition: &Partition) -> Self {
         Self { node: node.clone(), partition: partition.clone() }
     }
+
+    /// Whether the partition has left this node. If it returns, it has a new handle.
+    pub fn is_closed(&self) -> bool {
+        self.partition.is_closed()
+    }
 }
 
 /// The attached packer and its failures.
@@ -99,7 +104,7 @@ impl Node {
         PackerAttachment { node: self.clone() }
     }
 
-    /// The packer's handle for each data partition.
+    /// The packer's handle for each data partition that this node holds now.
     pub fn partition_handles(&self) -> Vec<PartitionHandle> {
         let data =
             self.partitions.values().filter(|partition| partition.id() != PartitionId::DIRECTORY);

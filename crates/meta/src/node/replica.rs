@@ -1,5 +1,6 @@
 //! Starts one replica: its store, its snapshots and its Raft instance.
 
+use super::Node;
 use crate::{
     Config, Error,
     consensus::{
@@ -10,11 +11,15 @@ use crate::{
     },
     peers::{admission_state::AdmissionState, connections::PeerConnections},
     seams::{PartitionStores, Seams},
-    storage::{applied_state::AppliedState, free_space::SpaceMonitor},
+    storage::{
+        applied_state::AppliedState, fence::FencedStore, free_space::SpaceMonitor,
+        replica_record::snapshot_dir,
+    },
 };
-use model::{NodeId, PartitionId};
-use openraft::async_runtime::WatchReceiver;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use boxed::boxed;
+use kvstore::Store;
+use model::{NodeId, PartitionId, SetId};
+use std::{sync::Arc, time::Duration};
 use tokio::sync::watch;
 use wal::Wal;
 
@@ -33,19 +38,47 @@ pub(super) struct ReplicaOpener<'a> {
     pub(super) admission: &'a Arc<AdmissionState>,
     pub(super) space: &'a Arc<SpaceMonitor>,
     pub(super) id: NodeId,
-    pub(super) partitions: BTreeMap<PartitionId, Partition>,
-    pub(super) snapshots: BTreeMap<PartitionId, SnapshotDir>,
+    pub(super) set: SetId,
+    pub(super) stores: &'a dyn PartitionStores,
+}
+
+impl Node {
+    pub(super) fn replica_opener(&self) -> ReplicaOpener<'_> {
+        ReplicaOpener {
+            config: &self.config,
+            seams: &self.seams,
+            wal: &self.wal,
+            peers: &self.peers,
+            admission: &self.admission,
+            space: &self.space,
+            id: self.id,
+            set: self.set,
+            stores: &*self.stores,
+        }
+    }
 }
 
 impl ReplicaOpener<'_> {
+    pub(super) fn log(&self, id: PartitionId) -> LogStore {
+        LogStore::new(self.id.0, id.0, self.wal.clone()).with_hooks(self.config.hooks.clone())
+    }
+
+    /// The store that the incarnations of a partition use in turn.
+    pub(super) fn store(&self, id: PartitionId) -> Result<Arc<dyn Store>, kvstore::Error> {
+        self.stores.partition(&format!("p{id}"))
+    }
+
+    #[boxed]
     pub(super) async fn open_replica(
-        &mut self,
+        &self,
         id: PartitionId,
-        stores: &dyn PartitionStores,
-    ) -> Result<(), Error> {
-        let name = format!("p{id}");
-        let store = stores.partition(&name)?;
-        let dir = self.config.data_dir.join("snapshots").join(&name);
+        incarnation: u64,
+    ) -> Result<Partition, Error> {
+        let log = self.log(id).with_incarnation(incarnation);
+        let fence = log.fence();
+        let store: Arc<dyn Store> =
+            Arc::new(FencedStore { store: self.store(id)?, fence: fence.clone() });
+        let dir = snapshot_dir(&self.config.data_dir, id, incarnation);
         let io = |source| Error::Io { action: "open", path: dir.clone(), source };
         let disk = self.seams.disk.clone();
         let snapshots = SnapshotDir::open(disk.clone(), dir.clone()).map_err(io)?;
@@ -53,7 +86,6 @@ impl ReplicaOpener<'_> {
         let applied_state = Arc::<AppliedState>::default();
         let purged = self.wal.purged(id.0).map(|(index, _)| index);
         let opened_at = self.wal.bounds(id.0).map_or(purged.unwrap_or(0), |(_, last)| last);
-        let log = LogStore::new(self.id.0, id.0, self.wal.clone());
         let mut state_machine = StateMachine::open(
             id,
             disk,
@@ -70,34 +102,38 @@ impl ReplicaOpener<'_> {
         let opening = Raft::new(
             self.id.0,
             consensus_config(id).map_err(failed)?,
-            NetworkFactory::new(id, self.peers.clone(), self.admission.clone()),
-            log,
+            NetworkFactory::new(id, incarnation, self.peers.clone(), self.admission.clone()),
+            log.clone(),
             state_machine,
         );
         let seed = u64::from_le_bytes(self.seams.random_bytes());
         let raft = with_seed(seed, opening).await.map_err(|e| failed(e.to_string()))?;
         // The metrics show the membership only once Raft is running.
         raft.is_initialized().await.map_err(|e| failed(e.to_string()))?;
-        elect_if_sole_voter(&raft, self.id.0).await.map_err(failed)?;
-        self.snapshots.insert(id, snapshots);
-        let replica = ReplicaParts { raft, store, applied, opened_at, applied_state };
+        log.report_opened().map_err(io)?;
+        let replica = ReplicaParts {
+            raft,
+            store,
+            applied,
+            opened_at,
+            applied_state,
+            incarnation,
+            snapshots,
+            fence,
+        };
         let (admission, space) = (self.admission.clone(), self.space.clone());
         let partition =
             Partition::new(id, self.id.0, replica, admission, space, self.peers.clone());
-        self.partitions.insert(id, partition);
-        Ok(())
+        elect_if_sole_voter(&partition, self.id.0).await.map_err(failed)?;
+        Ok(partition)
     }
 }
 
 /// A single voter need not wait for an election timeout.
-async fn elect_if_sole_voter(raft: &Raft, id: u64) -> Result<(), String> {
-    let is_sole_voter = {
-        let metrics = raft.metrics();
-        let voters: Vec<_> = metrics.borrow_watched().membership_config.voter_ids().collect();
-        voters == [id]
-    };
-    if is_sole_voter {
-        raft.trigger().elect(false).await.map_err(|e| e.to_string())
+async fn elect_if_sole_voter(partition: &Partition, id: u64) -> Result<(), String> {
+    let is_sole_voter = partition.peer_set().voters().into_iter().eq([id]);
+    if is_sole_voter && partition.may_campaign() {
+        partition.raft().trigger().elect(false).await.map_err(|e| e.to_string())
     } else {
         Ok(())
     }

@@ -4,16 +4,24 @@ use super::{
     outage_log::OutageLog,
     window::{MIN_WINDOW_BYTES, SendWindow},
 };
-use model::Error;
+use model::{Error, MoveSettings};
 use parking_lot::Mutex;
 use proto::v1::{
     buckets_client::BucketsClient, directory_client::DirectoryClient, iam_client::IamClient,
     membership_client::MembershipClient, peer_client::PeerClient, upkeep_client::UpkeepClient,
     users_client::UsersClient, volumes_client::VolumesClient,
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 use tonic::service::interceptor::InterceptedService;
 use transport::{AccessKey, AuthInterceptor, Channel, Connect, HttpPool};
+use work::RateLimiter;
 
 /// A connection authenticated with the cluster's key.
 pub type PeerConnection = InterceptedService<Channel, AuthInterceptor>;
@@ -45,6 +53,9 @@ pub struct PeerConnections {
     pub outages: OutageLog,
     /// The connections for probes of links.
     pub probes: HttpPool,
+    /// Bytes per second for all snapshots that this node sends to other replica sets.
+    pub copy_rate: AtomicU64,
+    copy_limiter: RateLimiter,
 }
 
 impl PeerConnections {
@@ -57,7 +68,14 @@ impl PeerConnections {
             channels: Mutex::default(),
             windows: Mutex::default(),
             outages: OutageLog::default(),
+            copy_rate: AtomicU64::new(MoveSettings::default().bytes_per_second),
+            copy_limiter: RateLimiter::default(),
         }
+    }
+
+    /// Waits until [`Self::copy_rate`] allows `bytes` more.
+    pub async fn pace_copy(&self, bytes: u64) {
+        self.copy_limiter.acquire(bytes, || self.copy_rate.load(Ordering::Relaxed)).await;
     }
 
     /// A peer's send window.

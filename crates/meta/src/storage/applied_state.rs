@@ -2,7 +2,7 @@
 
 use super::{goal_watch::GoalWatch, log_time::LogTime};
 use state::read::PartitionSummary;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 /// A replica's applied log time and feature level.
 #[derive(Debug, Default)]
@@ -10,6 +10,8 @@ pub struct AppliedState {
     pub time: LogTime,
     /// Checks applied records against the redundancy goals.
     pub goal_watch: GoalWatch,
+    /// The time spent on applying entries, estimated from a sample.
+    pub apply_micros: AtomicU64,
     level: AtomicU32,
 }
 

@@ -3,7 +3,7 @@
 use super::boot_records::Boot;
 use crate::Error;
 use disk::Disk;
-use model::{ClusterId, NodeId, level};
+use model::{ClusterId, NodeId, SetId, level};
 use serde::{Deserialize, Serialize};
 use std::{io, path::Path};
 
@@ -41,6 +41,9 @@ pub struct NodeIdentity {
     /// Whether the node has peers. Only the metadata of a node without peers may be rolled back to a pre-upgrade copy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_peers: bool,
+    /// The replica set to which the node belongs for life.
+    #[serde(default = "first_set", skip_serializing_if = "is_first_set")]
+    pub set: SetId,
 }
 
 /// The number of partitions of an existing data directory.
@@ -53,6 +56,14 @@ pub fn is_new(disk: &dyn Disk, dir: &Path) -> bool {
     NodeIdentity::read(disk, dir).is_ok_and(|identity| {
         identity.is_none_or(|it| it.cluster.is_none() && it.founding.is_none() && !it.joining)
     })
+}
+
+fn first_set() -> SetId {
+    SetId::FIRST
+}
+
+fn is_first_set(set: &SetId) -> bool {
+    *set == SetId::FIRST
 }
 
 fn first_level() -> u32 {
@@ -86,6 +97,7 @@ impl NodeIdentity {
             level: level::HIGHEST,
             joining: false,
             has_peers: false,
+            set: SetId::FIRST,
         }
     }
 

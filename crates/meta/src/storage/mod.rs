@@ -4,6 +4,7 @@
 
 pub(crate) mod applied_state;
 pub(crate) mod boot_records;
+pub(crate) mod fence;
 pub(crate) mod free_space;
 pub(crate) mod goal_watch;
 pub(crate) mod grant_scan;
@@ -11,4 +12,5 @@ pub(crate) mod hang;
 pub(crate) mod identity;
 pub(crate) mod log_time;
 pub(crate) mod pre_upgrade_copy;
+pub(crate) mod replica_record;
 pub(crate) mod state_stores;

@@ -79,7 +79,7 @@ async fn a_leader_with_a_hung_disk_yields_and_later_follows() {
     create_accounts(&new_leader, 5..10).await;
     wait_for("the others lead every partition", || {
         let leads = |p| others.iter().any(|n| n.partition(p).unwrap().is_leader());
-        stuck.partitions.keys().copied().all(leads)
+        stuck.partitions.values().map(|partition| partition.id()).all(leads)
     })
     .await;
 

@@ -200,8 +200,8 @@ pub(super) async fn leader<'a>(nodes: impl IntoIterator<Item = &'a RunningNode> 
 /// Keeps each partition's leadership where it is, and returns the data partition's leader. On a busy machine,
 /// followers would otherwise miss heartbeats and elect another node. Lasts until [`allow_elections`].
 pub(super) async fn pinned_leader(nodes: &[RunningNode]) -> Node {
-    for id in nodes[0].partitions.keys() {
-        let replicas: Vec<_> = nodes.iter().map(|node| &node.partitions[id]).collect();
+    for id in nodes[0].partitions.values().map(Partition::id) {
+        let replicas: Vec<_> = nodes.iter().map(|node| node.partition(id).unwrap()).collect();
         let pinning = async {
             while !try_pin(&replicas).await {
                 tokio::time::sleep(Duration::from_millis(20)).await;
@@ -324,7 +324,7 @@ pub(super) async fn take_snapshot(node: &Node) {
 /// Purges the log up to the older snapshot, as the maintenance worker does.
 pub(super) async fn purge_log(node: &Node) {
     let partition = data_partition(node);
-    let upto = node.snapshots[&partition.id()].purge_limit().unwrap().expect("two snapshots");
+    let upto = partition.snapshots().purge_limit().unwrap().expect("two snapshots");
     partition.raft().trigger().purge_log(upto).await.unwrap();
     let purged = || node.wal.purged(partition.id().0).map(|(index, _)| index);
     wait_for("the log is purged", || purged() == Some(upto)).await;

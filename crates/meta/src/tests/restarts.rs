@@ -108,7 +108,8 @@ async fn a_state_store_behind_its_own_snapshot_catches_up_from_the_log() {
 async fn a_snapshot_received_before_a_crash_and_not_installed_is_installed_at_the_start() {
     let (cluster, mut nodes, lagging) = with_lagging_follower().await;
     let leader_node = leader(&nodes).await;
-    let (_, newest) = leader_node.snapshots[&PartitionId(1)].newest().unwrap().unwrap();
+    let (_, newest) =
+        leader_node.partition(PartitionId(1)).unwrap().snapshots().newest().unwrap().unwrap();
     let to = cluster.path(lagging).join("snapshots/p1").join(newest.path().file_name().unwrap());
     std::fs::copy(newest.path(), to).unwrap();
 

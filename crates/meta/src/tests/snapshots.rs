@@ -87,7 +87,7 @@ async fn a_leader_whose_snapshots_are_damaged_makes_a_new_one_for_a_replica_that
     wait_for("the log is purged up to the received snapshot", || restarted.wal.purged(1).is_some())
         .await;
     assert_eq!(
-        leader_node.snapshots[&PartitionId(1)].purge_limit().unwrap(),
+        leader_node.partition(PartitionId(1)).unwrap().snapshots().purge_limit().unwrap(),
         None,
         "only one snapshot is intact"
     );
@@ -109,7 +109,8 @@ async fn a_snapshot_older_than_the_purge_point_is_replaced() {
         take_snapshot(&node).await;
     }
     // As after receiving a snapshot, the log is purged up to the newest one.
-    let (meta, file) = node.snapshots[&PartitionId(1)].newest().unwrap().unwrap();
+    let (meta, file) =
+        node.partition(PartitionId(1)).unwrap().snapshots().newest().unwrap().unwrap();
     let newest = meta.last_log_id.unwrap().index;
     data_partition(&node).raft().trigger().purge_log(newest).await.unwrap();
     let purged = || node.wal.purged(1).map(|(index, _)| index);
@@ -135,7 +136,7 @@ async fn truncated_snapshots_are_rejected_and_removed() {
     let node = leader(&nodes).await;
     create_accounts(&node, 0..20).await;
     take_snapshot(&node).await;
-    let snapshots = &node.snapshots[&PartitionId(1)];
+    let snapshots = node.partition(PartitionId(1)).unwrap().snapshots();
     let (meta, file) = snapshots.newest().unwrap().unwrap();
     let metrics = data_partition(&node).metrics();
     let bytes = std::fs::read(file.path()).unwrap();
@@ -143,6 +144,7 @@ async fn truncated_snapshots_are_rejected_and_removed() {
     let part = |header, data| proto::v1::SnapshotPart {
         partition: 1,
         target: metrics.id,
+        incarnation: 0,
         header,
         data,
         sender: Some(sender),
@@ -190,7 +192,7 @@ async fn two_snapshots_can_be_received_concurrently() {
     let node = leader(&nodes).await;
     create_accounts(&node, 0..20).await;
     take_snapshot(&node).await;
-    let snapshots = &node.snapshots[&PartitionId(1)];
+    let snapshots = node.partition(PartitionId(1)).unwrap().snapshots();
     let (meta, file) = snapshots.newest().unwrap().unwrap();
     let bytes: bytes::Bytes = std::fs::read(file.path()).unwrap().into();
     let (one, other) = (snapshots.receive().unwrap(), snapshots.receive().unwrap());
@@ -269,7 +271,8 @@ async fn an_idle_partition_purges_its_whole_log_and_survives_losing_state_and_a_
         .await;
     reclaim_space(&node, &data_partition(&node)).await.unwrap();
     wait_for("an empty log", || node.wal.bounds(1).is_none()).await;
-    let (_, newest) = node.snapshots[&PartitionId(1)].newest().unwrap().unwrap();
+    let (_, newest) =
+        node.partition(PartitionId(1)).unwrap().snapshots().newest().unwrap().unwrap();
     drop(node);
     close_all(nodes).await;
 

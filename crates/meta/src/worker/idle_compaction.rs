@@ -80,7 +80,7 @@ fn is_worth_compacting(node: &Node, partition: &Partition) -> bool {
 
 /// Compacts the state store, and purges the log up to a new snapshot, of which two copies are kept.
 pub(crate) async fn reclaim_space(node: &Node, partition: &Partition) -> io::Result<()> {
-    let Some(snapshots) = node.snapshots.get(&partition.id()).cloned() else { return Ok(()) };
+    let snapshots = partition.snapshots().clone();
     let (disk, store) = (&*node.seams.disk, partition.store().clone());
     // New tables, the snapshot and its copy exist beside the old ones for a moment.
     let needed = node.config.reserve_bytes.saturating_add(4 * store.size());

@@ -10,13 +10,15 @@ use std::time::Duration;
 /// Interval between measurements of free space.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// State stores are synced, and snapshots considered, once in this many checks. After a crash, the log of that period
-/// is replayed.
-const CHECKS_PER_ROUND: u32 = 10;
+/// State stores are synced, and snapshots considered, once in this many of [`crate::Config::step_interval`]. After a
+/// crash, the log of that period is replayed.
+const STEPS_PER_ROUND: u32 = 10;
 
 pub async fn run(node: Node) {
     let mut synced = 0;
     let is_new = node.is_bootstrapping();
+    let round = node.config.step_interval * STEPS_PER_ROUND;
+    let checks_per_round = (round.as_millis() / CHECK_INTERVAL.as_millis()).max(1) as u32;
     for check in 0u32.. {
         node.pause(CHECK_INTERVAL).await;
         let log_index_sum = node.log_index_sum();
@@ -35,7 +37,7 @@ pub async fn run(node: Node) {
         }
         // The first round comes soon after the start. So a process that crashes repeatedly still purges its log, and
         // replays less at each start.
-        if check.is_multiple_of(CHECKS_PER_ROUND) {
+        if check.is_multiple_of(checks_per_round) {
             synced = log_index_sum;
             // The first sync creates the stores' files, which would compete with the first start for the disk.
             let is_starting = is_new && check == 0;
@@ -114,9 +116,9 @@ pub(super) async fn take_snapshot(node: &Node, partition: &Partition) -> bool {
 /// Purges the log up to the older of the two snapshots.
 pub(super) async fn purge_log(node: &Node, partition: &Partition) {
     let id = partition.id();
-    let purge_limit = match node.snapshots.get(&id).map(|dir| dir.purge_limit()) {
-        Some(Ok(Some(purge_limit))) => purge_limit,
-        Some(Err(error)) => {
+    let purge_limit = match partition.snapshots().purge_limit() {
+        Ok(Some(purge_limit)) => purge_limit,
+        Err(error) if !partition.is_closed() => {
             tracing::warn!(partition = %id, %error, "cannot list the snapshots");
             return;
         }

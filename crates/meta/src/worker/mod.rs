@@ -33,9 +33,9 @@ mod suspects;
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    node::{Node, foreign, watchdog},
+    node::{Node, foreign, packer::PartitionHandle, replicas::tasks::ReplicaTasks, watchdog},
 };
-use model::{Error, PartitionId, Passes, Worker, WorkerId, level};
+use model::{Error, Passes, Worker, WorkerId, level};
 use state::{AdvanceWorker, Command};
 use std::{future::Future, time::Duration};
 use tokio::task::JoinSet;
@@ -98,7 +98,7 @@ impl Node {
     /// Runs the workers until `shutdown` is ready.
     pub async fn run(&self, shutdown: impl Future<Output = ()>) {
         let mut tasks = self.start_workers();
-        shutdown.await;
+        ReplicaTasks::new(self.clone(), Self::start_data_workers).run(shutdown).await;
         tasks.shutdown().await;
     }
 
@@ -128,31 +128,25 @@ impl Node {
         });
         workers.spawn_on_leader(Worker::Members, self.directory(), members::GoalWorker::new);
         workers.spawn_on_leader(Worker::Members, self.directory(), members::PartitionMover::new);
-        for partition in self.partitions.values() {
-            workers.spawn_on_leader(Worker::Outbox, partition, outbox::OutboxWorker::new);
-            workers.spawn_on_leader(Worker::Deletions, partition, |leader| {
-                deletion::DeletionWorker { leader }
-            });
-            workers.spawn_on_leader(Worker::Members, partition, members::GroupWorker::new);
-            if partition.id() != PartitionId::DIRECTORY {
-                workers.spawn_on_leader(Worker::Expiry, partition, expiry::ExpiryWorker::new);
-                workers.spawn_on_leader(Worker::Parts, partition, parts::PartsWorker::new);
-                workers.spawn_on_leader(Worker::Repair, partition, repair::RepairWorker::new);
-                workers.spawn_on_leader(Worker::Moves, partition, moves::MoveWorker::new);
-                workers.spawn_on_leader(Worker::Census, partition, census::CensusWorker::new);
-                workers.spawn_on_leader(
-                    Worker::Comparison,
-                    partition,
-                    reconcile::ReconcileWorker::new,
-                );
-                workers.spawn_examination(partition);
-                workers.spawn_restart_check(partition);
-                workers.spawn_on_leader(Worker::Scrub, partition, |leader| damage::DamageWorker {
-                    leader,
-                });
-                workers.spawn_on_leader(Worker::Recovery, partition, recovery::RecoveryWorker::new);
-            }
-        }
+        workers.spawn_group_workers(self.directory());
+        workers.tasks
+    }
+
+    #[inline(never)]
+    fn start_data_workers(handle: PartitionHandle) -> JoinSet<()> {
+        let mut workers = WorkerTasks { node: handle.node, tasks: JoinSet::new() };
+        let partition = &handle.partition;
+        workers.spawn_group_workers(partition);
+        workers.spawn_on_leader(Worker::Expiry, partition, expiry::ExpiryWorker::new);
+        workers.spawn_on_leader(Worker::Parts, partition, parts::PartsWorker::new);
+        workers.spawn_on_leader(Worker::Repair, partition, repair::RepairWorker::new);
+        workers.spawn_on_leader(Worker::Moves, partition, moves::MoveWorker::new);
+        workers.spawn_on_leader(Worker::Census, partition, census::CensusWorker::new);
+        workers.spawn_on_leader(Worker::Comparison, partition, reconcile::ReconcileWorker::new);
+        workers.spawn_examination(partition);
+        workers.spawn_restart_check(partition);
+        workers.spawn_on_leader(Worker::Scrub, partition, |leader| damage::DamageWorker { leader });
+        workers.spawn_on_leader(Worker::Recovery, partition, recovery::RecoveryWorker::new);
         workers.tasks
     }
 
@@ -167,7 +161,7 @@ impl Node {
         let meter = self.workers.register(worker);
         let is_paused = || self.registry.settings().pause_by_id(worker, self.time()).is_some();
         let new = || PacedTask { task: new(), node: self.clone(), had_work: true };
-        work::run(worker, meter, || is_active() && !is_paused(), new).await;
+        work::run(worker, WorkMeter::clone(&meter), || is_active() && !is_paused(), new).await;
     }
 }
 
@@ -210,6 +204,15 @@ struct WorkerTasks {
 }
 
 impl WorkerTasks {
+    /// The workers that the directory and the data partitions have in common.
+    fn spawn_group_workers(&mut self, partition: &Partition) {
+        self.spawn_on_leader(Worker::Outbox, partition, outbox::OutboxWorker::new);
+        self.spawn_on_leader(Worker::Deletions, partition, |leader| deletion::DeletionWorker {
+            leader,
+        });
+        self.spawn_on_leader(Worker::Members, partition, members::GroupWorker::new);
+    }
+
     fn spawn_on_leader<W: BackgroundTask + 'static>(
         &mut self,
         worker: Worker,

@@ -1,13 +1,18 @@
 //! One partition's log, kept in the log shared by the process.
 
 use super::{CommandBatch, EncodedEntry, Entry, LogId, TypeConfig, Vote};
-use crate::peers::window::MAX_ENTRIES_BYTES;
+use crate::{
+    LogEvent, TestHooks,
+    peers::window::MAX_ENTRIES_BYTES,
+    storage::fence::{DISCARDED, StorageFence},
+};
 use bytes::Bytes;
+use model::PartitionId;
 use openraft::{
     EntryPayload, LogState, RaftLogReader,
     storage::{IOFlushed, RaftLogStorage},
 };
-use std::{fmt::Debug, io, ops::Bound, ops::RangeBounds};
+use std::{fmt::Debug, io, ops::Bound, ops::RangeBounds, sync::Arc};
 use wal::Wal;
 
 /// The register of the shared log that holds a partition's vote.
@@ -23,12 +28,71 @@ pub struct LogStore {
     node: u64,
     group: u32,
     wal: Wal,
+    incarnation: u64,
+    fence: Arc<StorageFence>,
+    hooks: TestHooks,
 }
 
 impl LogStore {
     /// The log of the replica of partition `group` on `node`.
     pub fn new(node: u64, group: u32, wal: Wal) -> Self {
-        Self { node, group, wal }
+        Self {
+            node,
+            group,
+            wal,
+            incarnation: 0,
+            fence: Arc::default(),
+            hooks: TestHooks::default(),
+        }
+    }
+
+    pub fn with_incarnation(self, incarnation: u64) -> Self {
+        Self { incarnation, ..self }
+    }
+
+    pub fn with_hooks(self, hooks: TestHooks) -> Self {
+        Self { hooks, ..self }
+    }
+
+    pub fn incarnation(&self) -> u64 {
+        self.incarnation
+    }
+
+    /// The fence that ends the reads of this handle and of its clones.
+    pub fn fence(&self) -> Arc<StorageFence> {
+        self.fence.clone()
+    }
+
+    /// Tells the simulation's checkers what is on disk.
+    pub fn report(&self, event: LogEvent) {
+        if let Some(on_log) = &self.hooks.on_log {
+            on_log(PartitionId(self.group), event);
+        }
+    }
+
+    pub fn report_opened(&self) -> Result<(), io::Error> {
+        let vote = self.vote()?.map(|vote| (vote.leader_id.term, vote.leader_id.node_id));
+        self.report(LogEvent::Opened {
+            incarnation: self.incarnation,
+            vote,
+            last: self.last_index(),
+        });
+        Ok(())
+    }
+
+    fn vote(&self) -> Result<Option<Vote>, io::Error> {
+        self.wal.get(self.group, VOTE).map(|bytes| decode(&bytes)).transpose()
+    }
+
+    pub fn encoded_vote(&self) -> Option<Vec<u8>> {
+        self.wal.get(self.group, VOTE).map(Vec::from)
+    }
+
+    /// Saves the [`Self::encoded_vote`] of an earlier incarnation, but does not follow that vote's leader.
+    pub async fn inherit_vote(&self, encoded: &[u8]) -> Result<(), io::Error> {
+        let mut vote: Vote = decode(encoded)?;
+        vote.committed = false;
+        self.wal.put(self.group, VOTE, encode(&vote)?).await.map_err(io::Error::other)
     }
 
     pub fn node(&self) -> u64 {
@@ -53,10 +117,22 @@ impl LogStore {
 
     /// Removes the entries from an index on.
     pub async fn truncate_from(&self, index: u64) -> Result<(), io::Error> {
-        self.wal.truncate(self.group, index).await.map_err(io::Error::other)
+        self.wal.truncate(self.group, index).await.map_err(io::Error::other)?;
+        self.report(LogEvent::Truncated(index));
+        Ok(())
     }
 
+    /// A task that outlives its replica must not send or apply the entries of the next incarnation.
     async fn read(
+        &self,
+        range: impl RangeBounds<u64>,
+        max_bytes: usize,
+    ) -> Result<Vec<Entry>, io::Error> {
+        let entries = self.read_unfenced(range, max_bytes).await;
+        if self.fence.is_closed() { Err(io::Error::other(DISCARDED)) } else { entries }
+    }
+
+    async fn read_unfenced(
         &self,
         range: impl RangeBounds<u64>,
         max_bytes: usize,
@@ -120,8 +196,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        let vote = self.wal.get(self.group, VOTE).map(|bytes| decode(&bytes)).transpose()?;
-        Ok(vote.map(|vote| without_leadership(vote, self.node)))
+        Ok(self.vote()?.map(|vote| without_leadership(vote, self.node)))
     }
 
     async fn limited_get_log_entries(
@@ -155,7 +230,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.wal.put(self.group, VOTE, encode(vote)?).await.map_err(io::Error::other)
+        self.wal.put(self.group, VOTE, encode(vote)?).await.map_err(io::Error::other)?;
+        self.report(LogEvent::Voted(vote.leader_id.term, vote.leader_id.node_id));
+        Ok(())
     }
 
     /// Needs no sync of its own. If a crash loses the value, the next leader reports what is committed.
@@ -189,8 +266,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .into_iter()
             .map(|entry| Ok(wal::LogEntry { index: entry.log_id.index, payload: encode(&entry)? }))
             .collect::<Result<Vec<_>, io::Error>>()?;
+        let last = entries.last().map(|entry| entry.index);
         // Openraft may apply an entry as soon as this returns, and the state store must never be ahead of the synced log.
         self.wal.append_synced(self.group, entries).await.map_err(io::Error::other)?;
+        if let Some(last) = last {
+            self.report(LogEvent::Synced(last));
+        }
         callback.io_completed(Ok(()));
         Ok(())
     }

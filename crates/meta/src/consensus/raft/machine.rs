@@ -5,10 +5,13 @@ use super::{
     BatchReplies, Entry, LogId, LogStore, Membership, Snapshot, SnapshotDir, SnapshotFile,
     TypeConfig,
     changed_keys::ChangedKeys,
-    sequence,
+    names_replica, sequence,
     snapshot::{self, IncrementalSource, Meta, SnapshotFormat},
 };
-use crate::storage::applied_state::AppliedState;
+use crate::{
+    LogEvent,
+    storage::{applied_state::AppliedState, replica_record::snapshot_dir},
+};
 use disk::Disk;
 use futures::{Stream, TryStreamExt};
 use kvstore::{Change, Pairs, Store, SyncNeed};
@@ -18,13 +21,21 @@ use openraft::{
     storage::{EntryResponder, RaftStateMachine},
 };
 use parking_lot::Mutex;
-use std::{io, ops::Bound::Unbounded, sync::Arc};
-use tokio::{sync::watch, task::JoinHandle};
+use std::{
+    io,
+    ops::Bound::Unbounded,
+    path::Path,
+    sync::{Arc, atomic::Ordering},
+};
+use tokio::{sync::watch, task::JoinHandle, time::Instant};
 
 /// Key of the last applied log id. Keys that begin with a zero byte belong to this Raft driver, not to [`state`].
 const APPLIED_KEY: &[u8] = &[0, 1];
 /// Key of the last applied membership.
 const MEMBERSHIP_KEY: &[u8] = &[0, 2];
+
+/// One in this many entries is timed. A prime, so that the sample does not follow a regular load.
+const TIMED_ENTRIES: u64 = 17;
 
 /// One partition's state machine.
 pub struct StateMachine {
@@ -95,17 +106,18 @@ impl StateMachine {
         // Entries are synced to the log before they are applied. The exception is a snapshot received
         // from another member, which the log does not reflect yet.
         let is_from_snapshot =
-            state_machine.membership.voter_ids().any(|id| id != state_machine.log.node())
-                && state_machine.snapshots.newest_index()? >= applied;
+            state_machine.has_other_voter() && state_machine.snapshots.newest_index()? >= applied;
         if applied > end && !is_from_snapshot {
             let number = |index: Option<u64>| index.map_or("none".to_owned(), |i| i.to_string());
             let (applied, end) = (number(applied), number(end));
+            let dir = snapshot_dir(Path::new(""), partition, state_machine.log.incarnation());
             let (source_name, paths_to_remove) = match is_behind_purge {
                 true => (
                     "newest snapshot",
                     format!(
                         "`state` and the `.snapshot` file with the highest number in \
-                         `snapshots/p{partition}` (both, if two have that number)"
+                         `{}` (both, if two have that number)",
+                        dir.display()
                     ),
                 ),
                 false => ("state", "`state`".to_owned()),
@@ -123,6 +135,13 @@ impl StateMachine {
             ));
         }
         Ok(state_machine)
+    }
+
+    /// Whether the applied membership has a voter on another node, or an earlier incarnation on this one.
+    fn has_other_voter(&self) -> bool {
+        let node = self.log.node();
+        let is_member = names_replica(&self.membership, node, self.log.incarnation());
+        self.membership.voter_ids().any(|id| id != node || !is_member)
     }
 
     fn rebuild(&mut self, purged: Option<u64>) -> io::Result<()> {
@@ -378,9 +397,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let log_id = entry.log_id;
+            let started = log_id.index.is_multiple_of(TIMED_ENTRIES).then(Instant::now);
             let replies = self.apply_entry(entry).inspect_err(|error| {
                 tracing::error!(partition = %self.partition, %log_id, %error, "cannot apply a log entry");
             })?;
+            if let Some(started) = started {
+                let micros = started.elapsed().as_micros() as u64 * TIMED_ENTRIES;
+                self.applied_state.apply_micros.fetch_add(micros, Ordering::Relaxed);
+            }
             self.changed.send_replace(log_id.index);
             if let Some(responder) = responder {
                 responder.send(replies);
@@ -413,6 +437,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     /// The file was verified and stored before it was passed to openraft.
     async fn install_snapshot(&mut self, meta: &Meta, file: SnapshotFile) -> io::Result<()> {
+        if let Some(last) = meta.last_log_id {
+            self.log.report(LogEvent::Synced(last.index));
+        }
         let (store, last) = (self.store.clone(), (meta.last_log_id, meta.last_membership.clone()));
         let restored = disk::offload(&*self.disk, move || {
             snapshot::restore(&file, &*store, raft_records(last.0, &last.1)?)

@@ -4,6 +4,7 @@
 mod changed_keys;
 mod log;
 mod machine;
+mod member;
 mod network;
 mod pipeline;
 mod restore;
@@ -13,6 +14,7 @@ pub mod wire;
 
 pub use log::LogStore;
 pub use machine::{StateMachine, applied_sequence};
+pub use member::{address_of, incarnation_of, names_replica, raft_node};
 pub use network::{NetworkFactory, SNAPSHOT_DEADLINE};
 pub use pipeline::await_previous_entries;
 pub use restore::create_group;

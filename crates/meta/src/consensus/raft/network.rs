@@ -1,7 +1,7 @@
 //! Sends Raft messages to other nodes, over the `Peer` service.
 
 use super::{
-    Snapshot, SnapshotFile, TypeConfig, Vote, encode,
+    Snapshot, SnapshotFile, TypeConfig, Vote, address_of, encode, incarnation_of,
     pipeline::Pipeline,
     wire::{self, AppendResponse},
 };
@@ -48,6 +48,8 @@ type Rpc<T> = Result<T, RPCError<TypeConfig>>;
 #[derive(Clone)]
 pub struct NetworkFactory {
     partition: PartitionId,
+    /// The incarnation of the sending replica.
+    incarnation: u64,
     peers: Arc<PeerConnections>,
     admission: Arc<AdmissionState>,
 }
@@ -56,10 +58,11 @@ impl NetworkFactory {
     /// Sends the messages of `partition` through `peers`, once this node is admitted.
     pub fn new(
         partition: PartitionId,
+        incarnation: u64,
         peers: Arc<PeerConnections>,
         admission: Arc<AdmissionState>,
     ) -> Self {
-        Self { partition, peers, admission }
+        Self { partition, incarnation, peers, admission }
     }
 }
 
@@ -70,8 +73,10 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
         RaftConnection {
             partition: self.partition,
             target,
-            address: node.addr.clone(),
-            window: self.peers.window(&node.addr),
+            incarnation: incarnation_of(node),
+            is_in_other_set: incarnation_of(node) != self.incarnation,
+            address: address_of(node).to_owned(),
+            window: self.peers.window(address_of(node)),
             peers: self.peers.clone(),
             admission: self.admission.clone(),
         }
@@ -82,6 +87,9 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
 pub struct RaftConnection {
     partition: PartitionId,
     target: u64,
+    /// The only incarnation on the target that accepts the messages.
+    incarnation: u64,
+    is_in_other_set: bool,
     address: String,
     window: Arc<SendWindow>,
     peers: Arc<PeerConnections>,
@@ -94,6 +102,7 @@ impl RaftConnection {
         v1::RaftMessage {
             partition: self.partition.0,
             target: self.target,
+            incarnation: self.incarnation,
             payload,
             sender,
             pipelined: false,
@@ -263,12 +272,14 @@ impl RaftConnection {
         let first = v1::SnapshotPart {
             partition: self.partition.0,
             target: self.target,
+            incarnation: self.incarnation,
             header,
             data: Bytes::new(),
             sender: Some(self.admission.sender()),
         };
         let file = snapshot.snapshot.clone();
-        let mut reading = std::pin::pin!(send_parts(first, snapshot.snapshot, send));
+        let limit = self.is_in_other_set.then_some(&*self.peers);
+        let mut reading = std::pin::pin!(send_parts(first, snapshot.snapshot, send, limit));
         let mut peer = self.peer().map_err(failed)?;
         let mut request = tonic::Request::new(tokio_stream::wrappers::ReceiverStream::new(receive));
         request.set_timeout(SNAPSHOT_DEADLINE);
@@ -292,11 +303,12 @@ impl RaftConnection {
     }
 }
 
-/// Sends `first`, and then the snapshot file in parts. Returns whether all of it was sent.
+/// Sends `first`, and then the snapshot file in parts, at the copy rate of `limit`. Returns whether all of it was sent.
 async fn send_parts(
     first: v1::SnapshotPart,
     file: SnapshotFile,
     sender: tokio::sync::mpsc::Sender<v1::SnapshotPart>,
+    limit: Option<&PeerConnections>,
 ) -> bool {
     let (partition, target) = (first.partition, first.target);
     let mut part = first;
@@ -305,6 +317,9 @@ async fn send_parts(
         match file.read(offset, PART_BYTES).await {
             Ok(data) if data.is_empty() => return true,
             Ok(data) => {
+                if let Some(peers) = limit {
+                    peers.pace_copy(data.len() as u64).await;
+                }
                 offset += data.len() as u64;
                 part = v1::SnapshotPart { partition, target, data, ..Default::default() };
             }

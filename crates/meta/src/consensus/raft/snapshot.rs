@@ -166,6 +166,21 @@ impl SnapshotDir {
         Ok(Self { disk, dir, temporaries, write_lock, rename_lock, verified })
     }
 
+    /// Removes the snapshot directory of a discarded replica.
+    pub fn remove(disk: &dyn Disk, dir: &std::path::Path) -> io::Result<()> {
+        for entry in own_files(disk, dir)? {
+            // A task of the replica may just have removed its temporary file.
+            if let Err(error) = disk.remove_file(&dir.join(entry.name))
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                return Err(error);
+            }
+        }
+        // The directory stays if another program has files in it.
+        let _ = disk.remove_dir(dir);
+        Ok(())
+    }
+
     /// Names of the complete snapshots, oldest first: they carry the log index in fixed width. Of snapshots that share
     /// a base, as a crash may leave them, only the newest counts.
     fn names(&self) -> io::Result<Vec<String>> {

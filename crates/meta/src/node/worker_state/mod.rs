@@ -26,7 +26,7 @@ use progress::RepairProgress;
 use scheduler::RepairScheduler;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, atomic::AtomicU32},
+    sync::{Arc, Weak, atomic::AtomicU32},
 };
 use suspects::SuspectVolumes;
 use target_load::TargetLoad;
@@ -38,7 +38,7 @@ type RateLimiterKey = (WorkerId, Option<VolumeId>);
 /// The shared state of a node's workers.
 #[derive(Default)]
 pub(crate) struct WorkerState {
-    meters: Mutex<BTreeMap<WorkerId, Vec<WorkMeter>>>,
+    meters: Mutex<BTreeMap<WorkerId, Vec<Weak<WorkMeter>>>>,
     rate_limiters: Mutex<BTreeMap<RateLimiterKey, Arc<RateLimiter>>>,
     pub(crate) census: CensusState,
     reencoding: Mutex<BTreeMap<PartitionId, ReencodeStatus>>,
@@ -56,11 +56,21 @@ pub(crate) struct WorkerState {
 }
 
 impl WorkerState {
-    /// Registers another task of a worker, and returns its meter.
-    pub(crate) fn register(&self, worker: WorkerId) -> WorkMeter {
-        let meter = WorkMeter::default();
-        self.meters.lock().entry(worker).or_default().push(meter.clone());
+    /// Registers another task of a worker, and returns its meter. The task is reported until it drops the meter.
+    pub(crate) fn register(&self, worker: WorkerId) -> Arc<WorkMeter> {
+        let meter = Arc::new(WorkMeter::default());
+        let mut all_meters = self.meters.lock();
+        let meters = all_meters.entry(worker).or_default();
+        meters.retain(|meter| meter.strong_count() > 0);
+        meters.push(Arc::downgrade(&meter));
         meter
+    }
+
+    pub(crate) fn forget_partition(&self, partition: PartitionId) {
+        self.census.edit(partition, |census| census.last = None);
+        self.reencoding.lock().remove(&partition);
+        self.damage_reports.take_pending(partition);
+        self.suspects.cache.lock().records.remove(&partition);
     }
 
     /// The rate limiter of a worker, for one volume or for the whole node.
@@ -74,7 +84,7 @@ impl WorkerState {
 
     /// One report per [`model::Worker`].
     pub(crate) fn reports(&self) -> Vec<WorkerReport> {
-        let report = |(worker, meters): (&WorkerId, &Vec<WorkMeter>)| {
+        let report = |(worker, meters): (&WorkerId, &Vec<Weak<WorkMeter>>)| {
             let MeterReading { busy, per_second, error } = sum_readings(meters);
             Some(WorkerReport {
                 worker: worker.released()?,
@@ -104,8 +114,9 @@ impl WorkerState {
 }
 
 /// The state of a worker, summed over its tasks.
-fn sum_readings(meters: &[WorkMeter]) -> MeterReading {
-    let readings: Vec<_> = meters.iter().map(WorkMeter::read).collect();
+fn sum_readings(meters: &[Weak<WorkMeter>]) -> MeterReading {
+    let readings: Vec<_> =
+        meters.iter().filter_map(Weak::upgrade).map(|meter| meter.read()).collect();
     MeterReading {
         busy: readings.iter().any(|reading| reading.busy),
         per_second: readings.iter().map(|reading| reading.per_second).sum(),
@@ -149,6 +160,10 @@ impl RepairState {
             target_load,
             progress,
         }
+    }
+
+    pub(crate) fn forget_partition(&self, partition: PartitionId) {
+        self.progress.lock().remove(&partition);
     }
 
     /// The progress of a partition.

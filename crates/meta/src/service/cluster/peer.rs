@@ -1,6 +1,7 @@
 //! The calls that other metadata nodes make to this one.
 
 use crate::{
+    PlantedFault,
     consensus::{
         partition::Partition,
         raft::{
@@ -66,21 +67,28 @@ impl Services {
         }
     }
 
-    fn replica(&self, partition: u32, target: u64) -> Result<&Partition, Error> {
+    /// The replica that the sender's membership names. No other incarnation may respond in its place: an empty log would
+    /// grant any vote, and a former member could then lead a second group.
+    fn replica(&self, partition: u32, target: u64, incarnation: u64) -> Result<&Partition, Error> {
         if !self.node.admission.is_admitted() {
             return Err(Error::unavailable(format!(
                 "node {} is waiting for its peers to admit it",
                 self.node.id()
             )));
         }
-        let partition = self.node.partition(PartitionId(partition))?;
-        if !partition.is_on_node(target) {
+        if target != self.node.id().0 {
             return Err(Error::invalid(format!(
                 "the message is for node {target}, but this is node {}",
                 self.node.id()
             )));
         }
-        Ok(partition)
+        let accepts_any = matches!(self.node.config.hooks.fault, Some(PlantedFault::NoFence));
+        match self.node.partitions.get(&PartitionId(partition)) {
+            Some(replica) if replica.incarnation() == incarnation || accepts_any => Ok(replica),
+            _ => Err(Error::unavailable(format!(
+                "node {target} does not hold incarnation {incarnation} of partition {partition}"
+            ))),
+        }
     }
 
     /// Decodes an openraft message, passes it to the replica, and encodes the response.
@@ -90,7 +98,9 @@ impl Services {
         decode: fn(&[u8]) -> postcard::Result<Q>,
         call: impl AsyncFnOnce(Partition, Q) -> Result<A, E>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
-        let replica = self.replica(message.partition, message.target).map_err(error_status)?;
+        let replica = self
+            .replica(message.partition, message.target, message.incarnation)
+            .map_err(error_status)?;
         let admission = &self.node.admission;
         admission.accept_sender(message.sender.as_ref()).map_err(error_status)?;
         let request = decode(&message.payload).map_err(|_| {
@@ -288,7 +298,8 @@ impl v1::peer_server::Peer for Services {
         request: Request<v1::RaftMessage>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let transfer = async |replica: Partition, request: TransferLeaderRequest<TypeConfig>| {
-            if replica.is_on_node(*request.to_node_id()) && replica.is_yielding() {
+            let may_lead = replica.may_campaign() && !replica.is_yielding();
+            if replica.is_on_node(*request.to_node_id()) && !may_lead {
                 return Err("this node cannot lead now".to_owned());
             }
             replica.raft().handle_transfer_leader(request).await.map_err(|fatal| fatal.to_string())
@@ -303,15 +314,18 @@ impl v1::peer_server::Peer for Services {
         let mut parts = request.into_inner();
         let missing_error = || error_status(Error::invalid("the snapshot has no header"));
         let first = next_part(&mut parts).await?.ok_or_else(missing_error)?;
-        let replica = self.replica(first.partition, first.target).map_err(error_status)?;
+        let replica =
+            self.replica(first.partition, first.target, first.incarnation).map_err(error_status)?;
         self.node.admission.accept_sender(first.sender.as_ref()).map_err(error_status)?;
         let (vote, meta): (Vote, _) =
             postcard::from_bytes(&first.header).map_err(|_| missing_error())?;
         let failed = |e: std::io::Error| error_status(Error::unavailable(e.to_string()));
-        let snapshots = &self.node.snapshots[&replica.id()];
+        let snapshots = replica.snapshots();
         let file = snapshots.receive().map_err(failed)?;
         let mut offset = 0;
         while let Some(part) = next_part(&mut parts).await? {
+            // A cancelled move ends the transfer.
+            self.replica(first.partition, first.target, first.incarnation).map_err(error_status)?;
             self.node.space.check_growth().await.map_err(error_status)?;
             let len = part.data.len() as u64;
             if len == 0 || len > MAX_PART_BYTES {
@@ -321,6 +335,7 @@ impl v1::peer_server::Peer for Services {
             }
             file.write(offset, part.data).await.map_err(failed)?;
             offset += len;
+            replica.set_received_bytes(offset);
         }
         // The file must be complete, verified and durable before openraft sees it. Openraft
         // stops the replica if the snapshot cannot be installed.
@@ -330,6 +345,7 @@ impl v1::peer_server::Peer for Services {
         Ok(Response::new(v1::RaftMessage {
             partition: first.partition,
             target: first.target,
+            incarnation: first.incarnation,
             payload: encode(installed)?,
             pipelined: false,
             sender: Some(self.node.admission.sender()),

@@ -105,7 +105,7 @@ async fn elect_if_leader_is_gone(node: &Node, partition: &Partition) {
     let is_gone = is_removed
         || matches!(timeout(PROBE_TIMEOUT, node.read_index_of_leader(partition)).await, Ok(Err(_)));
     if is_gone && overdue_leader(node, partition) == Some(leader) {
-        // This fails only if the replica has stopped, which stops the node.
+        // This fails only if the replica has stopped.
         let _ = partition.raft().trigger().elect(true).await;
     }
 }
@@ -120,7 +120,8 @@ fn overdue_leader(node: &Node, partition: &Partition) -> Option<u64> {
         .into_iter()
         .filter(|id| *id != leader)
         .position(|id| partition.is_on_node(id))?;
-    let may_lead = node.admission.is_admitted() && !partition.is_yielding();
+    let may_lead =
+        node.admission.is_admitted() && !partition.is_yielding() && partition.may_campaign();
     (may_lead
         && partition.leader_silence() > LEASE + CHECK_INTERVAL + ELECTION_STAGGER * turn as u32)
         .then_some(leader)

@@ -1,0 +1,105 @@
+//! Cuts a discarded replica off from its store and its log.
+//!
+//! Openraft's shutdown joins only its core. The state machine, snapshot tasks and request handlers outlive it. They
+//! must not change the next incarnation's store, or take a cleared store for an empty partition.
+
+use kvstore::{Change, Error, Pairs, Read, Store, SyncNeed};
+use parking_lot::Mutex;
+use std::{
+    ops::Bound,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+/// Why a read or write fails behind a closed fence.
+pub const DISCARDED: &str = "the partition has moved to other metadata nodes";
+
+/// One replica's permission to use its storage.
+#[derive(Default)]
+pub struct StorageFence {
+    is_closed: AtomicBool,
+    /// Held during each change of the store.
+    write_lock: Mutex<()>,
+}
+
+impl StorageFence {
+    /// Blocks until a running write has ended.
+    pub fn close(&self) {
+        self.is_closed.store(true, Ordering::SeqCst);
+        drop(self.write_lock.lock());
+    }
+
+    /// A reader must ask *after* it has read, or the storage could be cleared in between.
+    pub fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::SeqCst)
+    }
+}
+
+/// A store whose changes and new views fail once the fence is closed.
+pub struct FencedStore {
+    pub store: Arc<dyn Store>,
+    pub fence: Arc<StorageFence>,
+}
+
+impl Store for FencedStore {
+    fn snapshot(&self) -> Box<dyn Read> {
+        let view = self.store.snapshot();
+        if self.fence.is_closed() {
+            return Box::new(FailingView);
+        }
+        view
+    }
+
+    fn scan(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Pairs<'static> {
+        let pairs = self.store.scan(from, to);
+        if self.fence.is_closed() { failing_pairs() } else { pairs }
+    }
+
+    fn write(&self, batch: Vec<Change>) -> Result<(), Error> {
+        let _writing = self.fence.write_lock.lock();
+        if self.fence.is_closed() { Err(discarded("write")) } else { self.store.write(batch) }
+    }
+
+    fn clear(&self) -> Result<(), Error> {
+        let _writing = self.fence.write_lock.lock();
+        if self.fence.is_closed() { Err(discarded("clear")) } else { self.store.clear() }
+    }
+
+    fn sync(&self) -> Result<(), Error> {
+        self.store.sync()
+    }
+
+    fn sync_need(&self) -> SyncNeed {
+        self.store.sync_need()
+    }
+
+    fn compact(&self) -> Result<(), Error> {
+        self.store.compact()
+    }
+
+    fn size(&self) -> u64 {
+        self.store.size()
+    }
+}
+
+struct FailingView;
+
+impl Read for FailingView {
+    fn get(&self, _: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        Err(discarded("read"))
+    }
+
+    fn range<'a>(&'a self, _: Bound<&[u8]>, _: Bound<&[u8]>, _: bool) -> Pairs<'a> {
+        failing_pairs()
+    }
+}
+
+fn failing_pairs() -> Pairs<'static> {
+    Box::new(std::iter::once(Err(discarded("read"))))
+}
+
+fn discarded(action: &'static str) -> Error {
+    Error::Engine { action, source: DISCARDED.into() }
+}
