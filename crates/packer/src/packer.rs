@@ -11,10 +11,14 @@ use client::Client;
 
 use meta::{
     Node,
-    packs::{PackerAttachment, PartitionHandle},
+    packs::{PackerAttachment, PartitionHandle, ReplicaTasks},
 };
 use model::Error;
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    sync::{Arc, PoisonError},
+    time::Duration,
+};
 use tokio::{
     sync::{Mutex, Semaphore},
     task::JoinSet,
@@ -26,13 +30,35 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 pub struct Packer {
     attachment: PackerAttachment,
     handle: PackerHandle,
-    converters: Vec<Converter>,
-    check_interval: Duration,
 }
 
 /// Triggers a packer's work ahead of its schedule.
 #[derive(Clone)]
-pub struct PackerHandle(Vec<Arc<PartitionPacker>>);
+pub struct PackerHandle(Arc<PackerState>);
+
+struct PackerState {
+    node: Node,
+    client: Client,
+    config: Config,
+    permits: Arc<Semaphore>,
+    partitions: std::sync::Mutex<Vec<Arc<PartitionPacker>>>,
+}
+
+impl PackerState {
+    /// The packer of a replica, created at the first call.
+    fn packer_of(&self, handle: PartitionHandle) -> Arc<PartitionPacker> {
+        let mut partitions = self.partitions.lock().unwrap_or_else(PoisonError::into_inner);
+        partitions.retain(|known| !known.handle.is_closed());
+        if let Some(known) = partitions.iter().find(|known| known.handle.id() == handle.id()) {
+            return known.clone();
+        }
+        let blobs = BlobAccess { client: self.client.clone(), partition: handle.clone() };
+        let worker = Mutex::new(PackWorker::new(blobs, self.config.clone(), self.permits.clone()));
+        let packer = Arc::new(PartitionPacker { handle, worker });
+        partitions.push(packer.clone());
+        packer
+    }
+}
 
 struct PartitionPacker {
     handle: PartitionHandle,
@@ -45,26 +71,19 @@ impl Packer {
     #[must_use = "nothing is packed until it runs"]
     pub fn attach(node: &Node, client: Client, config: Config) -> Self {
         let attachment = node.attach(Arc::new(PackService::new(client.clone())));
-        let (config, permits) = (config.bounded(), Arc::new(Semaphore::new(MAX_CONCURRENT_PACKS)));
-        let partition = |partition_handle: PartitionHandle| {
-            let blobs = BlobAccess { client: client.clone(), partition: partition_handle.clone() };
-            let worker = Mutex::new(PackWorker::new(blobs, config.clone(), permits.clone()));
-            Arc::new(PartitionPacker { handle: partition_handle, worker })
-        };
-        let handle = PackerHandle(node.partition_handles().into_iter().map(partition).collect());
-        let limits = Arc::default();
-        let converter = |partition| Converter {
-            blobs: BlobAccess { client: client.clone(), partition },
-            config: config.clone(),
-            limits: Arc::clone(&limits),
-        };
-        let converters = node.partition_handles().into_iter().map(converter).collect();
+        let handle = PackerHandle(Arc::new(PackerState {
+            node: node.clone(),
+            client,
+            config: config.bounded(),
+            permits: Arc::new(Semaphore::new(MAX_CONCURRENT_PACKS)),
+            partitions: Default::default(),
+        }));
         // Publish the counters as zero, or an alert on their increase would miss the first event.
         metrics::counter!("cairn_pack_failures_total").increment(0);
         metrics::counter!("cairn_pack_damaged_contents_total").increment(0);
         metrics::counter!("cairn_reencoded_bytes_total").increment(0);
         metrics::counter!("cairn_reencode_failures_total").increment(0);
-        Self { attachment, handle, converters, check_interval: config.check_interval }
+        Self { attachment, handle }
     }
 
     /// A handle on this packer.
@@ -74,9 +93,7 @@ impl Packer {
 
     /// Packs, compacts and re-encodes until `shutdown` resolves. The next leader packs any remaining inline data.
     pub async fn run(self, shutdown: impl Future<Output = ()>) {
-        let mut tasks = self.handle.start(self.check_interval, self.converters);
-        shutdown.await;
-        tasks.shutdown().await;
+        self.handle.tasks().run(shutdown).await;
         drop(self.attachment);
     }
 }
@@ -84,12 +101,20 @@ impl Packer {
 impl PackerHandle {
     /// Not generic, or the packer would be compiled in the caller's crate.
     #[inline(never)]
-    fn start(self, check_interval: Duration, converters: Vec<Converter>) -> JoinSet<()> {
-        let mut tasks: JoinSet<()> = converters.into_iter().map(reencode::serve).collect();
-        for partition in self.0 {
-            tasks.spawn(partition.serve(check_interval));
-        }
-        tasks
+    fn tasks(&self) -> ReplicaTasks {
+        let state = self.0.clone();
+        let limits = Arc::default();
+        ReplicaTasks::new(self.0.node.clone(), move |handle| {
+            let converter = Converter {
+                blobs: BlobAccess { client: state.client.clone(), partition: handle.clone() },
+                config: state.config.clone(),
+                limits: Arc::clone(&limits),
+            };
+            let mut tasks = JoinSet::new();
+            tasks.spawn(reencode::serve(converter));
+            tasks.spawn(state.packer_of(handle).serve(state.config.check_interval));
+            tasks
+        })
     }
 
     /// Packs all inline objects in the partitions that the node leads.
@@ -114,8 +139,9 @@ impl PackerHandle {
         Ok(())
     }
 
-    fn led_partitions(&self) -> Vec<&Arc<PartitionPacker>> {
-        self.0.iter().filter(|partition| partition.handle.can_pack()).collect()
+    fn led_partitions(&self) -> Vec<Arc<PartitionPacker>> {
+        let led = self.0.node.partition_handles().into_iter().filter(PartitionHandle::can_pack);
+        led.map(|handle| self.0.packer_of(handle)).collect()
     }
 }
 
