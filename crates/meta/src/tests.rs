@@ -13,6 +13,7 @@ mod free_space;
 mod goals;
 mod hangs;
 mod harness;
+mod incarnations;
 mod leaders;
 mod pre_upgrade_copy;
 mod released;
