@@ -224,18 +224,14 @@ impl Node {
 fn own_set(identity: Option<&NodeIdentity>, config: &Config) -> Result<SetId, Error> {
     let recorded = identity.map(|identity| identity.set);
     let set = config.set.or(recorded).unwrap_or(SetId::FIRST);
-    let why = match recorded {
-        Some(recorded) if recorded != set => format!(
+    if let Some(recorded) = recorded.filter(|recorded| *recorded != set) {
+        let why = format!(
             "its node belongs to replica set {recorded}, but the configuration has set {set}; a \
              node cannot change its set, so set it back, or join with an empty directory"
-        ),
-        None if set != SetId::FIRST && config.join.is_empty() => format!(
-            "a node of replica set {set} cannot create a cluster; name a metadata node of the \
-             cluster with --join"
-        ),
-        _ => return Ok(set),
-    };
-    Err(Error::Identity { path: config.data_dir.clone(), why })
+        );
+        return Err(Error::Identity { path: config.data_dir.clone(), why });
+    }
+    Ok(set)
 }
 
 /// Creates a new node's directories together, so that they share their syncs.

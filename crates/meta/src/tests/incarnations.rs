@@ -118,7 +118,12 @@ async fn a_returning_founder_does_not_elect_itself_from_its_old_log() {
     let entries = log.try_get_log_entries(..).await.unwrap();
     node.apply_assignment(DATA, BACK).await.unwrap();
     let vote = Vote::new_committed(100, 7);
-    let request = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
+    let request = AppendEntriesRequest::<TypeConfig> {
+        vote,
+        prev_log_id: None,
+        entries,
+        leader_commit: None,
+    };
     assert!(data_partition(&node).raft().append_entries(request).await.unwrap().is_ok());
 
     let node = restart(&cluster, node).await;
