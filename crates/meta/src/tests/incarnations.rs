@@ -10,7 +10,10 @@ use crate::{
         partition::RequestError,
         raft::{LogStore, TypeConfig, Vote, raft_node},
     },
-    storage::replica_record::{ReplicaRecord, ReplicaState, snapshot_dir},
+    storage::{
+        boot_records::AdmissionRequest,
+        replica_record::{ReplicaRecord, ReplicaState, snapshot_dir},
+    },
 };
 use model::{Assignment, Holder, PartitionId, SetId};
 use openraft::{
@@ -91,6 +94,13 @@ async fn a_start_completes_an_interrupted_discard() {
 async fn a_new_replica_does_not_vote_in_place_of_its_predecessor() {
     let (cluster, node) = single_node().await;
     node.apply_assignment(DATA, BACK).await.unwrap();
+    let sender = AdmissionRequest {
+        node: node.id().0,
+        boot: node.admission.boot(),
+        previous: None,
+        log_end: 0,
+    };
+    node.admission.admit(&sender).await.unwrap().unwrap();
     let request = VoteRequest::<TypeConfig>::new(Vote::new(100, 7), None);
     let message = |incarnation| proto::v1::RaftMessage {
         partition: DATA.0,
