@@ -5,8 +5,16 @@
 //! that this node leads from invalidating that second number. Writes that clearly fit run concurrently; the others run
 //! one at a time.
 
-use super::Node;
-use crate::consensus::partition::Partition;
+mod foreign;
+
+use super::{
+    Node,
+    foreign::{Freshness, PartitionRead},
+};
+use crate::{config::PlantedFault, consensus::partition::Partition};
+use foreign::{QuotaCache, silent_set};
+use futures::future::try_join;
+use kvstore::Read;
 use model::{AccountName, Error, Quota, Usage};
 use parking_lot::Mutex;
 use state::{Failure, read};
@@ -20,8 +28,8 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
-/// Timeout for acquiring the lock, and again for the replicas to catch up. The age limit for inline data
-/// leaves two seconds for both.
+/// Timeout for reading the quota and acquiring the lock, and again for the replicas to catch up. The age limit for
+/// inline data leaves two seconds for both.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The sum of the reservations of an account. A write that runs alone holds the outer lock exclusively.
@@ -31,6 +39,7 @@ type QuotaLedger = RwLock<Mutex<Usage>>;
 #[derive(Default)]
 pub(crate) struct QuotaLedgers {
     by_account: Mutex<BTreeMap<AccountName, Weak<QuotaLedger>>>,
+    foreign_quotas: QuotaCache,
 }
 
 impl QuotaLedgers {
@@ -66,49 +75,116 @@ fn internal_error(failure: Failure) -> Error {
     Error::internal(failure.to_string())
 }
 
-impl Node {
-    /// The quota of an account, according to the local replica.
-    pub(crate) fn account_quota(&self, account: &AccountName) -> Result<Option<Quota>, Error> {
-        read::account_quota(&*self.partition_for_account(account)?.local_view(), account)
-            .map_err(internal_error)
-    }
+fn usage_in(view: &dyn Read, account: &AccountName) -> Result<Usage, Error> {
+    read::account_usage(view, account).map_err(internal_error)
+}
 
-    /// The usage of an account according to the local replicas: in one partition, and in all the others.
-    pub(crate) fn account_usage(
+/// An account's quota, and its usage as the leader of one partition sees it.
+#[derive(Clone, Copy)]
+pub(crate) struct QuotaState {
+    pub(crate) quota: Option<Quota>,
+    /// The usage in that partition.
+    pub(crate) here: Usage,
+    /// The usage in all other partitions.
+    pub(crate) elsewhere: Usage,
+}
+
+impl Node {
+    /// The quota of an account, according to the local replica or to a recent read from another set.
+    pub(crate) async fn account_quota(
         &self,
         account: &AccountName,
-        here: &Partition,
-    ) -> Result<(Usage, Usage), Error> {
-        let usage = |partition: &Partition| {
-            read::account_usage(&*partition.local_view(), account).map_err(internal_error)
-        };
-        let mut elsewhere = Usage::default();
-        for other in self.data_partitions().filter(|partition| partition.id() != here.id()) {
-            elsewhere = elsewhere + usage(other)?;
+    ) -> Result<Option<Quota>, Error> {
+        match self.readable(self.partition_id(account.slot())?) {
+            Some(partition) => {
+                read::account_quota(&*partition.local_view(), account).map_err(internal_error)
+            }
+            None => Box::pin(self.foreign_quota(account)).await,
         }
-        Ok((usage(here)?, elsewhere))
     }
 
-    /// Reserves quota for a write that adds at most `growth` in a partition. Also returns the account's usage in the
-    /// other partitions.
+    /// Adds the usage to a quota, from replicas that may lag.
+    pub(crate) async fn quota_state(
+        &self,
+        account: &AccountName,
+        quota: Option<Quota>,
+        partition: &Partition,
+    ) -> Result<QuotaState, Error> {
+        let mut elsewhere = Usage::default();
+        if self.counts_other_sets() {
+            elsewhere = Box::pin(self.usage_in_sets(account, partition, Freshness::Local)).await?;
+        } else {
+            for other in self.data_partitions().filter(|other| other.id() != partition.id()) {
+                elsewhere = elsewhere + usage_in(&*other.local_view(), account)?;
+            }
+        }
+        let here = usage_in(&*partition.local_view(), account)?;
+        Ok(QuotaState { quota, here, elsewhere })
+    }
+
+    /// The quota and the usage with all acknowledged changes, such as a deletion or a raised quota.
+    pub(crate) async fn confirmed_quota_state(
+        &self,
+        account: &AccountName,
+        partition: &Partition,
+    ) -> Result<QuotaState, Error> {
+        if !self.counts_other_sets() {
+            self.catch_up_data(|partition| !partition.is_leader()).await?;
+            let quota = self.account_quota(account).await?;
+            return self.quota_state(account, quota, partition).await;
+        }
+        let quota = self.read_quota(account, Freshness::Confirmed);
+        let elsewhere = self.usage_in_sets(account, partition, Freshness::Confirmed);
+        let (quota, elsewhere) = Box::pin(try_join(quota, elsewhere)).await?;
+        let here = usage_in(&*partition.local_view(), account)?;
+        Ok(QuotaState { quota, here, elsewhere })
+    }
+
+    fn counts_other_sets(&self) -> bool {
+        self.has_sets() && !matches!(self.config.hooks.fault, Some(PlantedFault::LocalUsage))
+    }
+
+    /// The usage in all partitions but one. With a cache, a single writer could fill the quota once in each set.
+    async fn usage_in_sets(
+        &self,
+        account: &AccountName,
+        except: &Partition,
+        freshness: Freshness,
+    ) -> Result<Usage, Error> {
+        let reads = [PartitionRead::Usage(account.clone())];
+        let mut sum = Usage::default();
+        for partition in self.read_all(&reads, freshness).await? {
+            if partition.id != except.id() {
+                sum = sum + usage_in(&*partition.view, account)?;
+            }
+        }
+        Ok(sum)
+    }
+
+    /// Reserves quota for a write that adds at most `growth` in a partition. The read of `quota` began at `started`.
     ///
     /// # Errors
-    /// *Unavailable* after [`TIMEOUT`], or if a partition has no leader and the quota is nearly used up.
+    /// *Unavailable* after [`TIMEOUT`], if a replica set is silent, or if a partition has no leader and the quota is nearly
+    /// used up.
     pub(crate) async fn reserve_quota(
         &self,
         (account, quota): (&AccountName, Quota),
         partition: &Partition,
         growth: Usage,
-    ) -> Result<(QuotaReservation, Usage), Error> {
+        started: Instant,
+    ) -> Result<(QuotaReservation, QuotaState), Error> {
         // Other nodes may lead other partitions, and each may reserve as much.
-        let nodes = partition.voter_count().max(1);
+        let mut nodes = partition.voter_count().max(1);
+        if self.has_sets() {
+            nodes = nodes.max(self.registry.layout()?.voter_count());
+        }
         let ledger = self.ledgers.for_account(account);
         let busy = |_| {
             Error::unavailable(format!(
                 "account {account} is near its quota, where writes are checked one at a time: try again"
             ))
         };
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = started + TIMEOUT;
         // Sizes of 16 TiB and more take the exclusive path: they could saturate the sum, from which they are later
         // subtracted.
         if growth.bytes < 1 << 44 {
@@ -121,16 +197,16 @@ impl Node {
             let reservation = QuotaReservation::Shared(shared, growth);
             // Read the usage after reserving, so that every other write counts in the usage, the reservations, or
             // both.
-            let (here, elsewhere) = self.account_usage(account, partition)?;
-            if quota.allows((0..nodes).fold(here + elsewhere, |sum, _| sum + reserved)) {
-                return Ok((reservation, elsewhere));
+            let state = timeout_at(deadline, self.quota_state(account, Some(quota), partition));
+            let state = state.await.map_err(|_| silent_set(account))??;
+            if quota.allows((0..nodes).fold(state.here + state.elsewhere, |sum, _| sum + reserved))
+            {
+                return Ok((reservation, state));
             }
         }
         let _guard = timeout_at(deadline, ledger.write_owned()).await.map_err(busy)?;
         // A separate timeout: in a long queue, each write would otherwise get the lock too late to use it.
-        timeout(TIMEOUT, self.catch_up_data(|partition| !partition.is_leader()))
-            .await
-            .map_err(busy)??;
-        Ok((QuotaReservation::Exclusive { _guard }, self.account_usage(account, partition)?.1))
+        let state = timeout(TIMEOUT, self.confirmed_quota_state(account, partition)).await;
+        Ok((QuotaReservation::Exclusive { _guard }, state.map_err(busy)??))
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError, unknown_outcome},
+    node::quotas::QuotaState,
     service::{Services, auth::rights::RequestChecks, read_failed},
 };
 use kvstore::Read;
@@ -10,6 +11,7 @@ use model::{
 };
 use proto::v1;
 use state::{Command, CommandResponse, Failure, WithinQuota, read};
+use tokio::time::Instant;
 use tonic::Request;
 use transport::{AdmittedCall, Caller};
 
@@ -24,12 +26,12 @@ pub(crate) fn quota_account<T: RequestChecks>(request: &Request<T>) -> Option<Ac
 }
 
 impl Services {
-    fn account_and_quota(
+    async fn account_and_quota(
         &self,
         quota_account: Option<AccountName>,
     ) -> Result<Option<(AccountName, Quota)>, RequestError> {
         let Some(account) = quota_account else { return Ok(None) };
-        Ok(self.node.account_quota(&account)?.map(|quota| (account, quota)))
+        Ok(self.node.account_quota(&account).await?.map(|quota| (account, quota)))
     }
 
     /// Proposes a write under the quota of `quota_account`. The state machine rejects a write that exceeds it, so that
@@ -41,17 +43,20 @@ impl Services {
         command: Command,
         quota_account: Option<AccountName>,
     ) -> Result<CommandResponse, RequestError> {
-        let quota = self
-            .account_and_quota(quota_account)?
-            .filter(|_| partition.feature_level() >= level::QUOTAS);
-        let Some(((account, quota), growth)) = quota.zip(command.growth()) else {
+        let account = quota_account.filter(|_| partition.feature_level() >= level::QUOTAS);
+        let Some((account, growth)) = account.zip(command.growth()) else {
+            return self.propose(partition, request_id, command).await;
+        };
+        let started = Instant::now();
+        let Some(quota) = self.node.account_quota(&account).await? else {
             return self.propose(partition, request_id, command).await;
         };
         partition.check_is_leader()?;
-        let (reservation, elsewhere) =
-            Box::pin(self.node.reserve_quota((&account, quota), partition, growth)).await?;
+        let (reservation, QuotaState { quota, elsewhere, .. }) =
+            Box::pin(self.node.reserve_quota((&account, quota), partition, growth, started))
+                .await?;
         // Near the quota the replicas have caught up, and may show that it was just raised.
-        let Some(quota) = self.node.account_quota(&account)? else {
+        let Some(quota) = quota else {
             return self.propose(partition, request_id, command).await;
         };
         let command = Command::WithinQuota(Box::new(WithinQuota { quota, elsewhere, command }));
@@ -77,7 +82,7 @@ impl Services {
         let is_first = message.blob.is_empty();
         let container_quota =
             Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES).filter(|_| is_first);
-        let account_quota = self.account_and_quota(quota_account.filter(|_| is_first))?;
+        let account_quota = self.account_and_quota(quota_account.filter(|_| is_first)).await?;
         if container.quota.is_none() && container_quota.is_none() && account_quota.is_none() {
             return Ok(());
         }
@@ -100,14 +105,15 @@ impl Services {
             check(quota, Subject::Container, &container.name, used)?;
         }
         let Some((account, quota)) = account_quota else { return Ok(()) };
-        let check_account = |quota| {
-            let (here, elsewhere) = self.node.account_usage(&account, partition)?;
-            check(quota, Subject::Account, &account, here + elsewhere)
+        let check_account = |state: QuotaState| match state.quota {
+            Some(quota) => check(quota, Subject::Account, &account, state.here + state.elsewhere),
+            None => Ok(()),
         };
-        if check_account(quota).is_err() {
-            // A local replica may not have applied an acknowledged deletion or a new quota yet, so catch up and check again.
-            Box::pin(self.node.catch_up_data(|partition| !partition.is_leader())).await?;
-            self.node.account_quota(&account)?.map_or(Ok(()), check_account)?;
+        let state = self.node.quota_state(&account, Some(quota), partition).await?;
+        if check_account(state).is_err() {
+            // A replica may not have applied an acknowledged deletion or a new quota yet, so catch up and check again.
+            let state = Box::pin(self.node.confirmed_quota_state(&account, partition)).await?;
+            check_account(state)?;
         }
         Ok(())
     }
