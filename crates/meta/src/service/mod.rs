@@ -17,7 +17,10 @@ mod sites;
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    node::Node,
+    node::{
+        Node,
+        foreign::{Freshness, PartitionRead, PartitionView},
+    },
 };
 use model::{AccountName, ContainerId, ContainerName, Error, ErrorKind, RequestId, Subject};
 use proto::{LEADER, v1};
@@ -96,6 +99,16 @@ impl Services {
             .catch_up(partition)
             .await
             .map_err(|error| Error::unavailable(error.message))?)
+    }
+
+    /// Reads the partition of a slot with all acknowledged changes, in whichever replica set it is.
+    async fn read_slot(
+        &self,
+        slot: model::Slot,
+        reads: &[PartitionRead],
+    ) -> Result<PartitionView, RequestError> {
+        let id = self.node.partition_id(slot)?;
+        Ok(self.node.read_partition(id, reads, Freshness::Confirmed).await?)
     }
 
     /// Waits for the local replica of the directory if it lacks a policy, which another node may have just created.

@@ -5,9 +5,9 @@
 //! suspended, so that they cannot reach the buckets of a later tenant with the same account name. That tenant in turn must not
 //! get what other accounts have granted to the name, so these grants are suspended too.
 
-use super::bucket_names::leader_of;
 use crate::{
     consensus::partition::{Partition, RequestError},
+    node::foreign::{Freshness, PartitionRead},
     service::{Services, read_failed},
 };
 use model::{
@@ -54,7 +54,8 @@ impl Services {
         if can_catch_up {
             self.catch_up(self.node.directory()).await?;
         }
-        let has_quota = self.node.account_quota(account)?.is_some();
+        let quota = read::account_quota(&*partition.local_view(), account);
+        let has_quota = quota.map_err(read_failed)?.is_some();
         let mut has_identities = false;
         for kind in BLOCKING_KINDS {
             let Some(name) = self.first_identity(account, kind)? else { continue };
@@ -80,17 +81,11 @@ impl Services {
             let obstacle = "has a mirror: first run `cairn replication stop --all -a ACCOUNT`";
             return Err(conflict(account, obstacle));
         }
-        if has_quota {
-            for data in self.node.data_partitions() {
-                if can_catch_up {
-                    self.catch_up(data).await?;
-                }
-                if has_containers(data, account).await? {
-                    let obstacle = "has a quota, and buckets that it does not list: run \
-                        `cairn account refresh --all`, and delete them";
-                    return Err(conflict(account, obstacle));
-                }
-            }
+        let freshness = if can_catch_up { Freshness::Confirmed } else { Freshness::Local };
+        if has_quota && self.has_containers(account, freshness).await? {
+            let obstacle = "has a quota, and buckets that it does not list: run \
+                `cairn account refresh --all`, and delete them";
+            return Err(conflict(account, obstacle));
         }
         if has_identities {
             for user in self.active_users(account)? {
@@ -104,6 +99,32 @@ impl Services {
             self.suspend(SuspensionTarget::Grants(account.clone())).await?;
         }
         Ok(())
+    }
+
+    async fn has_containers(
+        &self,
+        account: &AccountName,
+        freshness: Freshness,
+    ) -> Result<bool, RequestError> {
+        let first_page = [PartitionRead::Containers(account.clone(), None)];
+        for mut partition in self.node.read_all(&first_page, freshness).await? {
+            let mut after = None;
+            loop {
+                let page = read::find_containers(&*partition.view, Some(account), after.as_ref());
+                let (found, next) = page.map_err(read_failed)?;
+                if !found.is_empty() {
+                    return Ok(true);
+                }
+                if next.is_none() {
+                    break;
+                }
+                after = next;
+                tokio::task::yield_now().await;
+                let next_page = [PartitionRead::Containers(account.clone(), after)];
+                partition = self.node.read_partition(partition.id, &next_page, freshness).await?;
+            }
+        }
+        Ok(false)
     }
 
     async fn delete_providers(&self, account: &AccountName) -> Result<(), RequestError> {
@@ -193,20 +214,9 @@ impl Services {
     }
 }
 
-async fn has_containers(
-    partition: &Partition,
-    account: &AccountName,
-) -> Result<bool, RequestError> {
-    let mut after = None;
-    loop {
-        let page = read::find_containers(&*partition.local_view(), Some(account), after.as_ref());
-        let (found, next) = page.map_err(read_failed)?;
-        if !found.is_empty() || next.is_none() {
-            return Ok(!found.is_empty());
-        }
-        after = next;
-        tokio::task::yield_now().await;
-    }
+fn leader_of(partition: &Partition) -> Result<String, Error> {
+    let no_leader = || Error::unavailable(format!("partition {} has no leader", partition.id()));
+    partition.leader_address().ok_or_else(no_leader)
 }
 
 fn remedy(name: &IdentityName) -> String {

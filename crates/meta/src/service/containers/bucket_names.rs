@@ -5,11 +5,13 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, parse_container, read_failed, unexpected_result},
+    node::foreign::{Freshness, PartitionRead},
+    service::{Services, error_status, parse_container, read_failed, unexpected_result},
 };
-use kvstore::Read;
+use futures::FutureExt;
 use model::{
-    AccountName, Claim, ContainerId, ContainerName, Error, RequestId, SYSTEM_ACCOUNT, level,
+    AccountName, Claim, ContainerId, ContainerName, Error, PartitionId, RequestId, SYSTEM_ACCOUNT,
+    level,
 };
 use proto::v1;
 use state::{ClaimBucket, Command, CommandResponse, read};
@@ -56,7 +58,7 @@ impl Services {
             return Ok(None);
         }
         // A replica that lags may still have a deleted container.
-        for Claim { account, .. } in self.oldest_containers(bucket)? {
+        for Claim { account, .. } in self.oldest_containers(bucket).await? {
             if self.has_container(&account, bucket).await? {
                 return Ok(Some(ClaimBucket {
                     bucket: bucket.clone(),
@@ -68,14 +70,15 @@ impl Services {
         Ok(None)
     }
 
-    /// The oldest container with a valid S3 name in each local replica, by age.
-    fn oldest_containers(&self, bucket: &ContainerName) -> Result<Vec<Claim>, RequestError> {
+    /// The oldest container with a valid S3 name in each partition, by age. The replicas may lag.
+    async fn oldest_containers(&self, bucket: &ContainerName) -> Result<Vec<Claim>, RequestError> {
         let mut containers = Vec::new();
         if !is_s3_name(bucket) {
             return Ok(containers);
         }
-        for partition in self.node.data_partitions() {
-            let oldest = read::oldest_container(&*partition.local_view(), bucket);
+        let reads = [PartitionRead::Name(bucket.clone())];
+        for partition in self.node.read_all(&reads, Freshness::Local).await? {
+            let oldest = read::oldest_container(&*partition.view, bucket);
             containers.extend(oldest.map_err(read_failed)?);
         }
         containers.sort_by_key(|container| container.time);
@@ -88,9 +91,8 @@ impl Services {
         name: &ContainerName,
     ) -> Result<bool, RequestError> {
         let id = ContainerId::of(account, name);
-        let partition = self.node.partition_for_container(&id)?;
-        self.catch_up(partition).await?;
-        Ok(read::find_container(&*partition.local_view(), &id).map_err(read_failed)?.is_some())
+        let partition = self.read_slot(id.slot(), &[PartitionRead::Bucket(id)]).await?;
+        Ok(read::find_container(&*partition.view, &id).map_err(read_failed)?.is_some())
     }
 
     pub(crate) async fn show_claim(
@@ -99,19 +101,41 @@ impl Services {
     ) -> Result<v1::ShowClaimResponse, RequestError> {
         let bucket = message.bucket.parse()?;
         let view = self.node.partition_for_slot(Claim::slot(&bucket))?.linearizable_view().await?;
-        Ok(v1::ShowClaimResponse { claim: self.owner_of_name(&*view, &bucket)?.map(Into::into) })
+        let stored = read::claim(&*view, &bucket).map_err(read_failed)?;
+        let owner = self.owner_of_name(&bucket, stored).await?;
+        Ok(v1::ShowClaimResponse { claim: owner.map(Into::into) })
     }
 
-    /// The reservation of a name, or else its oldest container. `view` is of the name's partition.
-    pub(crate) fn owner_of_name(
+    /// The stored reservation of a name, or else its oldest container.
+    async fn owner_of_name(
         &self,
-        view: &dyn Read,
         bucket: &ContainerName,
+        stored: Option<Claim>,
     ) -> Result<Option<Claim>, RequestError> {
-        match read::claim(view, bucket).map_err(read_failed)? {
-            None => Ok(self.oldest_containers(bucket)?.into_iter().next()),
+        match stored {
+            None => Ok(self.oldest_containers(bucket).await?.into_iter().next()),
             stored => Ok(stored),
         }
+    }
+
+    /// The owner of a name, on a node that need not hold the name's partition.
+    pub(crate) async fn confirmed_owner_of_name(
+        &self,
+        bucket: &ContainerName,
+    ) -> Result<Option<Claim>, RequestError> {
+        let stored = self.stored_claim(bucket, Freshness::Confirmed).await?;
+        self.owner_of_name(bucket, stored).await
+    }
+
+    async fn stored_claim(
+        &self,
+        bucket: &ContainerName,
+        freshness: Freshness,
+    ) -> Result<Option<Claim>, RequestError> {
+        let id = self.node.partition_id(Claim::slot(bucket))?;
+        let reads = [PartitionRead::Name(bucket.clone())];
+        let partition = self.node.read_partition(id, &reads, freshness).await?;
+        read::claim(&*partition.view, bucket).map_err(read_failed)
     }
 
     pub(crate) async fn release_bucket(
@@ -134,7 +158,7 @@ impl Services {
             return;
         }
         let Some(partition) = self.partition_of_name(bucket) else { return };
-        let stored = read::claim(&*partition.local_view(), bucket);
+        let stored = within_timeout(self.stored_claim(bucket, Freshness::Local)).await;
         // S3's CreateBucket has made the reservation itself.
         if stored.is_ok_and(|stored| stored.is_some_and(|stored| stored.account == *account)) {
             return;
@@ -145,7 +169,7 @@ impl Services {
     /// Makes or renews a reservation at the leader of the name's partition.
     async fn send_claim(
         &self,
-        partition: &Partition,
+        partition: PartitionId,
         account: &AccountName,
         bucket: &ContainerName,
     ) {
@@ -156,11 +180,15 @@ impl Services {
             replacing: None,
         };
         let reserve = async {
-            if partition.is_leader() {
+            if self.node.partition(partition).is_ok_and(Partition::is_leader) {
                 return Box::pin(Services::claim_bucket(self, request)).await.map(drop);
             }
-            let mut leader = self.node.peers.buckets(&leader_of(partition)?)?;
-            leader.claim_bucket(request).await.map_err(|status| proto::from_status(&status))?;
+            let send = |address: String| {
+                let leader = self.node.peers.buckets(&address);
+                let request = request.clone();
+                async move { leader.map_err(error_status)?.claim_bucket(request).await }.boxed()
+            };
+            self.node.at_leader(partition, &send).await?;
             Ok(())
         };
         if let Err(error) = within_timeout(reserve).await {
@@ -175,16 +203,14 @@ impl Services {
         account: &AccountName,
         bucket: &ContainerName,
     ) -> Option<Claim> {
-        let partition = self.partition_of_name(bucket)?;
-        within_timeout(self.catch_up(partition)).await.ok()?;
-        let owner = self.owner_of_name(&*partition.local_view(), bucket).ok()??;
+        self.partition_of_name(bucket)?;
+        let owner = within_timeout(self.confirmed_owner_of_name(bucket)).await.ok()??;
         if owner.account != *account {
             return None;
         }
         // A container of an earlier release may hold its name only by age.
         self.reserve_name(account, bucket).await;
-        within_timeout(self.catch_up(partition)).await.ok()?;
-        let stored = read::claim(&*partition.local_view(), bucket).ok()?;
+        let stored = within_timeout(self.stored_claim(bucket, Freshness::Confirmed)).await.ok()?;
         stored.filter(|stored| stored.account == *account)
     }
 
@@ -192,7 +218,9 @@ impl Services {
     pub(super) async fn release_name(&self, bucket: &ContainerName, claim: Claim) {
         let Some(partition) = self.partition_of_name(bucket) else { return };
         // Another account's container would get the name at once, and the owner could not create its bucket again.
-        if self.oldest_containers(bucket).is_ok_and(|others| !others.is_empty()) {
+        let others = within_timeout(self.oldest_containers(bucket)).await;
+        let is_unused = others.is_ok_and(|others| others.is_empty());
+        if !is_unused {
             return self.send_claim(partition, &claim.account, bucket).await;
         }
         let request = v1::ReleaseBucketRequest {
@@ -201,11 +229,15 @@ impl Services {
             claim: Some(claim.into()),
         };
         let release = async {
-            if partition.is_leader() {
+            if self.node.partition(partition).is_ok_and(Partition::is_leader) {
                 return Box::pin(Services::release_bucket(self, request)).await.map(drop);
             }
-            let mut leader = self.node.peers.buckets(&leader_of(partition)?)?;
-            leader.release_bucket(request).await.map_err(|status| proto::from_status(&status))?;
+            let send = |address: String| {
+                let leader = self.node.peers.buckets(&address);
+                let request = request.clone();
+                async move { leader.map_err(error_status)?.release_bucket(request).await }.boxed()
+            };
+            self.node.at_leader(partition, &send).await?;
             Ok(())
         };
         if let Err(error) = within_timeout(release).await {
@@ -214,9 +246,10 @@ impl Services {
     }
 
     /// The partition of a name's reservation; `None` below feature level 13, where only S3 reserves names.
-    fn partition_of_name(&self, bucket: &ContainerName) -> Option<&Partition> {
-        let partition = self.node.partition_for_slot(Claim::slot(bucket)).ok()?;
-        (partition.feature_level() >= level::BUCKET_NAMES).then_some(partition)
+    fn partition_of_name(&self, bucket: &ContainerName) -> Option<PartitionId> {
+        let id = self.node.partition_id(Claim::slot(bucket)).ok()?;
+        let replica = self.node.readable(id).unwrap_or_else(|| self.node.directory());
+        (replica.feature_level() >= level::BUCKET_NAMES).then_some(id)
     }
 
     pub(crate) fn new_request_id(&self) -> Vec<u8> {
@@ -228,12 +261,9 @@ fn is_s3_name(bucket: &ContainerName) -> bool {
     s3::route::check_bucket_name(bucket.as_str()).is_ok()
 }
 
-pub(super) fn leader_of(partition: &Partition) -> Result<String, Error> {
-    let no_leader = || Error::unavailable(format!("partition {} has no leader", partition.id()));
-    partition.leader_address().ok_or_else(no_leader)
-}
-
-async fn within_timeout(step: impl Future<Output = Result<(), RequestError>>) -> Result<(), Error> {
+async fn within_timeout<T>(
+    step: impl Future<Output = Result<T, RequestError>>,
+) -> Result<T, Error> {
     let result = timeout(STEP_TIMEOUT, Box::pin(step)).await;
     Ok(result.map_err(|_| Error::unavailable("the name's partition did not respond in time"))??)
 }
