@@ -2,6 +2,7 @@
 //! a parser.
 
 mod bucket;
+mod foreign;
 mod redirects;
 mod response;
 
@@ -75,13 +76,18 @@ impl UserCall<'_> {
     ) -> Result<AuthorizedUser, RequestError> {
         let Some((account, name)) = resource else { return self.user(max_age).await };
         let must_lead = !SERVED_BY_DIRECTORY.contains(&self.call.rpc.name);
-        let bucket = self.bucket(account, name.clone(), must_lead, max_age).await?;
+        let bucket = match name.clone() {
+            Some(name) if !must_lead => {
+                Box::pin(self.bucket_in_any_set(account, name, max_age)).await?
+            }
+            name => self.bucket(account, name, must_lead, max_age).await?,
+        };
         let mut others = BTreeMap::new();
         for need in &self.needs.actions {
             if let Some(other) = need.bucket.filter(|other| !others.contains_key(other)) {
                 others.insert(
                     other,
-                    self.bucket(account, Some(other.parse()?), false, max_age).await?,
+                    Box::pin(self.bucket_in_any_set(account, other.parse()?, max_age)).await?,
                 );
             }
         }
@@ -186,7 +192,8 @@ impl UserCall<'_> {
         Ok(user)
     }
 
-    /// Reads a bucket, or an account without one. With `must_lead`, redirects the call as its handler would.
+    /// Reads a bucket, or an account without one, from the local replica. With `must_lead`, redirects the call as its
+    /// handler would.
     async fn bucket(
         &self,
         account: &AccountName,

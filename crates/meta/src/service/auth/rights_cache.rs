@@ -61,8 +61,8 @@ struct CachedPrincipal {
 }
 
 pub(super) struct RightsCache {
-    /// For each replica, a time before which all acknowledged changes are applied.
-    confirmed: Mutex<BTreeMap<PartitionId, Instant>>,
+    /// For each partition and incarnation of a replica, a time before which all acknowledged changes are applied.
+    confirmed: Mutex<BTreeMap<(PartitionId, u64), Instant>>,
     principals: Cache<IdentityName, CachedPrincipal>,
     policies: Interner<Policy>,
     buckets: Cache<ContainerId, (AccountTag, Revisions, Arc<BucketSettings>)>,
@@ -98,7 +98,8 @@ impl RightsCache {
         max_age: Duration,
     ) -> Result<bool, Error> {
         let (id, started) = (partition.id(), Instant::now());
-        if self.confirmed.lock().get(&id).is_some_and(|at| at.elapsed() < max_age) {
+        let replica = (id, partition.incarnation());
+        if self.confirmed.lock().get(&replica).is_some_and(|at| at.elapsed() < max_age) {
             return Ok(true);
         }
         let has_policies = node.partitions.values().any(|any| any.feature_level() >= level::IAM);
@@ -107,7 +108,7 @@ impl RightsCache {
         }
         let cause = match timeout(CONFIRM_TIMEOUT, Box::pin(node.catch_up(partition))).await {
             Ok(Ok(())) => {
-                self.confirmed.lock().insert(id, started);
+                self.confirmed.lock().insert(replica, started);
                 return Ok(true);
             }
             Ok(Err(error)) => error.message,

@@ -3,6 +3,7 @@
 use super::rights::is_daemon;
 use crate::{
     consensus::partition::RequestError,
+    node::foreign::PartitionRead,
     service::{Services, compat::predates, read_failed},
 };
 use model::{AccountName, AccountNumber, Error, ErrorKind, Subject, level};
@@ -43,9 +44,9 @@ impl Services {
         if numbered.map_err(read_failed)?.as_ref() == Some(account) || self.is_suspended(account)? {
             return Ok(());
         }
-        let partition = self.node.partition_for_account(account)?;
-        self.catch_up(partition).await?;
-        read::show_account(&*partition.local_view(), account).map_err(read_failed)?;
+        let reads = [PartitionRead::Account(account.clone())];
+        let partition = self.read_slot(account.slot(), &reads).await?;
+        read::show_account(&*partition.view, account).map_err(read_failed)?;
         Ok(())
     }
 

@@ -33,9 +33,8 @@ impl Services {
         check_account_name(&message.account)?;
         let mut activity =
             self.node.recent_activity(&message.account, message.seconds, message.history);
-        for record in activity.in_flight.iter_mut().chain(&mut activity.tables.slowest) {
-            object_names::hide_if_denied(&self.node, &extensions, record);
-        }
+        let records = activity.in_flight.iter_mut().chain(&mut activity.tables.slowest).collect();
+        object_names::hide_denied(&self.node, &extensions, records).await;
         respond(&activity)
     }
 
@@ -62,9 +61,8 @@ impl Services {
             },
             None => TraceBatch::default(),
         };
-        for record in &mut batch.requests {
-            object_names::hide_if_denied(&self.node, &extensions, record);
-        }
+        let records = batch.requests.iter_mut().collect();
+        object_names::hide_denied(&self.node, &extensions, records).await;
         // A match would reveal the beginning of a hidden name.
         batch.requests.retain(|record| record.object.starts_with(&prefix));
         respond(&batch)

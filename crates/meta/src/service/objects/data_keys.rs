@@ -4,7 +4,8 @@
 //! read. A writer can store a sealed key under another name: any key of its account, or any legacy key.
 
 use crate::{
-    consensus::partition::{Partition, RequestError},
+    consensus::partition::RequestError,
+    node::foreign::{PartitionRead, PartitionView},
     service::{Services, auth::caller::check_kms, parse_container, read_failed},
 };
 use cipher::{DataKey, KeyId, StreamId, StreamKey, WrappingKey};
@@ -34,16 +35,15 @@ impl Services {
         Ok(v1::StreamKey { sealed: Some(sealed.into()), salt: salt.into(), key: key.into() })
     }
 
-    /// Returns the up-to-date replica of a container's partition, on the directory's leader.
-    async fn caught_up_partition(
+    /// Reads a container's partition on the directory's leader. Clients would take a redirect to the container's leader
+    /// for a change of the directory's.
+    async fn read_for_key(
         &self,
         container: &ContainerId,
-    ) -> Result<&Partition, RequestError> {
+        wanted: PartitionRead,
+    ) -> Result<PartitionView, RequestError> {
         self.node.directory().check_is_leader()?;
-        let partition = self.node.partition_for_container(container)?;
-        // No command was proposed, so the error must not be *indeterminate*.
-        self.node.catch_up(partition).await.map_err(|error| Error::unavailable(error.message))?;
-        Ok(partition)
+        self.read_slot(container.slot(), &[wanted]).await
     }
 
     pub(crate) async fn get_data_key(
@@ -52,9 +52,11 @@ impl Services {
         caller: Extensions,
     ) -> Result<v1::DataKey, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
-        let (name, lookup) = (message.object.parse()?, lookup_from(&message)?);
-        let partition = self.caught_up_partition(&container).await?;
-        let object = read::show_object(&*partition.local_view(), &container, &name, lookup);
+        let name: ObjectName = message.object.parse()?;
+        let lookup = lookup_from(&message)?;
+        let wanted = PartitionRead::Object(container, name.clone(), lookup);
+        let partition = self.read_for_key(&container, wanted).await?;
+        let object = read::show_object(&*partition.view, &container, &name, lookup);
         let Some(sealed) = object.map_err(read_failed)?.encryption else {
             return Ok(v1::DataKey::default());
         };
@@ -69,15 +71,19 @@ impl Services {
     ) -> Result<StreamKey, RequestError> {
         let (account, _, container) = parse_container(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
-        let partition = self.caught_up_partition(&container).await?;
-        let (needed, level) = (level::AUTHENTICATED_ENCRYPTION, partition.feature_level());
+        let upload = message.upload.as_ref().map(|id| UploadId::try_from(&id[..])).transpose()?;
+        let wanted = match upload {
+            Some(upload) => PartitionRead::Upload(container, name.clone(), upload),
+            None => PartitionRead::Bucket(container),
+        };
+        let partition = self.read_for_key(&container, wanted).await?;
+        let (needed, level) = (level::AUTHENTICATED_ENCRYPTION, partition.level);
         if level < needed {
             return Err(cluster_needs_level(needed, level).into());
         }
-        if let Some(upload) = &message.upload {
-            let (upload, part) =
-                (UploadId::try_from(&upload[..])?, part_number(message.part_number)?);
-            let page = read::list_parts(&*partition.local_view(), &container, &name, &upload, 0, 0);
+        if let Some(upload) = upload {
+            let part = part_number(message.part_number)?;
+            let page = read::list_parts(&*partition.view, &container, &name, &upload, 0, 0);
             // A stream key of the legacy format is the data key, and would open the other parts.
             let sealed = page
                 .map_err(read_failed)?
@@ -100,7 +106,7 @@ impl Services {
                     .map_err(|error| Error::invalid(error.message))?
                     .to_owned(),
             ),
-            None => default_kms_key(&*partition.local_view(), &container)?,
+            None => default_kms_key(&*partition.view, &container)?,
         };
         let number = AccountNumber::of(&account).get();
         let id = match kms_key {

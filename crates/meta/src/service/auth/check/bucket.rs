@@ -7,14 +7,15 @@ use super::{
 };
 use crate::{
     consensus::partition::RequestError,
+    node::foreign::PartitionRead,
     service::{Services, read_failed},
 };
 use cipher::KeyId;
 use kvstore::Read;
 use model::{
-    AccountName, AccountNumber, Claim, Container, ContainerId, ContainerName, DocumentKind, Error,
+    AccountName, AccountNumber, Container, ContainerId, ContainerName, DocumentKind, Error,
     ErrorKind, KmsKey, KmsKeyRef, Lookup, Object, ObjectName, Properties, Protocol, Right,
-    SYSTEM_ACCOUNT, Slot, Which,
+    SYSTEM_ACCOUNT, Which,
 };
 use proto::v1::CheckAccessResponse;
 use s3::{
@@ -83,8 +84,7 @@ impl Services {
         let mut records = self.records(&account, Some(&bucket), looked_up).await?;
         let may_be_foreign = named_account.is_none() && context.protocol == Protocol::S3;
         if records.container.is_none() && may_be_foreign {
-            let view = self.view_of(Claim::slot(&bucket)).await?;
-            let claim = self.owner_of_name(&*view, &bucket)?;
+            let claim = self.confirmed_owner_of_name(&bucket).await?;
             if let Some(claim) = claim.filter(|claim| claim.account != account) {
                 if asker.reach() < Right::Accounts {
                     let why = format!(
@@ -136,13 +136,6 @@ impl Services {
         Ok(CheckAccessResponse { notes, incomplete, ..result })
     }
 
-    /// The local replica of a slot, with all acknowledged changes.
-    async fn view_of(&self, slot: Slot) -> Result<Box<dyn Read>, RequestError> {
-        let partition = self.node.partition_for_slot(slot)?;
-        self.node.catch_up(partition).await.map_err(|error| Error::unavailable(error.message))?;
-        Ok(partition.local_view())
-    }
-
     async fn records(
         &self,
         account: &AccountName,
@@ -150,12 +143,17 @@ impl Services {
         key: Option<&ObjectName>,
     ) -> Result<Records, RequestError> {
         let mut records = Records::default();
-        let shown = read::show_account(&*self.view_of(account.slot()).await?, account);
+        let reads = [PartitionRead::Account(account.clone())];
+        let view = self.read_slot(account.slot(), &reads).await?.view;
+        let shown = read::show_account(&*view, account);
         records.account_properties =
             if_found(shown)?.map(|shown| shown.properties).unwrap_or_default();
         let Some(bucket) = bucket else { return Ok(records) };
         let id = ContainerId::of(account, bucket);
-        let view = self.view_of(id.slot()).await?;
+        let lookup = Lookup { which: Which::Current, rules: None, markers: false };
+        let mut reads = vec![PartitionRead::Bucket(id)];
+        reads.extend(key.map(|key| PartitionRead::Object(id, key.clone(), lookup)));
+        let view = self.read_slot(id.slot(), &reads).await?.view;
         records.container = if_found(read::show_container(&*view, &id))?;
         let kinds = records.container.iter().flat_map(|container| container.documents.keys());
         for &kind in kinds.filter(|kind| KINDS.contains(kind)) {
@@ -163,7 +161,6 @@ impl Services {
             records.settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
         }
         if let Some(key) = key {
-            let lookup = Lookup { which: Which::Current, rules: None, markers: false };
             records.object = if_found(read::show_object(&*view, &id, key, lookup))?;
         }
         Ok(records)

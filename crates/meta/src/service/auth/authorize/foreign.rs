@@ -1,0 +1,46 @@
+//! Reads a bucket whose leader does not serve the call: a Swift archive, or the bucket of a data key.
+
+use super::{UserCall, bucket::BucketView};
+use crate::{
+    consensus::partition::RequestError,
+    node::foreign::{Freshness, PartitionRead},
+    service::{auth::needs::Scope, read_failed},
+};
+use model::{AccountName, ContainerId, ContainerName, Error, Lookup, UploadId, Which};
+use std::time::Duration;
+
+impl UserCall<'_> {
+    pub(super) async fn bucket_in_any_set(
+        &self,
+        account: &AccountName,
+        name: ContainerName,
+        max_age: Duration,
+    ) -> Result<BucketView, RequestError> {
+        let id = ContainerId::of(account, &name);
+        let partition = self.node.partition_id(id.slot())?;
+        if self.node.readable(partition).is_some() {
+            return self.bucket(account, Some(name), false, max_age).await;
+        }
+        let reads = self.reads_of_decision(id)?;
+        let view = self.node.read_partition(partition, &reads, Freshness::Confirmed).await?.view;
+        let settings = self.cache.bucket(&*view, &id).map_err(read_failed)?;
+        Ok(BucketView { name: Some((id, name)), settings, view })
+    }
+
+    /// What `BucketDecider` may read for such a call. Any other read fails the call.
+    fn reads_of_decision(&self, id: ContainerId) -> Result<Vec<PartitionRead>, Error> {
+        let mut reads = vec![PartitionRead::Bucket(id)];
+        for need in &self.needs.actions {
+            let Scope::Object(name, named) = need.scope else { continue };
+            for which in [named, Which::Current] {
+                let lookup = Lookup { which, rules: self.needs.rules, markers: false };
+                reads.push(PartitionRead::Object(id, name.parse()?, lookup));
+            }
+        }
+        if let Some(upload) = self.needs.continued_upload {
+            let upload_id = UploadId::try_from(&upload.id[..])?;
+            reads.push(PartitionRead::Upload(id, upload.object.parse()?, upload_id));
+        }
+        Ok(reads)
+    }
+}
