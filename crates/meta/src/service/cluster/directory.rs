@@ -211,7 +211,8 @@ impl Services {
         let handled = inbox.take_handled(volume);
         for report in reports {
             let chunk: ChunkName = report.parse()?;
-            let partition = self.node.partition_for_slot(chunk.blob.slot())?;
+            let id = self.node.partition_id(chunk.blob.slot())?;
+            let Some(partition) = self.node.partitions.get(&id) else { continue };
             if partition.is_leader() && !handled.contains(&chunk) {
                 inbox.add(partition.id(), (chunk, volume));
             }

@@ -68,6 +68,10 @@ impl Services {
 
     /// The limit that is published in the map: the lowest of all data partitions.
     pub(crate) fn announced_inline_limit(&self) -> u32 {
+        // This node may hold no data partition, and sets form only after all partitions are upgraded.
+        if self.node.has_sets() {
+            return self.inline_limit(self.node.directory());
+        }
         let data = self.node.partitions.values().filter(|p| p.id() != PartitionId::DIRECTORY);
         data.map(|partition| self.inline_limit(partition)).min().unwrap_or(0)
     }
