@@ -14,9 +14,9 @@ from collections import Counter
 from pathlib import Path
 
 from hosts import HOSTS, ISOLATED, Cluster, Disk, run
-from rolling import TREE, build
 from writers import ACCOUNT, Writer, expect_account
 
+from support.build import TREE, build
 from support.daemon import Daemon
 from support.waiting import Failed, expect, wait_until
 

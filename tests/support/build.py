@@ -1,12 +1,35 @@
-"""Finds or builds the binary to test."""
+"""Finds or builds the binary to test, and those of the earlier releases."""
 
 import json
 import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 TREE = Path(__file__).resolve().parents[2]
+
+# A release's own profile optimises every crate and macro, which takes longer than it saves these tests.
+UNOPTIMISED = ["--config=profile.dev.opt-level=0", '--config=profile.dev.package."*".opt-level=0']
+
+
+def build(source: Path, target: Path, *options: str) -> Path:
+    command = ["cargo", "build", "--locked", "--bin", "cairn", "--target-dir", str(target), *options]
+    subprocess.run(command, cwd=source, check=True)
+    return target / "debug/cairn"
+
+
+def released(release: str) -> Path:
+    """The binary of the release. It is built from git once, and kept outside the tree."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "cairn-tests")
+    binary = cache / f"cairn-{release}"
+    if not binary.exists():
+        cache.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=cache) as source:
+            archive = subprocess.check_output(["git", "archive", release], cwd=TREE)
+            subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
+            build(Path(source), Path(source, "target"), *UNOPTIMISED).rename(binary)
+    return binary
 
 
 def binary() -> str:
