@@ -7,6 +7,7 @@ mod disk_recovery;
 mod encrypted_objects;
 mod peers;
 mod restores;
+mod sets;
 
 use crate::harness::{
     CliOutput, DaemonId, NumberedObject, Scene, TestCluster, WriteLoad, chunk_files, eventually,

@@ -1,0 +1,44 @@
+//! A second replica set. `tests/sets` has the larger clusters, the faults and the refusals.
+
+use super::{TIMEOUT, destroy, start_cluster};
+use crate::harness::{Scene, WriteLoad, eventually};
+use model::SetId;
+
+#[test]
+fn a_second_set_takes_a_partition_and_gives_it_back() {
+    let scene = Scene::new();
+    // The volumes at 127.0.0.1 name two hosts, so each metadata node there counts as a host of its own.
+    let (mut cluster, mut operator) = start_cluster(&scene, 3, &[2, 2]);
+    let client = cluster.store.client(TIMEOUT);
+    let wait_until_second_set_holds = |count: usize| {
+        eventually(&format!("set 1 holds {count} partitions"), TIMEOUT, || {
+            let report = scene.run(client.cluster().sets()).ok()?;
+            let second = report.sets.iter().find(|row| row.set == SetId(1))?;
+            (second.partitions.len() == count && report.moves.is_empty()).then_some(())
+        });
+    };
+
+    let mut joined = Vec::new();
+    for address in scene.free_addresses(3) {
+        operator.new_machine("node4:7800", &address);
+        operator.create_token("cairn token --role meta --set 1");
+        operator.run("cairn join TOKEN --data /var/lib/cairn --listen node4:7800").ok();
+        let arguments = operator.arguments("cairn meta --config /var/lib/cairn/cairn.toml");
+        joined.push(cluster.add_meta(&address, arguments));
+    }
+    wait_until_second_set_holds(1);
+
+    let writers = 4;
+    let load = WriteLoad::start(&scene, &client, writers, "THREECOPIES", 0);
+    load.wait_for_progress();
+    let history = load.finish(&scene);
+    let backup = operator.run("cairn backup /backups/cairn.backup --timeout 2m --json").json();
+    assert!(backup["containers"].as_u64().unwrap() >= writers as u64, "{backup}");
+
+    operator.run("cairn member drain --set 1 --timeout 2m").ok();
+    wait_until_second_set_holds(0);
+    operator.run("cairn member remove --set 1 --timeout 2m").ok();
+    destroy(&mut cluster, &joined);
+    operator.run("cairn member list --voters 3 --wait 2m").ok();
+    history.check(&scene, &client);
+}
