@@ -1,0 +1,240 @@
+"""What reads several partitions stays right when they are on two sets, and what would be unsafe is refused."""
+
+import base64
+import contextlib
+import hashlib
+import json
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from support.daemon import ENVIRONMENT
+from support.data import content
+from support.server import Store
+from support.sets import MetaNode, SetCluster, Tenant
+from support.waiting import eventually_true, wait_until
+
+PARTITIONS = 4
+
+# Names are hashed to partitions, so this many of them reach both sets.
+NAMES = 12
+
+
+@pytest.fixture(scope="module")
+def cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SetCluster]:
+    with SetCluster(binary, tmp_path_factory.mktemp("sets"), PARTITIONS, "--pack-after", "2s") as cluster:
+        cluster.grow(1)
+        yield cluster
+
+
+def create_buckets(tenant: Tenant, data: bytes | None = None) -> list[str]:
+    """With `data`, each bucket gets an object `o`."""
+    buckets = [f"{tenant.account}-{number}" for number in range(NAMES)]
+    tenant.store.cli("bucket", "create", *buckets)
+    if data is not None:
+        for bucket in buckets:
+            tenant.ok("PUT", f"/{bucket}/o", data)
+    return buckets
+
+
+def refusal(store: Store, *arguments: str) -> str:
+    done = store.run(*arguments)
+    assert done.returncode, f"{arguments} succeeded: {done.stdout!r}"
+    return done.stderr.decode()
+
+
+def deny(tenant: Tenant, bucket: str, action: str, suffix: str, **more: object) -> None:
+    statement = {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": f"arn:aws:s3:::{bucket}{suffix}"}
+    policy = {"Version": "2012-10-17", "Statement": [{**statement, **more}]}
+    tenant.ok("PUT", f"/{bucket}?policy", json.dumps(policy).encode())
+
+
+@contextlib.contextmanager
+def without(cluster: SetCluster, nodes: list[MetaNode]) -> Iterator[None]:
+    for node in nodes:
+        node.daemon.kill()
+    try:
+        yield
+    finally:
+        cluster.restart(nodes)
+        cluster.wait_for_voters()
+
+
+def test_a_bucket_name_has_one_owner(cluster: SetCluster) -> None:
+    owner = cluster.tenant("owner")
+    rival = cluster.tenant("rival")
+    for bucket in create_buckets(owner):
+        assert rival.s3("PUT", f"/{bucket}").error == (409, "BucketAlreadyExists")
+        owner.store.cli("bucket", "delete", bucket)
+        rival.ok("PUT", f"/{bucket}")
+
+
+@pytest.mark.parametrize("size", [1000, 200_000])
+def test_a_quota_counts_all_sets(cluster: SetCluster, size: int) -> None:
+    tenant = cluster.tenant(f"quota{size}")
+    cluster.root.cli("account", "set", tenant.account, "--quota", str(NAMES * size))
+    data = content(size, size)
+    buckets = create_buckets(tenant, data)
+    for number, bucket in enumerate(buckets, 1):
+        assert tenant.s3("PUT", f"/{bucket}/more", data).error[1] == "QuotaExceeded"
+        # A raised quota holds at once, although nodes cache it.
+        cluster.root.cli("account", "set", tenant.account, "--quota", str((NAMES + number) * size))
+        tenant.ok("PUT", f"/{bucket}/more", data)
+    for bucket in buckets:
+        tenant.ok("DELETE", f"/{bucket}/more")
+        tenant.ok("PUT", f"/{buckets[0]}/for-{bucket}", data)
+
+
+def test_an_account_with_an_unlisted_bucket_stays(cluster: SetCluster) -> None:
+    root = cluster.root
+    for account in (f"leaving{number}" for number in range(NAMES)):
+        root.cli("bucket", "create", account, "-a", account)
+        root.cli("account", "set", account, "--quota", "1GiB")
+        root.cli("account", "set", account, "--disable")
+        root.cli("account", "set", account, "--enable")
+        root.cli("account", "flush", account)
+        assert "buckets that it does not list" in refusal(root, "account", "delete", account)
+        root.cli("bucket", "delete", account, "-a", account)
+        root.cli("account", "delete", account)
+
+
+def test_data_keys_and_rights_come_from_any_set(cluster: SetCluster) -> None:
+    tenant = cluster.tenant("sealed")
+    data = content("sealed", 200_000)
+    for bucket in create_buckets(tenant):
+        # With this policy, each decision reads the object.
+        deny(tenant, bucket, "s3:GetObject", "/*", Condition={"StringEquals": {"s3:ExistingObjectTag/secret": "yes"}})
+        tenant.store.cli("object", "put", bucket, "open", "-", "--encrypt", data=data)
+        assert tenant.store.run("object", "get", bucket, "open", "-").stdout == data
+        assert tenant.ok("GET", f"/{bucket}/open").body == data
+        headers = {"x-amz-tagging": "secret=yes", "x-amz-server-side-encryption": "AES256"}
+        tenant.ok("PUT", f"/{bucket}/secret", data, headers)
+        assert "s3:GetObject" in refusal(tenant.store, "object", "get", bucket, "secret", "-")
+        for key in ("open", "secret"):
+            check = tenant.store.run("iam", "check", "sealed:admin", "s3:GetObject", f"{bucket}/{key}", "--json")
+            assert json.loads(check.stdout)["allowed"] == (key == "open")
+
+
+def test_lifecycle_rules_run_in_all_sets(cluster: SetCluster) -> None:
+    tenant = cluster.tenant("expiring")
+    rules = (b"<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>"
+             b"<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
+    digest = {"content-md5": base64.b64encode(hashlib.md5(rules).digest()).decode()}
+    buckets = create_buckets(tenant, b"old")
+    for bucket in buckets:
+        tenant.ok("PUT", f"/{bucket}?lifecycle", rules, digest)
+    for bucket in buckets:
+        wait_until(f"{bucket} is emptied", lambda: not tenant.ok("GET", f"/{bucket}").texts("Key"), pause=0.5)
+        tenant.ok("DELETE", f"/{bucket}")
+
+
+def test_usage_counts_all_sets(cluster: SetCluster) -> None:
+    tenant = cluster.tenant("space")
+    size = 1 << 20
+    create_buckets(tenant, content("space", size))
+    assert tenant.store.cli("usage")["usage"]["total"]["current_bytes"] == NAMES * size
+    report = cluster.root.cli("usage", "--measure")
+    [account] = [row for row in report["usage"]["accounts"] if row["account"] == "space"]
+    assert account["sizes"]["current_bytes"] == NAMES * size
+    measurement = report["space"]["measurement"]
+    assert measurement["sizes"]["current_bytes"] >= NAMES * size
+    assert measurement["unreferenced"] < size
+
+
+def test_a_trace_hides_only_the_denied_names(cluster: SetCluster, tmp_path: Path) -> None:
+    tenant = cluster.tenant("watched")
+    buckets = create_buckets(tenant, b"data")
+    denied = buckets[::2]
+    for bucket in denied:
+        deny(tenant, bucket, "s3:ListBucket", "")
+    output = tmp_path / "trace"
+    expected = {(bucket, "" if bucket in denied else "missing") for bucket in buckets}
+
+    def has_all_buckets() -> bool:
+        for bucket in buckets:
+            tenant.s3("GET", f"/{bucket}/missing")
+        records = map(json.loads, output.read_text().split("\n")[:-1])
+        seen = {(record.get("bucket"), record.get("object", "")) for record in records}
+        assert not seen & {(bucket, "missing") for bucket in denied}
+        return seen >= expected
+
+    command = [cluster.binary, "trace", "--errors", "--json", "--credentials", tenant.store.credentials]
+    with output.open("wb") as file, subprocess.Popen(command, stdout=file, env=ENVIRONMENT) as trace:
+        try:
+            wait_until("the trace shows all buckets", has_all_buckets, pause=0.5, seconds=30)
+        finally:
+            trace.kill()
+
+    def active_buckets() -> set[str]:
+        activity = tenant.store.cli("top", "--rows", "100", "--window", "1m")["activity"]
+        return {row["name"] for row in activity["tables"]["buckets"]}
+
+    eventually_true(lambda: active_buckets() >= set(buckets))
+
+
+@pytest.mark.parametrize("weakened", [0, 1])
+def test_may_stop_counts_by_set(cluster: SetCluster, weakened: int) -> None:
+    def objections(node: MetaNode) -> list[str]:
+        done = cluster.root.run("cluster", "health", "--may-stop", node.address, "--json")
+        assert done.stdout, done.stderr
+        return [objection["kind"] for objection in json.loads(done.stdout)["objections"]]
+
+    for node in cluster.nodes():
+        eventually_true(lambda: not objections(node), seconds=60)
+    *others, lost = cluster.sets[weakened]
+    with without(cluster, [lost]):
+        eventually_true(lambda: "majority" not in objections(cluster.sets[1 - weakened][0]))
+        for node in others:
+            assert "majority" in objections(node)
+
+
+def test_a_backup_and_the_usage_fail_without_a_set(cluster: SetCluster, tmp_path: Path) -> None:
+    with without(cluster, cluster.sets[1]):
+        assert "set 1" in refusal(cluster.root, "backup", f"{tmp_path}/backup")
+        assert not list(tmp_path.iterdir())
+        assert "set 1" in refusal(cluster.root, "usage", "--timeout", "4s")
+
+
+def test_an_offline_backup_needs_a_node_of_each_set(cluster: SetCluster, tmp_path: Path) -> None:
+    create_buckets(cluster.tenant("saved"), b"data")
+    live = cluster.root.cli("backup", f"{tmp_path}/live")
+    backup = tmp_path / "offline"
+    offline = ["backup", "--out", str(backup), "--offline"]
+    with without(cluster, cluster.nodes()):
+        for present, missing in ((0, 1), (1, 0)):
+            message = refusal(cluster.root, *offline, *(node.data for node in cluster.sets[present]))
+            assert f"set {missing}" in message and cluster.sets[missing][0].address in message
+            assert not backup.exists()
+        # Any two nodes of a set have all its acknowledged writes.
+        written = cluster.root.cli(*offline, *(node.data for nodes in cluster.sets.values() for node in nodes[1:]))
+    for count in ("partitions", "containers", "versions"):
+        assert written[count] == live[count]
+
+
+def test_a_drain_without_room_is_refused(cluster: SetCluster) -> None:
+    create_buckets(cluster.tenant("crowded"), b"data")
+    held = cluster.held()
+    full = cluster.sets[0][-1]
+    arguments = full.daemon.arguments
+    with without(cluster, [full]):
+        full.daemon.arguments += ("--reserve", "1000TiB")
+    try:
+        wait_until("set 0 is full", lambda: cluster.report()["sets"][0]["free"] == 0, pause=0.5, seconds=30)
+        message = refusal(cluster.root, "member", "drain", "--set", "1")
+        assert "no room: set 0 lacks" in message
+        assert "partitions" in refusal(cluster.root, "member", "remove", "--set", "1")
+        assert cluster.held() == held
+    finally:
+        with without(cluster, [full]):
+            full.daemon.arguments = arguments
+
+
+def test_a_set_on_one_host_is_refused(binary: str, tmp_path: Path) -> None:
+    with SetCluster(binary, tmp_path, PARTITIONS) as cluster:
+        cluster.join(1, "localhost").daemon.ready()
+        second = cluster.join(1, "localhost").daemon
+        wait_until("the second node of the host exits", second.process.poll, seconds=30)
+        assert "host localhost" in second.log() and "set 1" in second.log()
+        assert len(cluster.root.cli("member", "list")) == 4
