@@ -5277,6 +5277,13 @@ pub struct AdmitResponse {
     /// The addresses that the receiver has failed to reach for five seconds or more.
     #[prost(string, repeated, tag = "6")]
     pub absent: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The epoch of the cluster map from which `set_voters` is taken.
+    #[prost(uint64, tag = "7")]
+    pub epoch: u64,
+    /// The voters of the sender's replica set if that has partitions, and of a set with which it is
+    /// switching the voters of a partition: two entries in that order, each empty for set 0.
+    #[prost(message, repeated, tag = "8")]
+    pub set_voters: ::prost::alloc::vec::Vec<circle::Voters>,
 }
 /// The sender of a message, with the synced position of its log and its clock.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5311,6 +5318,10 @@ pub struct RaftMessage {
     /// Whether the entries before those of this message were sent just before, and may still be on their way.
     #[prost(bool, tag = "5")]
     pub pipelined: bool,
+    /// The incarnation of the receiver's replica, as the sender's membership names it. Any other
+    /// replica rejects the message.
+    #[prost(uint64, tag = "6")]
+    pub incarnation: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotPart {
@@ -5325,6 +5336,9 @@ pub struct SnapshotPart {
     /// Only in the first part.
     #[prost(message, optional, tag = "5")]
     pub sender: ::core::option::Option<Sender>,
+    /// As in RaftMessage.
+    #[prost(uint64, tag = "6")]
+    pub incarnation: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdateAccountStatesRequest {
@@ -5369,6 +5383,107 @@ pub mod update_account_states_request {
         #[prost(uint64, optional, tag = "6")]
         pub created: ::core::option::Option<u64>,
     }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GroupsReport {
+    #[prost(uint64, tag = "1")]
+    pub node: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub groups: ::prost::alloc::vec::Vec<groups_report::Group>,
+    /// The bytes that the node can still use for metadata.
+    #[prost(uint64, tag = "3")]
+    pub usable: u64,
+    /// By how many microseconds the log time of the node's own replicas is ahead, at most.
+    #[prost(uint64, tag = "4")]
+    pub log_time_ahead: u64,
+    /// The share of its time that the node spends applying commands.
+    #[prost(uint32, tag = "5")]
+    pub apply_permille: u32,
+}
+/// Nested message and enum types in `GroupsReport`.
+pub mod groups_report {
+    /// An open replica.
+    #[derive(Clone, PartialEq, ::prost::Message)]
+    pub struct Group {
+        #[prost(uint32, tag = "1")]
+        pub partition: u32,
+        #[prost(uint64, tag = "2")]
+        pub incarnation: u64,
+        /// The index of the last applied log entry.
+        #[prost(uint64, tag = "3")]
+        pub applied: u64,
+        #[prost(bool, tag = "4")]
+        pub leads: bool,
+        #[prost(uint64, tag = "5")]
+        pub term: u64,
+        /// The group's membership. Absent while a change is in progress.
+        #[prost(message, optional, tag = "6")]
+        pub settled: ::core::option::Option<super::Circle>,
+        /// The incarnation of each node in that membership.
+        #[prost(btree_map = "uint64, uint64", tag = "7")]
+        pub incarnations: ::prost::alloc::collections::BTreeMap<u64, u64>,
+        /// The size of the state, and the bytes of snapshots that the replica has received.
+        #[prost(uint64, tag = "8")]
+        pub bytes: u64,
+        #[prost(uint64, tag = "9")]
+        pub received: u64,
+        /// The length of the repair queue.
+        #[prost(uint64, tag = "10")]
+        pub repairs: u64,
+        #[prost(bool, tag = "11")]
+        pub has_blobs: bool,
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadPartitionsRequest {
+    #[prost(uint32, repeated, tag = "1")]
+    pub partitions: ::prost::alloc::vec::Vec<u32>,
+    /// The reads to run on each partition, in postcard's encoding.
+    #[prost(bytes = "vec", tag = "2")]
+    pub reads: ::prost::alloc::vec::Vec<u8>,
+    /// Whether the reads must see every write that was acknowledged before the call.
+    #[prost(bool, tag = "3")]
+    pub confirmed: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReadPartitionsResponse {
+    /// Omits the partitions that the node cannot serve.
+    #[prost(message, repeated, tag = "1")]
+    pub views: ::prost::alloc::vec::Vec<read_partitions_response::View>,
+}
+/// Nested message and enum types in `ReadPartitionsResponse`.
+pub mod read_partitions_response {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct View {
+        #[prost(uint32, tag = "1")]
+        pub partition: u32,
+        /// The keys and ranges that the reads touched.
+        #[prost(bytes = "vec", tag = "2")]
+        pub excerpt: ::prost::alloc::vec::Vec<u8>,
+        /// The time for which the reads ran, in microseconds since 1970.
+        #[prost(uint64, tag = "3")]
+        pub time: u64,
+        /// The partition's feature level.
+        #[prost(uint32, tag = "4")]
+        pub level: u32,
+        /// Present while the partition has an unconfirmed jump of the clock.
+        #[prost(uint64, optional, tag = "5")]
+        pub clock_jump: ::core::option::Option<u64>,
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReportLossesRequest {
+    #[prost(uint32, repeated, tag = "1")]
+    pub volumes: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct ExportPart {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub data: ::prost::bytes::Bytes,
+    /// Only in the last part. A stream that ends without it is incomplete.
+    #[prost(bytes = "vec", tag = "2")]
+    pub hash: ::prost::alloc::vec::Vec<u8>,
 }
 pub mod peer_client {
     use crate::rpc::client::{self, Transport, UnaryCall};
@@ -5495,6 +5610,50 @@ pub mod peer_client {
                 request.into_request(),
             )
         }
+        /// Reports the receiver's replicas. Release 0.3 lacks this call and the following ones.
+        pub fn get_groups(
+            &mut self,
+            request: impl tonic::IntoRequest<super::Empty>,
+        ) -> UnaryCall<'_, super::GroupsReport> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/GetGroups",
+                request.into_request(),
+            )
+        }
+        /// Reads records for a node that has no replica of their partitions.
+        pub fn read_partitions(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadPartitionsRequest>,
+        ) -> UnaryCall<'_, super::ReadPartitionsResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/ReadPartitions",
+                request.into_request(),
+            )
+        }
+        /// Counts a loss of chunks on each volume. Served by the directory partition's leader.
+        pub fn report_losses(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReportLossesRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/ReportLosses",
+                request.into_request(),
+            )
+        }
+        /// Streams a partition for a backup, with every write acknowledged before the call.
+        pub async fn export_partition(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadIndexRequest>,
+        ) -> tonic::Result<tonic::Response<tonic::Streaming<super::ExportPart>>> {
+            let path = client::ready(&mut self.inner, "/cairn.v1.Peer/ExportPartition")
+                .await?;
+            self.inner
+                .server_streaming(request.into_request(), path, crate::Codec::default())
+                .await
+        }
     }
 }
 pub mod peer_server {
@@ -5547,6 +5706,28 @@ pub mod peer_server {
             &self,
             request: tonic::Request<super::ReadIndexRequest>,
         ) -> tonic::Result<tonic::Response<super::ReadIndexResponse>>;
+        /// Reports the receiver's replicas. Release 0.3 lacks this call and the following ones.
+        async fn get_groups(
+            &self,
+            request: tonic::Request<super::Empty>,
+        ) -> tonic::Result<tonic::Response<super::GroupsReport>>;
+        /// Reads records for a node that has no replica of their partitions.
+        async fn read_partitions(
+            &self,
+            request: tonic::Request<super::ReadPartitionsRequest>,
+        ) -> tonic::Result<tonic::Response<super::ReadPartitionsResponse>>;
+        /// Counts a loss of chunks on each volume. Served by the directory partition's leader.
+        async fn report_losses(
+            &self,
+            request: tonic::Request<super::ReportLossesRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Streams a partition for a backup, with every write acknowledged before the call.
+        async fn export_partition(
+            &self,
+            request: tonic::Request<super::ReadIndexRequest>,
+        ) -> tonic::Result<
+            tonic::Response<tonic::codegen::BoxStream<super::ExportPart>>,
+        >;
     }
     #[derive(Clone)]
     pub struct PeerServer {
@@ -5614,6 +5795,20 @@ pub mod peer_server {
                 }
                 "/cairn.v1.Peer/ReadIndex" => {
                     call.unary(|service, request| service.read_index(request))
+                }
+                "/cairn.v1.Peer/GetGroups" => {
+                    call.unary(|service, request| service.get_groups(request))
+                }
+                "/cairn.v1.Peer/ReadPartitions" => {
+                    call.unary(|service, request| service.read_partitions(request))
+                }
+                "/cairn.v1.Peer/ReportLosses" => {
+                    call.unary(|service, request| service.report_losses(request))
+                }
+                "/cairn.v1.Peer/ExportPartition" => {
+                    call.server_streaming(|service, request| {
+                        service.export_partition(request)
+                    })
                 }
                 _ => call.unimplemented(),
             }
@@ -8596,6 +8791,9 @@ pub struct JoinRequest {
     pub level: u32,
     #[prost(uint32, tag = "5")]
     pub partitions: u32,
+    /// The replica set, in JoinSet.
+    #[prost(uint32, tag = "6")]
+    pub set: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MembersReport {
@@ -8643,6 +8841,146 @@ pub struct ChangeMembersRequest {
 pub struct ChangeMembersResponse {
     #[prost(uint64, repeated, tag = "1")]
     pub leaving: ::prost::alloc::vec::Vec<u64>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SetsReport {
+    #[prost(message, repeated, tag = "1")]
+    pub sets: ::prost::alloc::vec::Vec<sets_report::Set>,
+    #[prost(message, repeated, tag = "2")]
+    pub moves: ::prost::alloc::vec::Vec<sets_report::Move>,
+    /// The rate at which a node may send snapshots to another set.
+    #[prost(uint64, tag = "3")]
+    pub bytes_per_second: u64,
+    /// Whether the automatic balancing is paused.
+    #[prost(bool, tag = "4")]
+    pub paused: bool,
+}
+/// Nested message and enum types in `SetsReport`.
+pub mod sets_report {
+    #[derive(Clone, PartialEq, ::prost::Message)]
+    pub struct Set {
+        #[prost(uint32, tag = "1")]
+        pub set: u32,
+        #[prost(bool, tag = "2")]
+        pub draining: bool,
+        /// As in MembersReport, for the Raft groups of this set.
+        #[prost(message, repeated, tag = "3")]
+        pub nodes: ::prost::alloc::vec::Vec<super::members_report::Member>,
+        #[prost(uint32, tag = "4")]
+        pub groups: u32,
+        #[prost(uint32, tag = "5")]
+        pub changed: u32,
+        /// The data partitions whose home is this set, and the size of their state on one node.
+        #[prost(uint32, repeated, tag = "6")]
+        pub partitions: ::prost::alloc::vec::Vec<u32>,
+        #[prost(uint64, tag = "7")]
+        pub bytes: u64,
+        /// The usable bytes on the fullest node.
+        #[prost(uint64, optional, tag = "8")]
+        pub free: ::core::option::Option<u64>,
+        /// The share of its time that the busiest node spends applying commands.
+        #[prost(uint32, tag = "9")]
+        pub apply_permille: u32,
+    }
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Move {
+        #[prost(uint32, tag = "1")]
+        pub partition: u32,
+        #[prost(uint32, tag = "2")]
+        pub from: u32,
+        #[prost(uint32, tag = "3")]
+        pub to: u32,
+        #[prost(enumeration = "Stage", tag = "4")]
+        pub stage: i32,
+        /// The size of the partition's state, and how much of it the target has received.
+        #[prost(uint64, tag = "5")]
+        pub bytes: u64,
+        #[prost(uint64, tag = "6")]
+        pub copied: u64,
+        /// Why the move cannot continue.
+        #[prost(string, optional, tag = "7")]
+        pub waits_for: ::core::option::Option<::prost::alloc::string::String>,
+    }
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Stage {
+        Planned = 0,
+        Copy = 1,
+        Switch = 2,
+        Cancel = 3,
+    }
+    impl Stage {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Planned => "STAGE_PLANNED",
+                Self::Copy => "STAGE_COPY",
+                Self::Switch => "STAGE_SWITCH",
+                Self::Cancel => "STAGE_CANCEL",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "STAGE_PLANNED" => Some(Self::Planned),
+                "STAGE_COPY" => Some(Self::Copy),
+                "STAGE_SWITCH" => Some(Self::Switch),
+                "STAGE_CANCEL" => Some(Self::Cancel),
+                _ => None,
+            }
+        }
+    }
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeSetsRequest {
+    /// Only checks the change, and reports the moves that would follow.
+    #[prost(bool, tag = "7")]
+    pub plan: bool,
+    #[prost(oneof = "change_sets_request::Change", tags = "1, 2, 3, 4, 5, 6")]
+    pub change: ::core::option::Option<change_sets_request::Change>,
+}
+/// Nested message and enum types in `ChangeSetsRequest`.
+pub mod change_sets_request {
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Move {
+        #[prost(uint32, tag = "1")]
+        pub partition: u32,
+        /// Naming the source of a running move cancels that move.
+        #[prost(uint32, tag = "2")]
+        pub to: u32,
+    }
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Change {
+        /// Moves all partitions of this set to the other sets.
+        #[prost(uint32, tag = "1")]
+        Drain(u32),
+        /// Cancels the drain of this set.
+        #[prost(uint32, tag = "2")]
+        Keep(u32),
+        /// Removes this set, which must have no partitions.
+        #[prost(uint32, tag = "3")]
+        Remove(u32),
+        #[prost(message, tag = "4")]
+        Relocate(Move),
+        /// Bytes per second.
+        #[prost(uint64, tag = "5")]
+        Rate(u64),
+        #[prost(bool, tag = "6")]
+        Paused(bool),
+    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CreateTokenRequest {
@@ -8724,6 +9062,18 @@ pub mod membership_client {
                 request.into_request(),
             )
         }
+        /// Adds a new node to a replica set other than set 0. A release without sets would ignore the set
+        /// in Join, but fails this call.
+        pub fn join_set(
+            &mut self,
+            request: impl tonic::IntoRequest<super::JoinRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Membership/JoinSet",
+                request.into_request(),
+            )
+        }
         pub fn get_members(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
@@ -8742,6 +9092,27 @@ pub mod membership_client {
             client::unary(
                 &mut self.inner,
                 "/cairn.v1.Membership/ChangeMembers",
+                request.into_request(),
+            )
+        }
+        pub fn get_sets(
+            &mut self,
+            request: impl tonic::IntoRequest<super::Empty>,
+        ) -> UnaryCall<'_, super::SetsReport> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Membership/GetSets",
+                request.into_request(),
+            )
+        }
+        /// Starts a change of the replica sets. Idempotent.
+        pub fn change_sets(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ChangeSetsRequest>,
+        ) -> UnaryCall<'_, super::SetsReport> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Membership/ChangeSets",
                 request.into_request(),
             )
         }
@@ -8778,6 +9149,12 @@ pub mod membership_server {
             &self,
             request: tonic::Request<super::JoinRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Adds a new node to a replica set other than set 0. A release without sets would ignore the set
+        /// in Join, but fails this call.
+        async fn join_set(
+            &self,
+            request: tonic::Request<super::JoinRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
         async fn get_members(
             &self,
             request: tonic::Request<super::Empty>,
@@ -8787,6 +9164,15 @@ pub mod membership_server {
             &self,
             request: tonic::Request<super::ChangeMembersRequest>,
         ) -> tonic::Result<tonic::Response<super::ChangeMembersResponse>>;
+        async fn get_sets(
+            &self,
+            request: tonic::Request<super::Empty>,
+        ) -> tonic::Result<tonic::Response<super::SetsReport>>;
+        /// Starts a change of the replica sets. Idempotent.
+        async fn change_sets(
+            &self,
+            request: tonic::Request<super::ChangeSetsRequest>,
+        ) -> tonic::Result<tonic::Response<super::SetsReport>>;
         async fn create_token(
             &self,
             request: tonic::Request<super::CreateTokenRequest>,
@@ -8838,11 +9224,20 @@ pub mod membership_server {
                 "/cairn.v1.Membership/Join" => {
                     call.unary(|service, request| service.join(request))
                 }
+                "/cairn.v1.Membership/JoinSet" => {
+                    call.unary(|service, request| service.join_set(request))
+                }
                 "/cairn.v1.Membership/GetMembers" => {
                     call.unary(|service, request| service.get_members(request))
                 }
                 "/cairn.v1.Membership/ChangeMembers" => {
                     call.unary(|service, request| service.change_members(request))
+                }
+                "/cairn.v1.Membership/GetSets" => {
+                    call.unary(|service, request| service.get_sets(request))
+                }
+                "/cairn.v1.Membership/ChangeSets" => {
+                    call.unary(|service, request| service.change_sets(request))
                 }
                 "/cairn.v1.Membership/CreateToken" => {
                     call.unary(|service, request| service.create_token(request))
@@ -11631,6 +12026,7 @@ crate::rpc::impl_payload!(ChangeMembersRequest);
 crate::rpc::impl_payload!(ChangeMembersResponse);
 crate::rpc::impl_payload!(ChangePoliciesRequest);
 crate::rpc::impl_payload!(ChangePoliciesResponse);
+crate::rpc::impl_payload!(ChangeSetsRequest);
 crate::rpc::impl_payload!(CheckAccessRequest);
 crate::rpc::impl_payload!(CheckAccessResponse);
 crate::rpc::impl_payload!(CheckChunksRequest);
@@ -11685,6 +12081,7 @@ crate::rpc::impl_payload!(DueJobsRequest);
 crate::rpc::impl_payload!(Empty);
 crate::rpc::impl_payload!(Era);
 crate::rpc::impl_payload!(EventsDoneRequest);
+crate::rpc::impl_payload!(ExportPart);
 crate::rpc::impl_payload!(FindAccessKeyRequest);
 crate::rpc::impl_payload!(FindAccessKeyResponse);
 crate::rpc::impl_payload!(FindContainersRequest);
@@ -11705,6 +12102,7 @@ crate::rpc::impl_payload!(GetStatusRequest);
 crate::rpc::impl_payload!(GetTraceRequest);
 crate::rpc::impl_payload!(GetUpkeepRequest);
 crate::rpc::impl_payload!(GetUsageRequest);
+crate::rpc::impl_payload!(GroupsReport);
 crate::rpc::impl_payload!(HealDataRequest);
 crate::rpc::impl_payload!(HeartbeatRequest);
 crate::rpc::impl_payload!(HeartbeatResponse);
@@ -11802,6 +12200,8 @@ crate::rpc::impl_payload!(RaftMessage);
 crate::rpc::impl_payload!(RaiseLevelRequest);
 crate::rpc::impl_payload!(ReadIndexRequest);
 crate::rpc::impl_payload!(ReadIndexResponse);
+crate::rpc::impl_payload!(ReadPartitionsRequest);
+crate::rpc::impl_payload!(ReadPartitionsResponse);
 crate::rpc::impl_payload!(RebuildChunkRequest);
 crate::rpc::impl_payload!(RebuildChunkResponse);
 crate::rpc::impl_payload!(RecordDataCheckRequest);
@@ -11826,6 +12226,7 @@ crate::rpc::impl_payload!(Replications);
 crate::rpc::impl_payload!(ReportActivityRequest);
 crate::rpc::impl_payload!(ReportDamageRequest);
 crate::rpc::impl_payload!(ReportKeyUsesRequest);
+crate::rpc::impl_payload!(ReportLossesRequest);
 crate::rpc::impl_payload!(ReportRemotesRequest);
 crate::rpc::impl_payload!(ReportWorkersRequest);
 crate::rpc::impl_payload!(ReportWorkersResponse);
@@ -11849,6 +12250,7 @@ crate::rpc::impl_payload!(SetSuspendedRequest);
 crate::rpc::impl_payload!(SetVolumeRequest);
 crate::rpc::impl_payload!(SetWorkerRequest);
 crate::rpc::impl_payload!(SetWorkerResponse);
+crate::rpc::impl_payload!(SetsReport);
 crate::rpc::impl_payload!(SharedRequest);
 crate::rpc::impl_payload!(ShowBucketSiteRequest);
 crate::rpc::impl_payload!(ShowClaimRequest);

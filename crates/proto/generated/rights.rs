@@ -628,6 +628,34 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 effect: Effect::Step,
                 decode: decode::<crate::v1::ReadIndexRequest>,
             },
+            Rpc {
+                name: "GetGroups",
+                right: Right::Daemon,
+                action: "cairn:GetGroups",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::Empty>,
+            },
+            Rpc {
+                name: "ReadPartitions",
+                right: Right::Daemon,
+                action: "cairn:ReadPartitions",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReadPartitionsRequest>,
+            },
+            Rpc {
+                name: "ReportLosses",
+                right: Right::Daemon,
+                action: "cairn:ReportLosses",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReportLossesRequest>,
+            },
+            Rpc {
+                name: "ExportPartition",
+                right: Right::Daemon,
+                action: "cairn:ExportPartition",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ReadIndexRequest>,
+            },
         ],
     ),
     (
@@ -1044,6 +1072,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::JoinRequest>,
             },
             Rpc {
+                name: "JoinSet",
+                right: Right::Daemon,
+                action: "cairn:JoinSet",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::JoinRequest>,
+            },
+            Rpc {
                 name: "GetMembers",
                 right: Right::Cluster,
                 action: "cairn:GetMembers",
@@ -1056,6 +1091,20 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 action: "cairn:ChangeMembers",
                 effect: Effect::Settings,
                 decode: decode::<crate::v1::ChangeMembersRequest>,
+            },
+            Rpc {
+                name: "GetSets",
+                right: Right::Cluster,
+                action: "cairn:GetMembers",
+                effect: Effect::Status,
+                decode: decode::<crate::v1::Empty>,
+            },
+            Rpc {
+                name: "ChangeSets",
+                right: Right::Cluster,
+                action: "cairn:ChangeMembers",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::ChangeSetsRequest>,
             },
             Rpc {
                 name: "CreateToken",
@@ -1501,6 +1550,7 @@ impl ResourceNames for crate::v1::ChangePoliciesRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::ChangeSetsRequest {}
 impl ResourceNames for crate::v1::CheckAccessRequest {}
 impl ResourceNames for crate::v1::CheckChunksRequest {
     fn account(&self) -> Option<&str> {
@@ -1951,6 +2001,7 @@ impl ResourceNames for crate::v1::PutUserRequest {}
 impl ResourceNames for crate::v1::RaftMessage {}
 impl ResourceNames for crate::v1::RaiseLevelRequest {}
 impl ResourceNames for crate::v1::ReadIndexRequest {}
+impl ResourceNames for crate::v1::ReadPartitionsRequest {}
 impl ResourceNames for crate::v1::RebuildChunkRequest {}
 impl ResourceNames for crate::v1::RecordDataCheckRequest {}
 impl ResourceNames for crate::v1::RecordJobRequest {}
@@ -2000,6 +2051,7 @@ impl ResourceNames for crate::v1::ReportDamageRequest {
     }
 }
 impl ResourceNames for crate::v1::ReportKeyUsesRequest {}
+impl ResourceNames for crate::v1::ReportLossesRequest {}
 impl ResourceNames for crate::v1::ReportRemotesRequest {}
 impl ResourceNames for crate::v1::ReportWorkersRequest {}
 impl ResourceNames for crate::v1::ResolveContentRequest {
@@ -2172,10 +2224,10 @@ macro_rules! impl_for_requests_without_extra_checks {
         {} impl $name for $crate::v1::AccountRequest {} impl $name for
         $crate::v1::AccountStepRequest {} impl $name for $crate::v1::AdmitRequest {} impl
         $name for $crate::v1::ChangeMembersRequest {} impl $name for
-        $crate::v1::ChangePoliciesRequest {} impl $name for
-        $crate::v1::CheckAccessRequest {} impl $name for $crate::v1::CheckFilesRequest {}
-        impl $name for $crate::v1::CheckFootersRequest {} impl $name for
-        $crate::v1::CheckSecretKeyRequest {} impl $name for
+        $crate::v1::ChangePoliciesRequest {} impl $name for $crate::v1::ChangeSetsRequest
+        {} impl $name for $crate::v1::CheckAccessRequest {} impl $name for
+        $crate::v1::CheckFilesRequest {} impl $name for $crate::v1::CheckFootersRequest
+        {} impl $name for $crate::v1::CheckSecretKeyRequest {} impl $name for
         $crate::v1::ClaimBucketRequest {} impl $name for
         $crate::v1::ClaimRecoveredRequest {} impl $name for $crate::v1::CommitRequest {}
         impl $name for $crate::v1::ConfirmClockRequest {} impl $name for
@@ -2244,7 +2296,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::PutMasterKeyRequest {} impl $name for $crate::v1::PutUserRequest {}
         impl $name for $crate::v1::RaftMessage {} impl $name for
         $crate::v1::RaiseLevelRequest {} impl $name for $crate::v1::ReadIndexRequest {}
-        impl $name for $crate::v1::RebuildChunkRequest {} impl $name for
+        impl $name for $crate::v1::ReadPartitionsRequest {} impl $name for
+        $crate::v1::RebuildChunkRequest {} impl $name for
         $crate::v1::RecordDataCheckRequest {} impl $name for $crate::v1::RecordJobRequest
         {} impl $name for $crate::v1::RecordMirrorHashRequest {} impl $name for
         $crate::v1::RecordReplicationRequest {} impl $name for
@@ -2256,6 +2309,7 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ReportActivityRequest {} impl $name for
         $crate::v1::ReportDamageRequest {} impl $name for
         $crate::v1::ReportKeyUsesRequest {} impl $name for
+        $crate::v1::ReportLossesRequest {} impl $name for
         $crate::v1::ReportRemotesRequest {} impl $name for
         $crate::v1::ReportWorkersRequest {} impl $name for
         $crate::v1::ResolveContentRequest {} impl $name for $crate::v1::SessionRef {}

@@ -60,16 +60,17 @@ pub fn generate(pool: &DescriptorPool) -> Result<TokenStream, String> {
 /// The `Rpc` of a method.
 fn table_entry(method: &MethodDescriptor, right: &Ident) -> Result<TokenStream, String> {
     let (name, request) = (method.name(), format_ident!("{}", method.input().name()));
-    let by_role = format!("cairn:{name}");
     let (action, effect) = if right == "Daemon" {
-        (by_role, format_ident!("Step"))
+        (format!("cairn:{name}"), format_ident!("Step"))
     } else {
         if method.is_client_streaming() {
             return Err("a stream of requests is not supervised, and needs RIGHT_DAEMON".to_owned());
         }
         let action = method.options().get_extension(&option(method, "action")?).into_owned();
         let action = action.as_str().unwrap_or_default();
-        if !(action.starts_with("s3:") || action.starts_with("iam:") || action == by_role) {
+        let mut methods = method.parent_service().methods();
+        let names_rpc = methods.any(|other| action.strip_prefix("cairn:") == Some(other.name()));
+        if !(action.starts_with("s3:") || action.starts_with("iam:") || names_rpc) {
             return Err("add `option (action) = ...;`, as described in options.proto".to_owned());
         }
         (action.to_owned(), variant(method, "effect")?)
