@@ -9,6 +9,7 @@ use crate::{
         Node,
         foreign::{Freshness, PartitionRead},
     },
+    storage::fence,
 };
 use boxed::boxed;
 use kvstore::Read;
@@ -148,5 +149,5 @@ fn backups_id() -> Result<ContainerId, Error> {
 }
 
 fn internal_error(failure: Failure) -> Error {
-    Error::internal(failure.to_string())
+    fence::read_error(failure)
 }

@@ -11,7 +11,7 @@ use super::{
     Node,
     foreign::{Freshness, PartitionRead},
 };
-use crate::{config::PlantedFault, consensus::partition::Partition};
+use crate::{config::PlantedFault, consensus::partition::Partition, storage::fence};
 use foreign::{QuotaCache, silent_set};
 use futures::future::try_join;
 use kvstore::Read;
@@ -72,7 +72,7 @@ impl Drop for QuotaReservation {
 }
 
 fn internal_error(failure: Failure) -> Error {
-    Error::internal(failure.to_string())
+    fence::read_error(failure)
 }
 
 fn usage_in(view: &dyn Read, account: &AccountName) -> Result<Usage, Error> {

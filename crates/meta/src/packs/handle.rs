@@ -4,6 +4,7 @@ use super::{BlobPlacer, BlobPurpose, PackRedundancy};
 use crate::{
     consensus::partition::RequestError,
     node::{chunk_rpc::volume_refs, packer::PartitionHandle},
+    storage::fence,
     worker::{PartitionLeader, deletion::SHORT_GRACE},
 };
 use kvstore::Read;
@@ -283,6 +284,6 @@ impl PartitionHandle {
 pub(super) fn to_error(failure: Failure) -> Error {
     match failure {
         Failure::Rejected(error) => error,
-        Failure::Fatal(fatal) => Error::internal(fatal.to_string()),
+        Failure::Fatal(fatal) => fence::read_error(fatal),
     }
 }

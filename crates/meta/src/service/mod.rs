@@ -21,6 +21,7 @@ use crate::{
         Node,
         foreign::{Freshness, PartitionRead, PartitionView},
     },
+    storage::fence,
 };
 use model::{AccountName, ContainerId, ContainerName, Error, ErrorKind, RequestId, Subject};
 use proto::{LEADER, v1};
@@ -165,7 +166,7 @@ fn error_status(request_error: impl Into<RequestError>) -> Status {
 fn read_failed(failure: state::Failure) -> RequestError {
     match failure {
         state::Failure::Rejected(error) => error.into(),
-        state::Failure::Fatal(fatal) => Error::internal(fatal.to_string()).into(),
+        state::Failure::Fatal(fatal) => fence::read_error(fatal).into(),
     }
 }
 

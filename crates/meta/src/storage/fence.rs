@@ -4,7 +4,9 @@
 //! must not change the next incarnation's store, or take a cleared store for an empty partition.
 
 use kvstore::{Change, Error, Pairs, Read, Store, SyncNeed};
+use model::{ErrorKind, Subject};
 use parking_lot::Mutex;
+use state::{Failure, Fatal};
 use std::{
     ops::Bound,
     sync::{
@@ -84,6 +86,20 @@ impl Store for FencedStore {
     }
 }
 
+/// The error for a failed read. If the replica was discarded meanwhile, the client retries with a new map.
+pub fn read_error(failure: impl Into<Failure>) -> model::Error {
+    match failure.into() {
+        Failure::Fatal(Fatal::Store(Error::Engine { source, .. })) if source.is::<Discarded>() => {
+            model::Error::new(ErrorKind::Unavailable, Subject::Partition, DISCARDED)
+        }
+        other => model::Error::internal(other.to_string()),
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{}", DISCARDED)]
+struct Discarded;
+
 struct FailingView;
 
 impl Read for FailingView {
@@ -101,5 +117,17 @@ fn failing_pairs() -> Pairs<'static> {
 }
 
 fn discarded(action: &'static str) -> Error {
-    Error::Engine { action, source: DISCARDED.into() }
+    Error::Engine { action, source: Box::new(Discarded) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_read_of_a_discarded_replica_is_retried() {
+        assert_eq!(read_error(discarded("read")).kind, ErrorKind::Unavailable);
+        let broken = Error::Engine { action: "read", source: "bad block".into() };
+        assert_eq!(read_error(broken).kind, ErrorKind::Internal);
+    }
 }

@@ -34,6 +34,7 @@ mod suspects;
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::{Node, foreign, packer::PartitionHandle, replicas::tasks::ReplicaTasks, watchdog},
+    storage::fence,
 };
 use model::{Error, Passes, Worker, WorkerId, level};
 use state::{AdvanceWorker, Command};
@@ -273,5 +274,5 @@ impl<F: Future<Output = ()> + Send> BackgroundTask for MaintenanceLoop<F> {
 }
 
 fn internal_error(failure: state::Failure) -> Error {
-    Error::internal(failure.to_string())
+    fence::read_error(failure)
 }

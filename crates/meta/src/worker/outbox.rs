@@ -4,6 +4,7 @@ use super::PartitionLeader;
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,
+    storage::fence,
 };
 use futures::FutureExt;
 use model::{Error, PartitionId};
@@ -166,7 +167,7 @@ fn state_to_proto(DatedState { state, created }: DatedState) -> message::State {
 }
 
 fn internal_error(failure: state::Failure) -> RequestError {
-    Error::internal(failure.to_string()).into()
+    fence::read_error(failure).into()
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ mod message;
 pub(crate) use message::status_to_proto;
 
 use super::PartitionLeader;
-use crate::{consensus::partition::Partition, node::Node};
+use crate::{consensus::partition::Partition, node::Node, storage::fence};
 use diagnosis::{
     DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, StatusResponse,
     WaitingStatus,
@@ -207,5 +207,5 @@ fn permille(scan: &VolumeScan, slots: &PartitionTable, partition: PartitionId) -
 }
 
 fn internal_error(failure: state::Failure) -> Error {
-    Error::internal(failure.to_string())
+    fence::read_error(failure)
 }

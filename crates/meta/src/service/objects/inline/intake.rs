@@ -4,6 +4,7 @@ use crate::{
     consensus::partition::Partition,
     node::backlog::{BacklogGuard, MAX_UNPACKED_BYTES},
     service::Services,
+    storage::fence,
 };
 use model::{ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy, Worker, level};
 
@@ -109,7 +110,7 @@ impl Services {
         led_partitions
             .map(|partition| match state::read::status(&*partition.local_view()) {
                 Ok(status) => Ok(status.small.unpacked_weight),
-                Err(failure) => Err(Error::internal(failure.to_string())),
+                Err(failure) => Err(fence::read_error(failure)),
             })
             .sum()
     }
