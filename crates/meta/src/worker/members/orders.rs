@@ -84,6 +84,9 @@ fn set_draining(
 }
 
 fn remove(layout: &mut SetLayout, set: SetId) -> Result<Option<SetChange>, Error> {
+    if !layout.sets.contains_key(&set) {
+        return Ok(None);
+    }
     let partitions = held_by(layout, set).len() as u64;
     let members = &mut further_set(layout, set)?.members;
     if partitions > 0 {

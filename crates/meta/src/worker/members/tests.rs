@@ -124,6 +124,7 @@ fn the_directory_keeps_a_leaving_node_that_votes_in_its_set() {
     layout.sets.entry(TARGET.set).or_default().members.nodes[0].leaving = true;
     assert_eq!(change(&layout), None);
     assert!(apply_order(&mut layout, Change::Remove(1)).is_ok());
+    assert!(matches!(apply_order(&mut layout, Change::Remove(9)), Ok(None)));
     assert_eq!(change(&layout), Some(MembershipChange::RemoveNodes([4, 5, 6].into())));
 }
 
