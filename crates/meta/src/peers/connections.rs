@@ -53,7 +53,7 @@ pub struct PeerConnections {
     pub outages: OutageLog,
     /// The connections for probes of links.
     pub probes: HttpPool,
-    /// Bytes per second for all snapshots that this node sends to other replica sets.
+    /// Bytes per second for all snapshots and old log entries that this node sends to other replica sets.
     pub copy_rate: AtomicU64,
     copy_limiter: RateLimiter,
 }

@@ -88,7 +88,7 @@ impl Assignment {
 /// The operator's limits on moves of partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MoveSettings {
-    /// The rate at which a node may send snapshots to another set.
+    /// The rate at which a node may copy partitions to another set.
     pub bytes_per_second: u64,
     /// Whether the automatic balancing of the sets is paused.
     pub paused: bool,

@@ -1,7 +1,7 @@
 //! Sends Raft messages to other nodes, over the `Peer` service.
 
 use super::{
-    Snapshot, SnapshotFile, TypeConfig, Vote, address_of, encode, incarnation_of,
+    Snapshot, SnapshotFile, TypeConfig, Vote, address_of, command_bytes, encode, incarnation_of,
     pipeline::Pipeline,
     wire::{self, AppendResponse},
 };
@@ -11,7 +11,7 @@ use crate::peers::{
     window::SendWindow,
 };
 use bytes::Bytes;
-use futures::{FutureExt, Stream, future::BoxFuture, stream::BoxStream};
+use futures::{FutureExt, Stream, StreamExt, future::BoxFuture, stream::BoxStream};
 use model::PartitionId;
 use openraft::{
     BasicNode, OptionalSend, RaftNetworkFactory, RaftNetworkV2,
@@ -24,7 +24,11 @@ use openraft::{
 };
 use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 use tonic::{Code, Status};
 
 /// Timeout for a message, from when it starts sending.
@@ -75,6 +79,7 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
             target,
             incarnation: incarnation_of(node),
             is_in_other_set: incarnation_of(node) != self.incarnation,
+            copy_end: OnceLock::new(),
             address: address_of(node).to_owned(),
             window: self.peers.window(address_of(node)),
             peers: self.peers.clone(),
@@ -90,6 +95,8 @@ pub struct RaftConnection {
     /// The only incarnation on the target that accepts the messages.
     incarnation: u64,
     is_in_other_set: bool,
+    /// The commit index at the first message. The entries up to there are the copy of a move.
+    copy_end: OnceLock<Option<u64>>,
     address: String,
     window: Arc<SendWindow>,
     peers: Arc<PeerConnections>,
@@ -186,6 +193,11 @@ impl RaftNetworkV2<TypeConfig> for RaftConnection {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         let this = &*self;
+        let requests = if this.is_in_other_set {
+            requests.then(move |request| this.pace_copy(request)).boxed().left_stream()
+        } else {
+            requests.right_stream()
+        };
         let results = Pipeline::new(requests, &this.window)
             .run(move |request, is_pipelined| this.send_entries(request, is_pipelined).boxed());
         Box::pin(std::future::ready(Ok(results)))
@@ -241,6 +253,25 @@ impl RaftNetworkV2<TypeConfig> for RaftConnection {
 }
 
 impl RaftConnection {
+    /// Delays old entries as the rate of moves requires. New entries pass at once: writes wait for them during the
+    /// switch, and the target of a busy partition would never catch up.
+    async fn pace_copy(
+        &self,
+        request: AppendEntriesRequest<TypeConfig>,
+    ) -> AppendEntriesRequest<TypeConfig> {
+        let end = *self.copy_end.get_or_init(|| request.leader_commit.map(|id| id.index));
+        let bytes: usize = request
+            .entries
+            .iter()
+            .filter(|entry| Some(entry.log_id.index) <= end)
+            .map(command_bytes)
+            .sum();
+        if bytes > 0 {
+            self.peers.pace_copy(bytes as u64).await;
+        }
+        request
+    }
+
     async fn send_entries(
         &self,
         request: AppendEntriesRequest<TypeConfig>,
