@@ -16,7 +16,7 @@ use crate::{
 };
 use boxed::boxed;
 use futures::FutureExt;
-use model::{Administrative, Error, PartitionId, Passes, VolumeId, Worker};
+use model::{Administrative, Error, PartitionId, Passes, VolumeId, Worker, level};
 use proto::v1;
 use state::read;
 use std::{
@@ -79,6 +79,18 @@ impl Node {
         let has_sets = self.has_sets() || self.registry.layout()?.has_sets();
         let is_shared = loss_counts(self.directory())?.keys().any(|id| volumes.contains(id));
         Ok((has_sets || is_shared) && !self.hides_losses())
+    }
+
+    #[boxed]
+    async fn wait_for_current_directory(&self) -> Result<(), Error> {
+        let began = Instant::now();
+        loop {
+            let outcome = self.catch_up(self.directory()).await;
+            if outcome.is_ok() || began.elapsed() >= REPORT_PATIENCE {
+                return outcome;
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
     }
 
     /// Returns once the local replica of the directory has the losses. A loss that is counted twice does no harm.
@@ -147,8 +159,18 @@ impl PartitionLeader {
         }
         if self.node.must_report_losses(&volumes)? {
             self.node.report_losses(&volumes).await?;
+            return self.add_losses(volumes).await;
         }
-        self.add_losses(volumes).await
+        self.add_losses(volumes.clone()).await?;
+        // The local directory may predate the second set. A set that is formed after this check gets the count from
+        // `share_losses`.
+        if self.partition.feature_level() >= level::SETS {
+            self.node.wait_for_current_directory().await?;
+            if self.node.must_report_losses(&volumes)? {
+                self.node.report_losses(&volumes).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn add_losses(&self, volumes: BTreeSet<VolumeId>) -> Result<(), Error> {
