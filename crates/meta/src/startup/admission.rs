@@ -30,7 +30,7 @@ use tokio::time::Instant;
 pub(crate) const ADMISSION_GRACE: Duration = Duration::from_secs(5);
 
 /// Timeout for one peer's response.
-const ADMIT_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const ADMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Delay between attempts to reach a peer.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(200);

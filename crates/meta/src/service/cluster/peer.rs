@@ -14,7 +14,7 @@ use crate::{
         set_voters::SetVoters,
     },
     service::{Services, error_status},
-    startup::admission::ADMISSION_GRACE,
+    startup::admission::{ADMISSION_GRACE, ADMIT_TIMEOUT},
     storage::boot_records::{AdmissionRequest, Boot, PeerRecord},
 };
 use bytes::Bytes;
@@ -89,6 +89,24 @@ impl Services {
                 "node {target} does not hold incarnation {incarnation} of partition {partition}"
             ))),
         }
+    }
+
+    /// A node that cannot read its directory sends epoch 0, which any other response overrides.
+    fn local_set_voters(&self, requester: u64) -> SetVoters {
+        let layout = self.node.registry.layout().unwrap_or_default();
+        SetVoters::of(&layout, model::NodeId(requester))
+    }
+
+    /// A directory goes back in a power cut. So its voter tells a learner either the current voters, or epoch 0.
+    async fn set_voters_for_admission(&self, requester: u64) -> SetVoters {
+        let voters = self.node.peer_set().voters();
+        if voters.contains(&self.node.id().0) && !voters.contains(&requester) {
+            let catch_up = self.node.catch_up(self.node.directory());
+            if !matches!(tokio::time::timeout(ADMIT_TIMEOUT / 2, catch_up).await, Ok(Ok(()))) {
+                return SetVoters::default();
+            }
+        }
+        self.local_set_voters(requester)
     }
 
     /// Decodes an openraft message, passes it to the replica, and encodes the response.
@@ -198,9 +216,11 @@ impl v1::peer_server::Peer for Services {
         });
         let seen =
             admission.peer_records().into_iter().chain(own_record).map(record_to_proto).collect();
-        // A node that cannot read its directory sends epoch 0, which any other response overrides.
-        let layout = self.node.registry.layout().unwrap_or_default();
-        let set_voters = SetVoters::of(&layout, model::NodeId(message.id));
+        let set_voters = if message.takes_part {
+            self.local_set_voters(message.id)
+        } else {
+            self.set_voters_for_admission(message.id).await
+        };
         Ok(Response::new(v1::AdmitResponse {
             epoch: set_voters.epoch,
             set_voters: set_voters.to_proto(),

@@ -9,7 +9,7 @@ use crate::{
         set_voters::SetVoters,
     },
 };
-use model::{ErrorCondition, ErrorKind, Subject};
+use model::{ErrorCondition, ErrorKind, SetId, Subject};
 use proto::v1;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -113,8 +113,7 @@ impl AdmissionRound {
         self.agreed.get(&id) == Some(&true)
     }
 
-    /// Asks all peers again if this node's set lacks a majority. The peers may have named outdated voters, because a
-    /// directory goes back in a power cut.
+    /// Asks all peers again if this node's set lacks a majority. The set may have got other voters meanwhile.
     pub(super) fn refresh_set_voters(&mut self, node: &Node) {
         if !self.has_majority_of_set() {
             let set_voters = std::mem::take(&mut self.set_voters);
@@ -246,6 +245,13 @@ fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVer
         let set_voters = SetVoters::from_response(&response);
         node.adopt_peer_set(response.circle);
         node.admission.merge_records(response.seen.iter().filter_map(record_from_proto));
+        let must_name_voters =
+            node.set != SetId::FIRST && node.peer_set().voters().contains(&response.id);
+        if must_name_voters && set_voters.epoch == 0 {
+            return PeerVerdict::Undecided(
+                "it has not caught up with the directory's leader".to_owned(),
+            );
+        }
         return PeerVerdict::Agrees {
             id: response.id,
             is_member: !response.members.is_empty(),
