@@ -25,6 +25,9 @@ use std::{collections::BTreeSet, ops::Bound};
 /// The kinds of records that have chunk maps, in the order of their keys.
 const KINDS: [RecordKind; 3] = [RecordKind::Head, RecordKind::Part, RecordKind::Pack];
 
+/// A record counts once more for each this many bytes, so that a page's limit bounds its bytes too.
+const RECORD_BYTES: usize = 16 << 10;
+
 /// The last record that a scan has visited. The default is the start.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ChunkMapCursor(Vec<u8>);
@@ -173,7 +176,7 @@ impl<'a> PageBuilder<'a> {
 
     /// Adds a record of one of [`KINDS`].
     fn add_record(&mut self, kind: RecordKind, key: &[u8], value: &[u8]) -> Result<(), Fatal> {
-        self.seen += 1;
+        self.seen += 1 + value.len() / RECORD_BYTES;
         match kind {
             RecordKind::Part => self.add_part(part::parse(key)?, kv::decode(key, value)?),
             RecordKind::Pack => self.add_pack(kv::decode(key, value)?),

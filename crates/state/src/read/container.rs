@@ -86,15 +86,17 @@ pub fn find_containers(
     after: Option<&ContainerId>,
 ) -> Result<(ContainerNames, Option<ContainerId>), Failure> {
     let mut matching = Vec::new();
+    let mut bytes = 0;
     for (visited, pair) in (1..).zip(containers_after(view, after)) {
         let (key, value) = pair?;
+        bytes += value.len();
         let container: ContainerRecord = kv::decode(&key, &value)?;
         let id = ContainerId::of(&container.account, &container.name);
         let is_in_account = account.is_none_or(|account| container.account == *account);
         if is_in_account && !container.is_hidden() {
             matching.push((container.account, container.name));
         }
-        if visited == MAX_PAGE_ENTRIES {
+        if visited == MAX_PAGE_ENTRIES || bytes >= crate::read::MAX_PAGE_BYTES {
             return Ok((matching, Some(id)));
         }
     }
@@ -130,12 +132,14 @@ pub fn bucket_usages(
     after: Option<&ContainerId>,
 ) -> Result<(Vec<BucketUsage>, Option<ContainerId>), Failure> {
     let mut page = Vec::new();
+    let mut bytes = 0;
     for pair in containers_after(view, after) {
         let (key, value) = pair?;
+        bytes += value.len();
         let record: ContainerRecord = kv::decode(&key, &value)?;
         let id = ContainerId::of(&record.account, &record.name);
         page.push(usage_of(view, &id, &record)?);
-        if page.len() == USAGE_PAGE {
+        if page.len() == USAGE_PAGE || bytes >= crate::read::MAX_PAGE_BYTES {
             return Ok((page, Some(id)));
         }
     }

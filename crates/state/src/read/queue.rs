@@ -112,10 +112,15 @@ pub fn deleted_blobs(
     let end = deletion::all().successor();
     let pairs = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
     let mut page = Vec::new();
+    let mut bytes = 0;
     for pair in pairs.take(limit) {
         let (key, value) = pair?;
+        bytes += value.len();
         let record: deletion::DeletionRecord = kv::decode(&key, &value)?;
         page.push((deletion::parse(&key)?, record.blob));
+        if bytes >= crate::read::MAX_PAGE_BYTES {
+            break;
+        }
     }
     Ok(page)
 }
