@@ -20,7 +20,7 @@ const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Sources of replication in one read from another set.
-const SOURCES_PAGE: usize = 256;
+const SOURCES_PAGE: usize = 64;
 
 pub async fn run(node: Node) {
     describe();

@@ -16,6 +16,9 @@ use std::collections::BTreeMap;
 /// Maximum containers per response.
 const MAX_PAGE: usize = 1000;
 
+/// With sets, the records of this many buckets must fit in one excerpt.
+const BUCKETS_PER_READ: usize = 64;
+
 impl Services {
     fn source_message(&self, mut status: ReplicationStatus) -> v1::ReplicationStatus {
         status.worker_paused = self.is_paused(WorkerId::Replication);
@@ -52,27 +55,53 @@ impl Services {
         if due_only && self.is_paused(WorkerId::Replication) {
             return Ok(v1::Replications::default());
         }
-        let reads = [match kind {
-            Kind::Replicas => PartitionRead::Replicas { after, limit: MAX_PAGE },
-            _ => PartitionRead::Replications { after, due_only, limit: MAX_PAGE },
-        }];
+        let limit = if self.node.has_sets() { BUCKETS_PER_READ } else { MAX_PAGE };
+        let read_after = |after| match kind {
+            Kind::Replicas => PartitionRead::Replicas { after, limit },
+            _ => PartitionRead::Replications { after, due_only, limit },
+        };
+        let reads = [read_after(after)];
+        let freshness = if due_only { Freshness::Local } else { Freshness::Confirmed };
         let partitions: Vec<PartitionView> = if due_only {
             // A silent set could grant no lease, and must not stop the jobs of the others.
-            self.node.read_each(&reads, Freshness::Local).await.into_iter().flatten().collect()
+            self.node.read_each(&reads, freshness).await.into_iter().flatten().collect()
         } else {
-            self.node.read_all(&reads, Freshness::Confirmed).await?
+            self.node.read_all(&reads, freshness).await?
         };
         let (mut sources, mut replicas) = (BTreeMap::new(), BTreeMap::new());
-        for PartitionView { view, time, .. } in partitions {
-            if kind == Kind::Replicas {
-                for status in read::replicas(&*view, after, MAX_PAGE).map_err(read_failed)? {
-                    replicas.insert(ContainerId::of(&status.account, &status.container), status);
+        for mut partition in partitions {
+            let mut after = after;
+            let mut ids = Vec::new();
+            loop {
+                let count_if_full = ids.len() + limit;
+                if kind == Kind::Replicas {
+                    for status in
+                        read::replicas(&*partition.view, after, limit).map_err(read_failed)?
+                    {
+                        let id = ContainerId::of(&status.account, &status.container);
+                        ids.push(id);
+                        replicas.insert(id, status);
+                    }
+                } else {
+                    let page = read::replications(
+                        &*partition.view,
+                        after,
+                        partition.time,
+                        due_only,
+                        limit,
+                    );
+                    for status in page.map_err(read_failed)? {
+                        let id = ContainerId::of(&status.account, &status.container);
+                        ids.push(id);
+                        sources.insert(id, status);
+                    }
                 }
-            } else {
-                let page = read::replications(&*view, after, time, due_only, MAX_PAGE);
-                for status in page.map_err(read_failed)? {
-                    sources.insert(ContainerId::of(&status.account, &status.container), status);
+                if ids.len() < count_if_full || ids.len() >= MAX_PAGE {
+                    break;
                 }
+                after = ids.last().copied();
+                let reads = [read_after(after)];
+                partition = self.node.read_partition(partition.id, &reads, freshness).await?;
             }
         }
         Ok(v1::Replications {
