@@ -14,7 +14,7 @@
 //! - `tally`: the census of one partition; `survey`: the reports of all partitions.
 //! - `health`, `finding`, `warning`, `workers`: the verdict, and the conditions that need attention.
 //! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
-//! - `quorums`, `sets`: the majorities and the warnings of a cluster with several replica sets.
+//! - `voters`, `quorums`, `sets`: the majorities and the warnings of a cluster with several replica sets.
 //! - `links`: the hosts that reach each other poorly or not at all.
 //! - `goal`: the plan for a redundancy goal, and whether a goal is met.
 //! - `replication`: the state of a bucket's copy at another site.
@@ -55,6 +55,7 @@ mod stop;
 mod survey;
 mod tally;
 mod vault;
+mod voters;
 mod warning;
 pub mod words;
 mod workers;

@@ -3,12 +3,13 @@
 //! The map lists a partition's intended voters, and each responding node says where it votes. A silent node counts as a
 //! lost voter of every partition in which it could vote. So missing knowledge can only add objections.
 
-use crate::{NodeStatus, ReplicaStatus, Survey, stop::strip_port};
-use model::{ClusterMap, MAX_VOTERS, NodeId, Partition, PartitionId, SetId, SetsReport};
+use crate::{
+    NodeStatus, Survey,
+    stop::strip_port,
+    voters::{SET_SIZES, has_sets, replica_of, votes_in},
+};
+use model::{ClusterMap, NodeId, Partition, PartitionId, SetId, SetsReport};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The numbers of voters that a replica set can have.
-const SET_SIZES: [usize; 2] = [3, MAX_VOTERS];
 
 /// The host of the metadata node at an address: that of the disks in its process or at its machine's name.
 pub fn host_of_node<'a>(map: &'a ClusterMap, address: &'a str) -> &'a str {
@@ -23,32 +24,6 @@ pub fn host_of_node<'a>(map: &'a ClusterMap, address: &'a str) -> &'a str {
         // A name that several hosts share, such as a proxy's, does not identify a host.
         None => address,
     }
-}
-
-/// Whether the partitions can have different voters.
-pub(crate) fn has_sets<'a>(
-    map: &ClusterMap,
-    nodes: impl IntoIterator<Item = &'a NodeStatus>,
-) -> bool {
-    let Some(first) = map.partitions.first() else { return false };
-    let shows_sets = |node: &NodeStatus| {
-        let lacks_partitions = node.replicas.len() <= map.partitions.len();
-        let is_data_voter_only =
-            first.members.contains(&node.id) && !votes_in(node, PartitionId::DIRECTORY);
-        lacks_partitions || is_data_voter_only
-    };
-    let members_differ = map.partitions.iter().any(|other| other.members != first.members);
-    let is_changing_sets = first.members.len() > MAX_VOTERS;
-    map.nodes.len() > SET_SIZES[0]
-        && (members_differ || is_changing_sets || nodes.into_iter().any(shows_sets))
-}
-
-fn replica_of(node: &NodeStatus, id: PartitionId) -> Option<&ReplicaStatus> {
-    node.replicas.iter().find(|replica| replica.partition == id)
-}
-
-fn votes_in(node: &NodeStatus, id: PartitionId) -> bool {
-    replica_of(node, id).is_some_and(|replica| replica.state != "learner")
 }
 
 /// The voters of the partitions of a cluster with several replica sets.

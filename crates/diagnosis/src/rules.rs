@@ -3,7 +3,7 @@
 use crate::{
     DiskStatus, Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus,
     leaders,
-    quorums::has_sets,
+    voters::has_sets,
     words::{format_count, format_metachunks},
 };
 use model::{
