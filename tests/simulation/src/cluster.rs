@@ -108,6 +108,11 @@ impl Cluster<'_> {
         if let Some(plan) = &sets {
             small.small_bytes = plan.small_bytes();
             small.packer.check_interval *= 4;
+            if small.small_bytes == 0 {
+                // Nothing is ever packed.
+                small.packer.check_interval *= 8;
+                small.packer.review_every *= 8;
+            }
         }
         let mut context = ClusterContext {
             observer: observer.clone(),

@@ -140,6 +140,8 @@ pub struct WorkloadClient {
     bugs: ClientBugs,
     small_scenario: bool,
     reencode: bool,
+    /// A run cannot end before its last object has expired.
+    max_expiry_seconds: u64,
 }
 
 impl WorkloadClient {
@@ -167,6 +169,7 @@ impl WorkloadClient {
             bugs,
             small_scenario: context.small_scenario,
             reencode: context.reencode,
+            max_expiry_seconds: if context.sets.is_some() { 2 } else { 8 },
         })
     }
 

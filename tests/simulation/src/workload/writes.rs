@@ -75,7 +75,7 @@ impl WorkloadClient {
     fn maybe_expiry(&self, object: &str) -> Option<u64> {
         let now = self.history.versions(VERSIONED).iter().map(|(_, version, _)| version.0).max()?;
         let expires = keeps_versions(object) && !self.reencode && self.below(4) == 0;
-        expires.then(|| now / 1_000_000 + 1 + self.below(8))
+        expires.then(|| now / 1_000_000 + 1 + self.below(self.max_expiry_seconds))
     }
 
     /// Appends to an object.

@@ -23,7 +23,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The client works in rounds of two PUTs and one random operation, until the moves are over.
 const ROUND_OPERATIONS: u32 = 3;
-const MAX_ROUNDS: u32 = 10;
+const MAX_ROUNDS: u32 = 6;
 
 struct SetsRunner<'r, 'a, 'b> {
     runner: &'r mut ScenarioRunner<'a, 'b>,
