@@ -9,8 +9,11 @@ use super::{
 use crate::{
     peers::{admission_state::AdmissionState, connections::PeerConnections, peer_set::PeerSet},
     storage::{
-        applied_state::AppliedState, fence::StorageFence, free_space::SpaceMonitor,
-        goal_watch::GoalWatch, log_time::LogTime,
+        applied_state::AppliedState,
+        fence::{self, StorageFence},
+        free_space::SpaceMonitor,
+        goal_watch::GoalWatch,
+        log_time::LogTime,
     },
 };
 use bytes::Bytes;
@@ -86,7 +89,7 @@ impl From<RequestError> for Error {
 
 impl From<kvstore::Error> for RequestError {
     fn from(error: kvstore::Error) -> Self {
-        Self::Failed(Error::internal(error.to_string()))
+        Self::Failed(fence::read_error(error))
     }
 }
 

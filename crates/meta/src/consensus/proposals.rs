@@ -8,8 +8,11 @@ use super::{
     partition::{DEADLINE, RequestError, unknown_outcome},
     raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, TypeConfig, address_of, sequence},
 };
-use crate::peers::{
-    admission_state::AdmissionState, connections::PeerConnections, window::MIN_WINDOW_BYTES,
+use crate::{
+    peers::{
+        admission_state::AdmissionState, connections::PeerConnections, window::MIN_WINDOW_BYTES,
+    },
+    storage::fence,
 };
 use futures::future::maybe_done;
 use kvstore::Store;
@@ -177,7 +180,7 @@ async fn spare_unexpired(
         return Err(RequestError::NotLeader { leader: None, proposed: false });
     };
     let index = barrier.log_id.index + 1;
-    let failed = |fatal: state::Fatal| Error::internal(fatal.to_string());
+    let failed = |fatal: state::Fatal| fence::read_error(fatal);
     let view = store.snapshot();
     let mut state = state::EntryBatch::new(&*view);
     for (ordinal, pending) in batch.iter_mut().enumerate() {

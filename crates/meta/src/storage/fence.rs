@@ -92,6 +92,9 @@ pub fn read_error(failure: impl Into<Failure>) -> model::Error {
         Failure::Fatal(Fatal::Store(Error::Engine { source, .. })) if source.is::<Discarded>() => {
             model::Error::new(ErrorKind::Unavailable, Subject::Partition, DISCARDED)
         }
+        Failure::Fatal(Fatal::Store(error)) => {
+            model::Error::internal(format!("the state store failed: {error}"))
+        }
         other => model::Error::internal(other.to_string()),
     }
 }

@@ -1,7 +1,7 @@
 //! The reads that a node can request from another set, and the holder's side of them.
 
 use super::PartitionView;
-use crate::node::Node;
+use crate::{node::Node, storage::fence};
 use boxed::boxed;
 use futures::future::join_all;
 use kvstore::{MAX_EXCERPT_BYTES, Read, Recorder};
@@ -161,8 +161,11 @@ fn record(partition: &PartitionView, reads: &[PartitionRead]) -> Result<View, Er
     let recorder = Recorder::new(&*partition.view);
     for read in reads {
         read.run(&recorder, partition.id, partition.time).map_err(|fatal| match fatal {
-            Fatal::Store(error) => Error::internal(error.to_string()),
-            other => Error::internal(other.to_string()),
+            Fatal::Store(error @ kvstore::Error::Excerpt { .. }) => {
+// The lists of due work skip a partition that fails.
+tracing::warn!(partition = %partition.id, %error, "cannot serve a read for another replica set");
+Error::internal(error.to_string()) }
+other => fence::read_error(other),
         })?;
     }
     Ok(View {

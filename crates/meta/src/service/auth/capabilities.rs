@@ -1,6 +1,6 @@
 //! Issues capabilities to read and write chunks. The calling handler must have authorized the request.
 
-use crate::{node::chunk_rpc::volume_refs, service::Services};
+use crate::{node::chunk_rpc::volume_refs, service::Services, storage::fence};
 use model::{BlobId, Class, ContainerId, Error, ErrorKind, Extent, Method, Subject, VolumeId};
 use proto::v1;
 use std::collections::BTreeSet;
@@ -112,7 +112,7 @@ impl Services {
             .vouched_terms(proof, blob, &container.id, container.incarnation)
             .ok_or_else(denied)?;
         let owner = state::read::blob_owner(view, blob);
-        if owner.map_err(|e| Error::internal(e.to_string()))?.is_some() {
+        if owner.map_err(fence::read_error)?.is_some() {
             let why = "the upload is already committed, and cannot be continued";
             return Err(Error::new(ErrorKind::Conflict, Subject::Object, why));
         }
