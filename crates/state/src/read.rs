@@ -101,6 +101,7 @@ pub use replication::sites::{
 pub use replication::{
     alias, audit_replication, changes, container_role, event_alias, replica, replica_session,
     replicas, replication, replication_state, replications, resolve_alias, version_details,
+    without_idle_sources,
 };
 pub use revisions::replaced_bytes;
 pub use scan::{

@@ -2,11 +2,13 @@
 
 mod audit;
 mod details;
+mod due;
 pub(super) mod sites;
 mod status;
 
 pub use audit::audit_replication;
 pub use details::version_details;
+pub use due::without_idle_sources;
 
 use super::cursor::key_after;
 use crate::{

@@ -60,6 +60,7 @@ pub(crate) enum PartitionRead {
         after: Option<(ContainerId, JobKind)>,
         limit: usize,
     },
+    /// With `due_only` and no other read, the excerpt lacks the idle sources.
     Replications {
         after: Option<ContainerId>,
         due_only: bool,
@@ -158,7 +159,20 @@ pub(super) fn is_long(reads: &[PartitionRead]) -> bool {
 }
 
 fn record(partition: &PartitionView, reads: &[PartitionRead]) -> Result<View, Error> {
-    let recorder = Recorder::new(&*partition.view);
+    if let [PartitionRead::Replications { due_only: true, .. }] = reads {
+        let due = read::without_idle_sources(&*partition.view, partition.time)
+            .map_err(fence::read_error)?;
+        return record_from(&*due, partition, reads);
+    }
+    record_from(&*partition.view, partition, reads)
+}
+
+fn record_from(
+    view: &dyn Read,
+    partition: &PartitionView,
+    reads: &[PartitionRead],
+) -> Result<View, Error> {
+    let recorder = Recorder::new(view);
     for read in reads {
         read.run(&recorder, partition.id, partition.time).map_err(|fatal| match fatal {
             Fatal::Store(error @ kvstore::Error::Excerpt { .. }) => {

@@ -10,7 +10,7 @@ use proto::v1;
 use state::{Command, CommandResponse, ExpectedJob, RecordJob, read};
 use std::collections::BTreeMap;
 
-/// Maximum jobs per response.
+/// Maximum jobs per response. A job has two names and a cursor of at most 4 KiB, so a page fits in one excerpt.
 const MAX_PAGE: usize = 1000;
 
 /// The view must cover [`PartitionRead::Recovery`].

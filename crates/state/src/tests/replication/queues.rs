@@ -13,7 +13,13 @@ fn state(source: &TestPartition) -> ReplicationState {
 }
 
 fn is_due(source: &TestPartition) -> bool {
-    !read::replications(&source.memory, None, source.time, true, 9).unwrap().is_empty()
+    let count = |view: &dyn kvstore::Read, due_only| {
+        read::replications(view, None, source.time, due_only, 9).unwrap().len()
+    };
+    let due = count(&source.memory, true);
+    let filtered = read::without_idle_sources(&source.memory, source.time).unwrap();
+    assert_eq!(count(&*filtered, false), due);
+    due > 0
 }
 
 #[test]
