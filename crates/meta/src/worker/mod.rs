@@ -36,7 +36,7 @@ use crate::{
     node::{Node, foreign, packer::PartitionHandle, replicas::tasks::ReplicaTasks, watchdog},
     storage::fence,
 };
-use model::{Error, Passes, Worker, WorkerId, level};
+use model::{Error, Passes, SetLayout, Worker, WorkerId, level};
 use state::{AdvanceWorker, Command};
 use std::{future::Future, time::Duration};
 use tokio::task::JoinSet;
@@ -128,7 +128,7 @@ impl Node {
             removal::RemovalWorker { leader }
         });
         workers.spawn_on_leader(Worker::Members, self.directory(), members::GoalWorker::new);
-        workers.spawn_on_leader(Worker::Members, self.directory(), members::PartitionMover::new);
+        workers.spawn_partition_mover();
         workers.spawn_group_workers(self.directory());
         workers.tasks
     }
@@ -227,6 +227,19 @@ impl WorkerTasks {
         let is_active = move || partition.is_leader() && !waits_for_recovery(worker, &partition);
         let work = self.node.clone().run_worker(worker, is_active, move || new(leader.clone()));
         self.tasks.spawn(work);
+    }
+
+    /// The mover starts with the second replica set.
+    fn spawn_partition_mover(&mut self) {
+        let node = self.node.clone();
+        let directory = node.directory().clone();
+        let leader = PartitionLeader { node: node.clone(), partition: directory.clone() };
+        let is_active = move || directory.is_leader();
+        let new = move || members::PartitionMover::new(leader.clone());
+        self.tasks.spawn(async move {
+            node.wait_until_layout(SetLayout::has_sets).await;
+            node.run_worker(Worker::Members, is_active, new).await;
+        });
     }
 
     /// Examinations are part of reconciliation. They delete nothing, so they continue during a recovery, as repairs do.

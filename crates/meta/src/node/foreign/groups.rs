@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use futures::future::join_all;
-use model::{Error, PartitionId};
+use model::{Error, PartitionId, SetLayout};
 use proto::v1;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::timeout;
@@ -29,6 +29,7 @@ pub(crate) struct ForeignGroup {
 }
 
 pub async fn run(node: Node) {
+    node.wait_until_layout(SetLayout::has_sets).await;
     loop {
         if let Err(error) = node.poll_other_sets().await {
             tracing::debug!(%error, "cannot ask the other sets for their reports");

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 const WINDOW: Duration = Duration::from_secs(5 * 60);
 
 pub(in crate::worker) async fn run(node: Node) {
+    node.wait_until_layout(|layout| layout.voter_count() > 1).await;
     loop {
         let started = Instant::now();
         let before = apply_micros(&node);

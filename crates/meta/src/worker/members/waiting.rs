@@ -1,11 +1,23 @@
 //! How the workers of this folder wait for each other.
 
 use crate::node::Node;
+use model::SetLayout;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use work::NextStep;
 
 impl Node {
+    /// Waits until the layout meets a condition. Sets no timer, so a node at rest does not wake up.
+    pub(crate) async fn wait_until_layout(&self, is_met: fn(&SetLayout) -> bool) {
+        let mut applied = self.directory().watch_applied();
+        while !self.registry.layout().is_ok_and(|layout| is_met(&layout)) {
+            if applied.changed().await.is_err() {
+                // The node is closing, and ends its workers.
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
     /// Waits until the layout's epoch differs from `epoch`, but at most for `limit`.
     pub(super) async fn wait_for_layout(&self, epoch: u64, limit: Duration) -> NextStep {
         let deadline = Instant::now() + limit;
