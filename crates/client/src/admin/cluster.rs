@@ -186,9 +186,14 @@ impl Cluster {
         {
             warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
         }
-        // The report waits for silent nodes. Spare a cluster of three that delay.
-        let needs_sets =
-            survey.nodes.len() >= MIN_SET_NODES || survey.map.nodes.len() > MIN_SET_NODES;
+        // The report waits for silent nodes. Spare a cluster with one set that delay.
+        let nodes = &survey.map.nodes;
+        let holds_partition = |node: &model::Node| {
+            survey.map.partitions.iter().any(|partition| partition.members.contains(&node.id))
+        };
+        let has_one_set = nodes.len() <= MIN_SET_NODES
+            || (nodes.len() < 2 * MIN_SET_NODES && nodes.iter().all(holds_partition));
+        let needs_sets = !has_one_set || survey.nodes.len() >= nodes.len().max(MIN_SET_NODES);
         if features.level >= level::SETS && needs_sets {
             let cluster = Self { metadata: Arc::new(self.metadata.until(self.status_deadline())) };
             warnings.extend(Warning::of_sets(&cluster.sets().await.unwrap_or_default()));
