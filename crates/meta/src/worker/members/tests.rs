@@ -5,12 +5,16 @@ use super::{
     orders::apply_order,
     planner::MovePlanner,
     reports::GroupReports,
+    rules::{check_join, check_new_voters},
     stages::{MoveStep, next_step},
 };
-use crate::{consensus::raft::raft_node, peers::peer_set::PeerSet};
+use crate::{
+    consensus::raft::{SNAPSHOT_DEADLINE, raft_node},
+    peers::peer_set::PeerSet,
+};
 use model::{
-    Assignment, Holder, Member, Members, MoveStage, NodeId, PartitionId, PartitionMove, ReplicaSet,
-    SetChange, SetId, SetLayout,
+    Assignment, ClusterId, ClusterMap, Failures, Goal, Goals, Holder, Member, Members, MoveStage,
+    NodeId, PartitionId, PartitionMove, PartitionTable, ReplicaSet, SetChange, SetId, SetLayout,
 };
 use proto::v1::{
     GroupsReport,
@@ -192,4 +196,61 @@ fn a_drain_needs_room_but_not_all_of_its_own_nodes() {
         assert_eq!(planner.check_drains().is_ok(), fits);
         assert_eq!(planner.planned_moves()[0].obstacle.is_none(), fits);
     }
+}
+
+#[test]
+fn no_host_gains_the_majority_of_a_set() {
+    let map = ClusterMap {
+        epoch: 1,
+        cluster: ClusterId([1; 16]),
+        nodes: Vec::new(),
+        volumes: Vec::new(),
+        policies: Vec::new(),
+        classes: BTreeMap::new(),
+        default_policy: "EC22".parse().unwrap(),
+        partitions: Vec::new(),
+        slots: PartitionTable::even(1),
+    };
+    let mut members = layout(None).sets[&TARGET.set].members.clone();
+    members.nodes[2].leaving = true;
+    let voters = [4, 5, 7].map(NodeId).into();
+    for (successor, is_allowed) in [("host7:1", true), ("host6:1", true), ("host4:2", false)] {
+        let mut members = members.clone();
+        members.nodes.push(Member { id: NodeId(7), address: successor.to_owned(), leaving: false });
+        assert_eq!(check_join(&map, TARGET.set, &members).is_ok(), is_allowed);
+        assert_eq!(check_new_voters(&map, TARGET.set, &members, &voters).is_ok(), is_allowed);
+    }
+}
+
+#[test]
+fn a_set_that_is_too_small_for_a_goal_takes_no_partition() {
+    let reports = reports(layout(None), 1..=3, 1..=3, 7);
+    let check = |hosts| {
+        let goal = Goal {
+            policy: "EC22".parse().unwrap(),
+            failures: Failures { hosts, disks: 0 },
+            replaces: [].into(),
+            epoch: 1,
+        };
+        let goals = Arc::new(Goals { goals: vec![goal], ..Goals::default() });
+        MovePlanner { reports: &reports, goals, fault: None }.check_move(PARTITION, TARGET.set)
+    };
+    assert_eq!(check(1), Ok(()));
+    assert!(check(2).unwrap_err().message.contains("needs 5 voters in set 1"));
+}
+
+#[test]
+fn three_copies_must_fit_in_half_of_the_snapshot_deadline() {
+    let mut reports = reports(layout(None), 1..=3, 1..=3, 7);
+    let largest = reports.layout.settings.bytes_per_second * (SNAPSHOT_DEADLINE.as_secs() / 2) / 3;
+    for id in 4..=6 {
+        node(&mut reports, id).usable = 1 << 60;
+    }
+    let mut check = |bytes| {
+        node(&mut reports, 1).groups[0].bytes = bytes;
+        let planner = MovePlanner { reports: &reports, goals: Arc::default(), fault: None };
+        planner.check_move(PARTITION, TARGET.set)
+    };
+    assert_eq!(check(largest), Ok(()));
+    assert!(check(largest + 1).unwrap_err().message.contains("would take more than 12 hours"));
 }
