@@ -92,9 +92,7 @@ pub fn read_error(failure: impl Into<Failure>) -> model::Error {
         Failure::Fatal(Fatal::Store(Error::Engine { source, .. })) if source.is::<Discarded>() => {
             model::Error::new(ErrorKind::Unavailable, Subject::Partition, DISCARDED)
         }
-        Failure::Fatal(Fatal::Store(error)) => {
-            model::Error::internal(format!("the state store failed: {error}"))
-        }
+        Failure::Fatal(Fatal::Store(error)) => model::Error::internal(error.to_string()),
         other => model::Error::internal(other.to_string()),
     }
 }

@@ -176,10 +176,11 @@ fn record_from(
     for read in reads {
         read.run(&recorder, partition.id, partition.time).map_err(|fatal| match fatal {
             Fatal::Store(error @ kvstore::Error::Excerpt { .. }) => {
-// The lists of due work skip a partition that fails.
-tracing::warn!(partition = %partition.id, %error, "cannot serve a read for another replica set");
-Error::internal(error.to_string()) }
-other => fence::read_error(other),
+                // The lists of due work skip a partition that fails.
+                tracing::warn!(partition = %partition.id, %error, "cannot serve a read for another replica set");
+                Error::internal(error.to_string())
+            }
+            other => fence::read_error(other),
         })?;
     }
     Ok(View {
