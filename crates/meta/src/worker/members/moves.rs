@@ -167,8 +167,11 @@ impl Node {
         layout: &SetLayout,
         change: SetChange,
     ) -> Result<(), RequestError> {
-        // Losses that only set 0 has counted would be unknown to the partition's next leader.
-        if matches!(change, SetChange::Begin { .. } | SetChange::Switch { .. }) {
+        // Losses from before the second set would be unknown to the partition's next leader. Later ones are counted in
+        // the directory, so only the first move away from set 0 must wait for this node's replicas.
+        let is_all_in_first_set =
+            layout.assignments.values().all(|assignment| assignment.home.set == SetId::FIRST);
+        if is_all_in_first_set && matches!(change, SetChange::Begin { .. }) {
             self.share_losses().await?;
         }
         let command = Command::ChangeSets(Box::new(change.clone()));
