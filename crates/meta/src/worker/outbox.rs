@@ -55,7 +55,8 @@ impl BackgroundTask for OutboxWorker {
         self.applied.mark_unchanged();
         let delivered = self.leader.node.deliver(&self.leader.partition).await?;
         self.is_empty = !delivered;
-        Ok(if delivered { NextStep::More } else { NextStep::Wait(Duration::ZERO) })
+        // Under a steady load the outbox is never empty, and each delivery costs two commands.
+        Ok(NextStep::Wait(if delivered { BATCH_DELAY } else { Duration::ZERO }))
     }
 }
 
