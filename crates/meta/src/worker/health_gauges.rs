@@ -8,13 +8,16 @@ use crate::node::{
 };
 use diagnosis::{Finding, GatewayWorker, Health, VaultStatus, Warning, replication_warnings};
 use metrics::{describe_gauge, gauge};
-use model::{ContainerId, Error, PolicyName};
+use model::{ContainerId, Error, PolicyName, SetId};
 use state::read;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// Interval between surveys of the other nodes.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The same outside set 0. A survey asks every node, so the cost of all surveys grows with the square of their number.
+const FURTHER_SET_SURVEY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Interval between checks of the local repair queues. A change there triggers a survey immediately.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,11 +29,13 @@ pub async fn run(node: Node) {
     describe();
     let mut policies = BTreeMap::new();
     let mut set_warnings = BTreeMap::new();
+    let interval =
+        if node.set == SetId::FIRST { SURVEY_INTERVAL } else { FURTHER_SET_SURVEY_INTERVAL };
     let (mut surveyed, mut queues) = (Instant::now(), queue_tolerances(&node));
     loop {
         node.pause(CHECK_INTERVAL).await;
         let previous_queues = std::mem::replace(&mut queues, queue_tolerances(&node));
-        if previous_queues == queues && surveyed.elapsed() < SURVEY_INTERVAL {
+        if previous_queues == queues && surveyed.elapsed() < interval {
             continue;
         }
         surveyed = Instant::now();
