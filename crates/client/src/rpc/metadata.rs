@@ -114,6 +114,26 @@ pub(crate) fn with_level<T>(message: T) -> Request<T> {
     request
 }
 
+/// Extends the last error of a call in a cluster with several replica sets. There, the last server is often one of a set
+/// that is down, while another server has explained the failure.
+fn add_cause(
+    message: &mut String,
+    explanation: Option<String>,
+    map: &ClusterMap,
+    partition: PartitionId,
+) {
+    let may_have_sets = map.nodes.len() > model::MAX_VOTERS;
+    match explanation {
+        _ if !may_have_sets => {}
+        Some(explanation) if explanation == *message => {}
+        Some(explanation) => *message += &format!("; before that: {explanation}"),
+        None => {
+            *message +=
+                &format!("; no leader of partition {partition} responds: see `cairn member list`")
+        }
+    }
+}
+
 /// The client for the metadata nodes of a cluster.
 pub(crate) struct MetadataRpc {
     shared: Arc<MetadataConnections>,
@@ -413,13 +433,15 @@ impl MetadataRpc {
             outcome = self.call_with_failover(deadline, servers, try_server) => outcome,
             error = self.until_pointless(route.partition(&initial_map), effect) => return Err(error),
         };
-        let CallFailure { last_error: failure, may_be_applied } = match outcome {
+        let CallFailure { last_error: mut failure, may_be_applied, explanation } = match outcome {
             Ok((_, response)) => return Ok(response),
             Err(call_failure) => call_failure,
         };
         // A write that was sent without a response may still be applied, even if other servers reject it.
         let may_be_applied = may_be_applied && effect == CallEffect::Write;
         if failure.retryable {
+            let (map, partition) = current_route();
+            add_cause(&mut failure.error.message, explanation, &map, partition);
             return Err(self.gave_up_error(failure.error, may_be_applied));
         }
         let is_final = failure.is_partition_verdict() && !is_abandoned.load(Ordering::Relaxed);
@@ -475,6 +497,7 @@ impl MetadataRpc {
             retryable: true,
             may_be_applied: false,
             leader: None,
+            is_response: false,
         })?;
         let mut sent = pin!(send(channel));
         let reply = match timeout_at(deadline.min(Instant::now() + HEDGE_DELAY), &mut sent).await {
@@ -512,7 +535,13 @@ impl MetadataRpc {
                 "cannot connect to {address} before the deadline"
             )),
         };
-        AttemptError { error, retryable: true, may_be_applied: connected, leader: None }
+        AttemptError {
+            error,
+            retryable: true,
+            may_be_applied: connected,
+            leader: None,
+            is_response: false,
+        }
     }
 
     fn gave_up_error(&self, last_error: model::Error, indeterminate: bool) -> Error {

@@ -34,12 +34,18 @@ pub(crate) struct CallFailure {
     pub(super) last_error: AttemptError,
     /// Whether the call was sent to a server that did not report its outcome.
     pub(super) may_be_applied: bool,
+    /// The last reason that a server gave for a retryable error, other than a leader hint.
+    pub(super) explanation: Option<String>,
 }
 
 impl CallFailure {
     fn without_servers() -> Self {
         let no_address_error = Error::unavailable("no address of a metadata node is known");
-        Self { last_error: AttemptError::not_sent(no_address_error), may_be_applied: false }
+        Self {
+            last_error: AttemptError::not_sent(no_address_error),
+            may_be_applied: false,
+            explanation: None,
+        }
     }
 
     /// Returns a non-retryable error as is. If the retries ran out instead, returns `Unavailable` with `context` and the last
@@ -154,6 +160,12 @@ impl MetadataRpc {
                     || failure.is_partition_verdict()
                     || (failure.is_auth_failure() && all_rejected()));
             let leader = failure.leader.clone();
+            if failure.retryable
+                && failure.is_response
+                && leader.as_ref().is_none_or(|leader| *leader == address)
+            {
+                call_failure.explanation = Some(failure.error.message.clone());
+            }
             call_failure.last_error = failure;
             if is_final {
                 call_failure.may_be_applied |= !pending.is_empty();

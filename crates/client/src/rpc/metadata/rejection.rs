@@ -13,6 +13,8 @@ pub(crate) struct AttemptError {
     pub(crate) may_be_applied: bool,
     /// The leader's address, if the server sent a hint.
     pub(crate) leader: Option<String>,
+    /// Whether a server sent the error.
+    pub(crate) is_response: bool,
 }
 
 impl AttemptError {
@@ -30,6 +32,7 @@ impl AttemptError {
                 && (is_wrong_partition || (is_transient && !is_frozen)),
             may_be_applied: error.kind == ErrorKind::Indeterminate,
             leader: proto::leader_of(status).map(str::to_owned),
+            is_response: proto::level_of(status).is_some(),
             error,
         }
     }
@@ -67,7 +70,7 @@ impl AttemptError {
         let kind = error.kind();
         let error = model::Error::new(kind, Subject::Request, error.to_string());
         let retryable = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
-        Self { error, retryable, may_be_applied: false, leader: None }
+        Self { error, retryable, may_be_applied: false, leader: None, is_response: false }
     }
 }
 
