@@ -10,7 +10,7 @@ use crate::{
     },
 };
 use model::{
-    Error, MAX_VOTERS, Members, NodeId, SetId, SetLayout,
+    Error, ErrorKind, MAX_VOTERS, Members, MembersReport, NodeId, SetId, SetLayout, Subject,
     error_condition::{cluster_needs_level, join_clock_skew},
     level,
 };
@@ -139,11 +139,17 @@ impl Services {
     ) -> Result<v1::ChangeMembersResponse, RequestError> {
         let layout = self.latest_layout().await?;
         let set = set_of_nodes(&layout, &request.nodes)?;
-        let ready = self.node.report_members(&layout).await?.ready();
+        let report = self.node.report_members(&layout).await?;
+        let ready = report.ready();
         let members = self
             .update_members(set, |layout, members| {
                 if request.replace {
-                    request.nodes.iter().try_for_each(|name| members.replace(name))?;
+                    check_majority(layout, set, members, &report)?;
+                    request
+                        .nodes
+                        .iter()
+                        .try_for_each(|name| members.replace(name))
+                        .map_err(|error| with_set_flag(error, set))?;
                 } else {
                     members.remove(&request.nodes, &ready)?;
                 }
@@ -179,6 +185,37 @@ fn check_accepts_nodes(layout: &SetLayout, set: SetId, members: &Members) -> Res
         return Err(Error::unavailable(format!("set {set} is still being removed")));
     }
     Ok(())
+}
+
+/// Rejects a replacement that the partitions of a set could not commit. Set 0 has a majority if this code runs.
+fn check_majority(
+    layout: &SetLayout,
+    set: SetId,
+    members: &Members,
+    report: &MembersReport,
+) -> Result<(), Error> {
+    let has_partitions = layout
+        .assignments
+        .values()
+        .any(|assignment| assignment.home.set == set || assignment.voting().set == set);
+    let voters = report.nodes.iter().filter(|node| members.voters.contains(&node.member.id));
+    let working = voters.filter(|node| node.trouble.is_none()).count();
+    if set == SetId::FIRST || !has_partitions || 2 * working > members.voters.len() {
+        return Ok(());
+    }
+    let message = format!(
+        "set {set} has no majority, so its nodes cannot be replaced: start or repair the nodes for \
+         which `cairn member list` shows an error; if their data is lost, restore the cluster from a backup"
+    );
+    Err(Error::new(ErrorKind::Conflict, Subject::Node, message))
+}
+
+/// Adds the set to the command that [`Members::replace`] advises.
+fn with_set_flag(mut error: Error, set: SetId) -> Error {
+    if set != SetId::FIRST {
+        error.message = error.message.replace("--role meta", &format!("--role meta --set {set}"));
+    }
+    error
 }
 
 /// The set of the nodes with these ids or addresses.
