@@ -132,7 +132,11 @@ async fn choose_replicas(
 }
 
 fn describe_missing_set(layout: &SetLayout, set: SetId, partition: PartitionId) -> String {
-    let nodes = layout.sets.get(&set).into_iter().flat_map(|set| &set.members.nodes);
+    let nodes = layout
+        .sets
+        .get(&set)
+        .into_iter()
+        .flat_map(|set| set.members.voters.iter().filter_map(|id| set.members.node(*id)));
     let addresses = Vec::from_iter(nodes.map(|node| node.address.as_str())).join(", ");
     format!(
         "partition {partition} needs a complete replica from set {set}, so add the data directory \
