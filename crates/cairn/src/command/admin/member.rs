@@ -58,15 +58,16 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
         }
         MemberAction::List { voters: Some(voters), wait } => {
             let wait = wait.map(|span| span.0).unwrap_or_default();
+            let advice = join_advice(&cluster, &initial_report, voters).await;
             let report = waiting::poll(
                 wait,
                 output,
                 async || cluster.members().await,
-                |report| unmet_requirement(report, voters),
+                |report| unmet_requirement(report, voters, advice),
             )
             .await?;
             list(&report, &cluster.sets_if_several().await?, output)?;
-            return unmet_requirement(&report, voters)
+            return unmet_requirement(&report, voters, advice)
                 .map_or(Ok(()), |message| Err(anyhow::anyhow!(message)));
         }
         MemberAction::Replace { node, wait_args } => {
@@ -206,9 +207,21 @@ async fn wait_until_removed(
         .map(drop)
 }
 
+/// How the cluster gets the nodes that it lacks for this many voters.
+async fn join_advice(cluster: &Cluster, report: &MembersReport, voters: usize) -> &'static str {
+    let needs_another_set = voters > model::MAX_VOTERS && report.nodes.len() < voters;
+    if needs_another_set
+        && let Ok(Some(recovery)) = cluster.recovery().await
+        && recovery.finished.is_none()
+    {
+        return "finish the recovery, so that further sets can join; see `cairn recovery show`";
+    }
+    "join and start the others"
+}
+
 /// Returns `None` if the membership is stable and has exactly `voters` voters, all healthy. Otherwise describes the
 /// current state.
-fn unmet_requirement(report: &MembersReport, voters: usize) -> Option<String> {
+fn unmet_requirement(report: &MembersReport, voters: usize, join_advice: &str) -> Option<String> {
     let (ready, voting_nodes) = (report.ready(), report.nodes.iter().filter(|node| node.votes));
     let healthy = voting_nodes.clone().filter(|node| ready.contains(&node.member.id)).count();
     let is_stable =
@@ -217,7 +230,7 @@ fn unmet_requirement(report: &MembersReport, voters: usize) -> Option<String> {
         let expected = words::format_count(voters as u64, "voting node");
         let state = if report.nodes.len() < voters {
             let joined = words::format_count(report.nodes.len() as u64, "node");
-            format!("the cluster has only {joined}: join and start the others")
+            format!("the cluster has only {joined}: {join_advice}")
         } else {
             progress(report)
         };

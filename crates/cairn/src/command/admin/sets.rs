@@ -143,6 +143,9 @@ fn is_settled(report: &SetsReport) -> bool {
 }
 
 fn remaining_work(report: &SetsReport) -> String {
+    if let Some(set) = report.sets.iter().find(|set| lacks_majority(set)) {
+        return majority_advice(set);
+    }
     let Some(next) = running(report).next().or(report.moves.first()) else {
         return "a set is incomplete, or no set has room; see `cairn member list`".to_owned();
     };
@@ -163,11 +166,27 @@ fn progress(moving: &MoveReport) -> String {
     }
 }
 
+fn lacks_majority(set: &SetReport) -> bool {
+    let voters = set.nodes.iter().filter(|node| node.votes);
+    let working = voters.clone().filter(|node| node.trouble.is_none()).count();
+    // Without a majority in set 0, there is no report.
+    set.set != SetId::FIRST && !set.partitions.is_empty() && 2 * working <= voters.count()
+}
+
+fn majority_advice(set: &SetReport) -> String {
+    format!(
+        "set {} has no majority: start its nodes; if their data is lost, restore the cluster from a backup",
+        set.set
+    )
+}
+
 fn state(set: &SetReport) -> &'static str {
     if set.nodes.iter().all(|node| node.member.leaving) {
         "leaving"
     } else if set.nodes.iter().all(|node| !node.votes) {
         "forming"
+    } else if lacks_majority(set) {
+        "unavailable"
     } else if set.draining {
         "draining"
     } else {
@@ -202,6 +221,9 @@ pub fn render(report: &SetsReport) -> String {
         ]);
     }
     let mut sections = vec![sets.render()];
+    for set in report.sets.iter().filter(|set| lacks_majority(set)) {
+        sections.push(format!("Replica {}.\n", majority_advice(set)));
+    }
     if !report.moves.is_empty() {
         let mut moves = Table::new(&["PARTITION", "FROM", "TO", ">SIZE", "PROGRESS"]);
         for moving in &report.moves {
