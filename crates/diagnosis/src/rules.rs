@@ -20,6 +20,10 @@ pub struct StatusResponse<'a> {
     pub status: Result<&'a NodeStatus, String>,
 }
 
+/// The advice for a silent node that cannot be replaced.
+pub(crate) const SET_WITHOUT_MAJORITY: &str = "its replica set has no majority: start the set's nodes, which \
+    `cairn member list` shows; if their data is lost, restore the cluster from a backup";
+
 /// Finds all problems of a cluster that the nodes in `reports` know of. With only one node's report, the result has the
 /// problems of the cluster map and of the partitions which that node leads.
 pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem> {
@@ -34,7 +38,8 @@ pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem
     };
     for report in reports {
         if let Err(why) = &report.status {
-            finder.report(Kind::NodeSilent, why.clone());
+            let text = finder.lost_majority(report.node).unwrap_or_else(|| why.clone());
+            finder.report(Kind::NodeSilent, text);
         }
     }
     finder.check_nodes();
@@ -150,6 +155,21 @@ impl ProblemFinder<'_> {
             };
             self.report(Kind::NoLeader, format!("{name} has no leader"));
         }
+    }
+
+    /// Describes a silent node whose replica set has no majority, while the directory has a leader.
+    fn lost_majority(&self, node: NodeId) -> Option<String> {
+        let is_silent = |id: &&NodeId| {
+            self.queried.contains(*id) && self.nodes.iter().all(|status| status.id != **id)
+        };
+        let is_lost = self.map.partitions.iter().any(|partition| {
+            let members = &partition.members;
+            members.contains(&node) && 2 * members.iter().filter(is_silent).count() > members.len()
+        });
+        let may_have_sets = self.map.nodes.len() > model::MAX_VOTERS;
+        let silent_node = crate::words::format_silent_node(&self.map.node(node)?.address);
+        (may_have_sets && is_lost && self.leaders.contains_key(&PartitionId::DIRECTORY))
+            .then(|| format!("{silent_node}, and {SET_WITHOUT_MAJORITY}"))
     }
 
     fn check_volumes(&mut self) {

@@ -4,7 +4,7 @@ use super::{Note, note, volume_list};
 use crate::{
     Finding, Kind, Problem,
     links::host_name,
-    rules::volume_label,
+    rules::{SET_WITHOUT_MAJORITY, volume_label},
     words::{format_duration, format_silent_node},
 };
 use model::{Administrative, ClusterMap, Liveness, Node, Volume, error_condition::SERVER_STOPPED};
@@ -19,6 +19,8 @@ pub(super) struct DownHost<'a> {
     silent_nodes: Vec<&'a Node>,
     /// Whether one of its metadata nodes responds.
     is_running: bool,
+    /// Whether the replica set of a silent node has no majority.
+    lacks_majority: bool,
 }
 
 /// The text of each problem, for people. A host that is down has one line for its volumes and its metadata node.
@@ -77,7 +79,11 @@ impl<'a> DownHost<'a> {
         if is_running && volumes.len() == 1 {
             return None;
         }
-        Some(Self { name, volumes, silent_nodes, is_running })
+        let lacks_majority = problems.iter().any(|Problem { kind, text }| {
+            text.ends_with(SET_WITHOUT_MAJORITY)
+                && silent_nodes.iter().any(|node| is_about_node(node, *kind, text))
+        });
+        Some(Self { name, volumes, silent_nodes, is_running, lacks_majority })
     }
 
     /// Whether a finding only repeats that the host is down.
@@ -149,6 +155,9 @@ impl<'a> DownHost<'a> {
     }
 
     fn step(&self) -> String {
+        if self.lacks_majority {
+            return SET_WITHOUT_MAJORITY.to_owned();
+        }
         let step = self.short_step();
         let will_return = self.is_stopped() && !self.is_out();
         match self.silent_nodes.first() {
