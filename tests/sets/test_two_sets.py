@@ -197,6 +197,17 @@ def test_a_backup_and_the_usage_fail_without_a_set(cluster: SetCluster, tmp_path
         assert "set 1" in refusal(cluster.root, "usage", "--timeout", "4s")
 
 
+def test_a_replacement_needs_a_new_node_and_a_majority(cluster: SetCluster) -> None:
+    replace = ("member", "replace", cluster.sets[1][-1].address, "--no-wait")
+    assert "--role meta --set 1" in refusal(cluster.root, *replace)
+    with without(cluster, cluster.sets[1][1:]):
+        assert "set 1 has no majority" in refusal(cluster.root, *replace)
+        assert "set 1 has no majority" in refusal(cluster.root, "member", "move", "--wait", "1s")
+        assert cluster.report()["sets"][1]["state"] == "unavailable"
+        health = cluster.root.run("cluster", "health").stdout.decode()
+        assert "has no majority" in health and "member replace" not in health
+
+
 def test_an_offline_backup_needs_a_node_of_each_set(cluster: SetCluster, tmp_path: Path) -> None:
     create_buckets(cluster.tenant("saved"), b"data")
     live = cluster.root.cli("backup", f"{tmp_path}/live")
