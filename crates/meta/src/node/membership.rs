@@ -40,13 +40,16 @@ impl Node {
         self.peer_set().voters().into_iter().eq([self.id.0])
     }
 
-    /// This node's generation (`Era` on the wire), as it is sent to chunk servers.
+    /// This node's generation (`Era` on the wire), as it is sent to chunk servers. It lists only set 0: a generation
+    /// cannot work without that set, and no other set can join a restored cluster during its recovery.
     pub(crate) fn generation(&self, map: &ClusterMap) -> Result<v1::Era, model::Error> {
+        let layout = self.registry.layout()?;
         Ok(v1::Era {
             number: self.registry.generation()?,
             nodes: map
                 .nodes
                 .iter()
+                .filter(|node| layout.set_of(node.id).is_none_or(|set| set == SetId::FIRST))
                 .map(|node| self.admission.address(node.id.0, &node.address))
                 .collect(),
             patience_millis: self.config.takeover_after.as_millis() as u64,

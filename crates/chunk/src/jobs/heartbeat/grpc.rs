@@ -166,7 +166,8 @@ impl DirectoryConnection {
 
     /// Refreshes the node list from a node with a newer map. That node has just responded; asking others could
     /// delay the next heartbeat.
-    async fn learn_nodes(&self, node: &str, epoch: u64) {
+    async fn learn_nodes(&self, node: &str, response: &v1::HeartbeatResponse) {
+        let epoch = response.epoch;
         let is_behind = self.state.lock().epoch < epoch;
         let request = v1::GetMapRequest { leader: false, without_volumes: true };
         if is_behind && let Ok(map) = self.map_of(node, request).await {
@@ -177,8 +178,16 @@ impl DirectoryConnection {
         let (ours, state) = (self.generation.current().cluster, self.state.lock());
         if state.cluster.is_some_and(|cluster| ours == cluster.0) && !state.learned_nodes.is_empty()
         {
-            self.generation
-                .remember_nodes(state.generation, state.learned_nodes.iter().cloned().collect());
+            // With several replica sets, a generation lists only the set that has the directory.
+            let first_set =
+                response.era.as_ref().map(|era| BTreeSet::from_iter(&era.nodes)).filter(|nodes| {
+                    state.epoch == epoch && (1..state.learned_nodes.len()).contains(&nodes.len())
+                });
+            let nodes = match first_set {
+                Some(nodes) => nodes.into_iter().cloned().collect(),
+                None => state.learned_nodes.iter().cloned().collect(),
+            };
+            self.generation.remember_nodes(state.generation, nodes);
         }
     }
 
@@ -352,7 +361,7 @@ impl DirectoryApi for DirectoryConnection {
             (state.learned_nodes, state.epoch) = Default::default();
             return Err(last_error);
         };
-        self.learn_nodes(&node, newest.epoch).await;
+        self.learn_nodes(&node, &newest).await;
         let scrub = newest.scrub.as_ref().map(proto::convert::setting_from).unwrap_or_default();
         Ok(HeartbeatReply {
             unknown: newest.unknown.into_iter().map(VolumeId).collect(),
