@@ -24,8 +24,10 @@ SMALL_COUNT = 1000 if FULL else 20
 
 
 def du(paths):
-    lines = subprocess.run(["du", "-scB1", *paths], check=True, capture_output=True, text=True).stdout.splitlines()
-    return int(lines[-1].split()[0])
+    done = subprocess.run(["du", "-scB1", *paths], capture_output=True, text=True)
+    # du fails if the server renames a file meanwhile, and `eventually` retries only after an assertion.
+    assert done.returncode == 0, done.stderr
+    return int(done.stdout.splitlines()[-1].split()[0])
 
 
 def volumes_of(store):
