@@ -18,6 +18,9 @@ UPLOADS = 10
 OBJECT_BYTES = 10_000
 ODD_NAME = 'a\\"b\\\\c}é'
 
+# The gauges of sizes are renewed after 200 times the duration of their last pass, which a busy machine prolongs.
+WAIT_SECONDS = 240
+
 
 def program(name):
     return Path(os.environ["CAIRN_S3_CLIENTS"], "prometheus/usr/bin", name)
@@ -42,7 +45,7 @@ class Prometheus:
         def check():
             assert self.values(query) == [value], query
 
-        eventually(check, 60)
+        eventually(check, WAIT_SECONDS)
 
 
 @pytest.fixture(scope="module")
