@@ -1,6 +1,6 @@
 //! A second replica set. `tests/sets` has the larger clusters, the faults and the refusals.
 
-use super::{TIMEOUT, destroy, start_cluster};
+use super::{TIMEOUT, start_cluster};
 use crate::harness::{Scene, WriteLoad, eventually};
 use model::SetId;
 
@@ -38,7 +38,9 @@ fn a_second_set_takes_a_partition_and_gives_it_back() {
     operator.run("cairn member drain --set 1 --timeout 2m").ok();
     wait_until_second_set_holds(0);
     operator.run("cairn member remove --set 1 --timeout 2m").ok();
-    destroy(&mut cluster, &joined);
+    for node in joined {
+        cluster.kill(node);
+    }
     operator.run("cairn member list --voters 3 --wait 2m").ok();
     history.check(&scene, &client);
 }
