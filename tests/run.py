@@ -33,7 +33,11 @@ CARGO_TEST = ["cargo", "test", "--workspace", "--locked"]
 TEST_THREADS = {"crates": 4, "cluster": 16}
 
 # Programs that run concurrently, by the kind of their tests.
-PROGRAMS = {"crates": 2, "cluster": 1, "clients": 1}
+PROGRAMS = {"crates": 2, "cluster": 1, "clients": 1, "alone": 1}
+
+# Cluster tests that run after all other programs. On a saturated machine every link looks slow, and leaders are never
+# balanced towards a slow host.
+ALONE = ["membership::changes::three_new_nodes_share_the_leadership_of_the_partitions"]
 
 
 @dataclass(frozen=True)
@@ -101,11 +105,13 @@ def select(built: Build, options: argparse.Namespace) -> list[Job]:
         for part in ("s3", "swift")
     ]
     clients.append(Job("manual", "clients", [sys.executable, "-B", "tests/manual.py", "--binary", built.binary]))
+    alone = replace(built.cluster, name="cluster/alone", kind="alone").with_arguments("--exact", *ALONE)
+    cluster = built.cluster.with_arguments("--exact", *(f"--skip={name}" for name in ALONE))
     if options.all:
-        return [built.cluster, *clients, *crates]
+        return [cluster, *clients, *crates, alone]
     quick = quick_tests(built.cluster)
     if options.rest:
-        return [built.cluster.with_arguments("--exact", *(f"--skip={name}" for name in quick)), *clients]
+        return [cluster.with_arguments(*(f"--skip={name}" for name in quick)), *clients, alone]
     return [built.cluster.with_arguments("--exact", *quick), *crates]
 
 
@@ -207,7 +213,10 @@ def main() -> None:
         if signal.getsignal(interruption) != signal.SIG_IGN:
             signal.signal(interruption, lambda number, _: sys.exit(128 + number))
 
-    counts = run_all(select(build(), options))
+    jobs = select(build(), options)
+    counts = run_all([job for job in jobs if job.kind != "alone"])
+    if alone := [job for job in jobs if job.kind == "alone"]:
+        counts += run_all(alone)
     if not counts.total():
         sys.exit(f"no test of {options.crate} has {' or '.join(options.filters)} in its name")
     print(totals(counts))
