@@ -35,6 +35,10 @@ def test_servers_are_restored_without_waiting_for_a_takeover(binary: str, tmp_pa
                                   "--peers", peers, "--partitions", "4", "--swift-listen", "none",
                                   f"--volume={tmp_path}/volume{number}=host{number}.a"))
             stack.callback(servers[-1].kill)
+            if len(servers) == 3:
+                # Until its volumes name several hosts, 127.0.0.1 is one host, on which a set is refused.
+                for server in servers:
+                    server.ready()
         wait_for_both_sets()
         for bucket, body in objects.items():
             root.cli("object", "put", bucket, "o", "-", data=body)
