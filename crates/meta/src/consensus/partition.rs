@@ -288,7 +288,7 @@ impl Partition {
         self.inner.replica.raft.metrics().borrow_watched().membership_config.voter_ids().count()
     }
 
-    /// Whether this replica is yielding leadership. A closed replica does so for good.
+    /// Whether this replica is yielding leadership. A closed replica always yields.
     pub fn is_yielding(&self) -> bool {
         self.is_closed()
             || self.inner.admission.is_yielding()

@@ -54,7 +54,7 @@ impl ReplicaRecord {
         wal.put(RECORD_GROUPS | id.0, REGISTER, bytes.into()).await.map_err(io::Error::other)
     }
 
-    /// Whether the node has given up an incarnation for good.
+    /// Whether the node has permanently given up an incarnation.
     pub fn has_discarded(&self, incarnation: u64) -> bool {
         match self.state {
             ReplicaState::Open => incarnation < self.incarnation,
