@@ -2,19 +2,20 @@
 """A metadata node's CPU time and written bytes for the same PUTs over many buckets, with 3, 6 and 9 nodes."""
 
 import argparse
+import asyncio
 import os
 import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
 from support.data import content, md5
 from support.sets import SET_SIZE, SetCluster
+from support.signer import Request
+from support.waiting import expect
 
 PARTITIONS = 16
 BUCKETS = 128
-CLIENTS = 64
 OBJECT_BYTES = 1024
 REST_SECONDS = 5
 
@@ -34,6 +35,10 @@ class Counters:
         return Counters(self.seconds - other.seconds, self.cpu_seconds - other.cpu_seconds,
                         self.written_bytes - other.written_bytes)
 
+    def scaled_to(self, seconds: float) -> "Counters":
+        factor = seconds / self.seconds
+        return Counters(seconds, self.cpu_seconds * factor, round(self.written_bytes * factor))
+
 
 def written_bytes(pid: int) -> int:
     """The bytes of all write calls, to files and to sockets."""
@@ -47,22 +52,40 @@ def counters(cluster: SetCluster) -> Counters:
                     sum(written_bytes(daemon.process.pid) for daemon in daemons))
 
 
-def measure(cluster: SetCluster, objects: int, has_quota: bool) -> tuple[Counters, Counters]:
-    """The cost of the PUTs, and that of a time without requests."""
+async def send_all(requests: list[Request], clients: int) -> None:
+    """Each client keeps its connection, so that this process does not limit the rate."""
+    url = requests[0].url
+    pending = iter(requests)
+
+    async def client() -> None:
+        reader, writer = await asyncio.open_connection(url.hostname, url.port)
+        for request in pending:
+            writer.write(request.head() + request.body)
+            response = await reader.readuntil(b"\r\n\r\n")
+            expect(response.startswith(b"HTTP/1.1 200"), f"PUT {request.target}: {response!r}")
+        writer.close()
+
+    await asyncio.gather(*(client() for _ in range(clients)))
+
+
+def measure(cluster: SetCluster, objects: int, clients: int, has_quota: bool) -> tuple[Counters, Counters]:
+    """The cost during the PUTs, and during a time without requests."""
     tenant = cluster.tenant("bench")
     if has_quota:
         cluster.root.cli("account", "set", "bench", "--quota", "1TiB")
     for bucket in range(BUCKETS):
         tenant.ok("PUT", f"/bucket{bucket}")
 
-    def put(number: int) -> None:
-        tenant.ok("PUT", f"/bucket{number % BUCKETS}/{md5(str(number).encode())}", content(number, OBJECT_BYTES))
+    def put(number: int) -> Request:
+        target = f"/bucket{number % BUCKETS}/{md5(str(number).encode())}"
+        request = Request(tenant.s3_url, None, "PUT", target, content(number, OBJECT_BYTES))
+        return request.sign(tenant.access_key, tenant.secret_key)
 
+    requests = [put(number) for number in range(objects)]
     before_rest = counters(cluster)
     time.sleep(REST_SECONDS)
     before_load = counters(cluster)
-    with ThreadPoolExecutor(CLIENTS) as pool:
-        list(pool.map(put, range(objects)))
+    asyncio.run(send_all(requests, clients))
     time.sleep(PACKING_SECONDS)
     return counters(cluster) - before_load, before_load - before_rest
 
@@ -72,6 +95,7 @@ def main() -> None:
     parser.add_argument("binary", type=os.path.abspath)
     parser.add_argument("--sets", type=int, nargs="+", default=[1, 2, 3], help="the first is the base of the ratios")
     parser.add_argument("--objects", type=int, default=12_000)
+    parser.add_argument("--clients", type=int, default=128)
     parser.add_argument("--quota", action="store_true", help="give the account a quota")
     options = parser.parse_args()
     print("| nodes | a node's CPU ms per PUT | ratio | of the sum | a node's bytes per PUT | ratio | of the sum "
@@ -84,7 +108,8 @@ def main() -> None:
             SetCluster(options.binary, Path(directory), PARTITIONS, "--pack-after", "2s") as cluster,
         ):
             cluster.grow(*range(sets))
-            load, rest = measure(cluster, options.objects, options.quota)
+            total, rest = measure(cluster, options.objects, options.clients, options.quota)
+        load = total - rest.scaled_to(total.seconds)
         base = base or load
         nodes = sets * SET_SIZE
         share = options.sets[0] / sets

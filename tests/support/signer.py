@@ -88,6 +88,11 @@ class Request:
         """The signature of the trailers, each as `name:value` and a line feed."""
         return self._signed("-TRAILER", self.signature, sha256(lines))
 
+    def head(self) -> bytes:
+        length = {} if "transfer-encoding" in self.headers else {"content-length": len(self.body)}
+        lines = [f"{name}: {value}\r\n" for name, value in (length | self.headers).items() if value is not None]
+        return f"{self.method} {self.target} HTTP/1.1\r\n{''.join(lines)}\r\n".encode()
+
     def open(self) -> socket.socket:
         """Sends only the request head, and returns the socket. `Response(socket)` reads the response."""
         connection = socket.create_connection((self.url.hostname, self.url.port or 80), timeout=120)
@@ -95,9 +100,7 @@ class Request:
         if self.url.scheme == "https":
             context = ssl.create_default_context(cafile=self.certificate)
             connection = context.wrap_socket(connection, server_hostname=self.url.hostname)
-        length = {} if "transfer-encoding" in self.headers else {"content-length": len(self.body)}
-        lines = [f"{name}: {value}\r\n" for name, value in (length | self.headers).items() if value is not None]
-        connection.sendall(f"{self.method} {self.target} HTTP/1.1\r\n{''.join(lines)}\r\n".encode())
+        connection.sendall(self.head())
         return connection
 
     def send(self) -> Response:
