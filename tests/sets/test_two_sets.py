@@ -176,18 +176,13 @@ def test_a_trace_hides_only_the_denied_names(cluster: SetCluster, tmp_path: Path
 
 @pytest.mark.parametrize("weakened", [0, 1])
 def test_may_stop_counts_by_set(cluster: SetCluster, weakened: int) -> None:
-    def objections(node: MetaNode) -> list[str]:
-        done = cluster.root.run("cluster", "health", "--may-stop", node.address, "--json")
-        assert done.stdout, done.stderr
-        return [objection["kind"] for objection in json.loads(done.stdout)["objections"]]
-
     for node in cluster.nodes():
-        eventually_true(lambda: not objections(node), seconds=60)
+        eventually_true(lambda: not cluster.objections(node), seconds=60)
     *others, lost = cluster.sets[weakened]
     with without(cluster, [lost]):
-        eventually_true(lambda: "majority" not in objections(cluster.sets[1 - weakened][0]))
+        eventually_true(lambda: "majority" not in cluster.objections(cluster.sets[1 - weakened][0]))
         for node in others:
-            assert "majority" in objections(node)
+            assert "majority" in cluster.objections(node)
 
 
 def test_a_backup_and_the_usage_fail_without_a_set(cluster: SetCluster, tmp_path: Path) -> None:

@@ -40,12 +40,15 @@ class Writer(ABC):
         key = f"{self.name}-{number}"
         return BUCKETS[number % len(BUCKETS)], key, content(key, SIZES[number % len(SIZES)])
 
+    def write(self) -> None:
+        began = time.monotonic()
+        wait_until(f"{self.name} writes", lambda: self.put(*self.numbered(self.acknowledged)))
+        self.longest_seconds = max(self.longest_seconds, time.monotonic() - began)
+        self.acknowledged += 1
+
     def write_until(self, done: threading.Event) -> None:
         while not done.wait(self.pause_seconds):
-            began = time.monotonic()
-            wait_until(f"{self.name} writes", lambda: self.put(*self.numbered(self.acknowledged)))
-            self.longest_seconds = max(self.longest_seconds, time.monotonic() - began)
-            self.acknowledged += 1
+            self.write()
 
     def verify(self) -> None:
         for bucket, key, data in map(self.numbered, range(self.acknowledged)):

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import json
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
@@ -139,6 +140,12 @@ class SetCluster:
     def held(self) -> dict[int, list[int]]:
         """The data partitions of each set."""
         return {row["set"]: row["partitions"] for row in self.report()["sets"]}
+
+    def objections(self, node: MetaNode) -> list[str]:
+        """The kinds of reasons why a node may not stop."""
+        done = self.root.run("cluster", "health", "--may-stop", node.address, "--json")
+        assert done.stdout, done.stderr
+        return [objection["kind"] for objection in json.loads(done.stdout)["objections"]]
 
     def is_balanced(self) -> bool:
         if len(self.sets) == 1:
