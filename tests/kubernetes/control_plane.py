@@ -96,9 +96,12 @@ class ControlPlane:
             return bool(self.call("GET", path_of("services/kubernetes", "default")))
         return False
 
+    def minor_version(self) -> int:
+        return int(self.call("GET", "/version")["minor"].rstrip("+"))
+
     def knows_min_ready_seconds(self) -> bool:
         """Whether the rolling update of a parallel StatefulSet waits for `minReadySeconds`."""
-        return int(self.call("GET", "/version")["minor"].rstrip("+")) >= 34
+        return self.minor_version() >= 34
 
     def call(self, method: str, path: str, body: Any = None) -> Any:
         media = "application/merge-patch+json" if method == "PATCH" else "application/json"

@@ -22,6 +22,8 @@ from pod_network import NAME_SERVER, SUBNET, PodNetwork, pod_namespace
 from support import image
 
 NODES = 6
+# Each claim of the whole suite takes one, and none is reused.
+DISKS = 80
 TICK = 0.5
 
 
@@ -198,7 +200,7 @@ class Kubelet:
             metadata = {"name": name, "labels": {"kubernetes.io/hostname": name}}
             status = {"capacity": {"cpu": "8", "memory": "32Gi", "pods": "10"}}
             plane.call("POST", path_of("nodes"), {"metadata": metadata, "status": status})
-        for name in (f"disk{number}" for number in range(60)):
+        for name in (f"disk{number}" for number in range(DISKS)):
             spec = {"capacity": {"storage": "1Ti"}, "accessModes": ["ReadWriteOnce"], "storageClassName": "disks"}
             source = {"hostPath": {"path": str(plane.home / name)}}
             plane.call("POST", path_of("persistentvolumes"), {"metadata": {"name": name}, "spec": spec | source})

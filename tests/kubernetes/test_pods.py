@@ -13,7 +13,7 @@ import yaml  # type: ignore
 from control_plane import LOGS, Refused, Release, wait_until
 from kubelet import Kubelet
 from pod_network import CACHE_SECONDS
-from s3_load import ACCESS_KEY, BUCKET, SECRET_KEY, Load, s3_client
+from s3_load import ACCESS_KEY, BUCKET, SECRET_KEY, Load, body, s3_client
 
 from support import image
 
@@ -127,6 +127,37 @@ def test_a_rolling_update_pauses_for_dns_caches(kubelet: Kubelet) -> None:
         if kubelet.plane.knows_min_ready_seconds():
             # Kubernetes stores whole seconds.
             assert second.deleted_at - first.ready_at >= pause - 1
+        store.helm("uninstall", "cairn")
+
+
+def test_a_second_replica_set(kubelet: Kubelet) -> None:
+    if kubelet.plane.minor_version() < 34:
+        pytest.skip("one release of Kubernetes is enough")
+    store = Store(kubelet, "second-set", volumes=1, replicas=3)
+    # Names are hashed to partitions, so this many of them reach both sets.
+    objects = {f"bucket{number}": body(number) for number in range(12)}
+
+    def write(key: str) -> None:
+        for bucket, data in objects.items():
+            store.load.request(lambda s3: s3.put_object(Bucket=bucket, Key=key, Body=data))
+
+    with kubelet.running(store.namespace):
+        store.roll_out(s3=store.values["s3"] | {"buckets": list(objects)})
+        write("before")
+        old = [kubelet.pod(ordinal) for ordinal in range(3)]
+
+        store.roll_out(replicas=6, metadata={"sets": 2, "setSize": 3})
+        assert {(pod.hook_status, pod.exit_status) for pod in old} == {(0, 0)}
+        store.cairn("member list --voters 6 --wait 4m")
+        sets = json.loads(store.cairn("member move --wait 4m --json", 5))["sets"]
+        addresses = [store.address(ordinal) for ordinal in range(6)]
+        assert [sorted(row["nodes"]) for row in sets] == [addresses[:3], addresses[3:]]
+        assert [len(row["partitions"]) for row in sets] == [2, 2]
+
+        write("after")
+        for bucket, data in objects.items():
+            for key in ("before", "after"):
+                assert store.load.request(lambda s3: s3.get_object(Bucket=bucket, Key=key)["Body"].read()) == data
         store.helm("uninstall", "cairn")
 
 
