@@ -15,7 +15,12 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let chunk: ChunkName = message.chunk.parse()?;
         let blob = chunk.blob;
-        let partition = self.node.partition_for_slot(blob.slot())?;
+        let id = self.node.partition_id(blob.slot())?;
+        let Ok(partition) = self.node.partition(id) else {
+            // Chunk servers do not know which replica set holds a partition, but they follow redirects.
+            let holder = self.node.holders(id)?.into_iter().next();
+            return Err(RequestError::NotLeader { leader: holder, proposed: false });
+        };
         let mut view = partition.linearizable_view().await?;
         // Restored metadata lacks the commits since its backup.
         if partition.recovery().is_some() || message.era != self.node.registry.generation()? {
