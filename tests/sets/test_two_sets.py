@@ -117,6 +117,24 @@ def test_data_keys_and_rights_come_from_any_set(cluster: SetCluster) -> None:
             assert json.loads(check.stdout)["allowed"] == (key == "open")
 
 
+def test_a_failed_upload_deletes_its_chunks(cluster: SetCluster) -> None:
+    tenant = cluster.tenant("failing")
+    size = 4 << 20
+    data = content("failing", size)
+
+    def large_chunks() -> list[Path]:
+        """The other tests store only smaller objects."""
+        return [path for path in cluster.directory.glob("volume*/chunks/*/*") if path.stat().st_size > size // 8]
+
+    buckets = create_buckets(tenant)
+    for bucket in buckets:
+        done = tenant.store.run("object", "put", bucket, "o", "-", "--etag", "0" * 32, data=data)
+        assert done.returncode and b"0" * 32 in done.stderr, done.stderr
+        assert not large_chunks()
+    tenant.store.cli("object", "put", buckets[0], "o", "-", data=data)
+    assert large_chunks()
+
+
 def test_lifecycle_rules_run_in_all_sets(cluster: SetCluster) -> None:
     tenant = cluster.tenant("expiring")
     rules = (b"<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>"
@@ -190,6 +208,8 @@ def test_a_backup_and_the_usage_fail_without_a_set(cluster: SetCluster, tmp_path
         assert "set 1" in refusal(cluster.root, "backup", f"{tmp_path}/backup")
         assert not list(tmp_path.iterdir())
         assert "set 1" in refusal(cluster.root, "usage", "--timeout", "4s")
+        assert b"lacks the workers of 2 of" in cluster.root.run("worker", "list").stderr
+        refusal(cluster.root, "worker", "run", "comparison", "--wait", "10s")
 
 
 def test_a_replacement_needs_a_new_node_and_a_majority(cluster: SetCluster) -> None:

@@ -30,11 +30,19 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
     };
     let mut workers = cluster.all_workers(&survey).await;
     workers.retain(|(id, _)| selected_worker.is_none_or(|selected| *id == selected));
+    let unreported = survey.map.partitions.len().saturating_sub(survey.partitions.len());
+    if unreported > 0 {
+        output.note(&format!(
+            "warning: this list lacks the workers of {unreported} of the partitions, for which no \
+             leader responded: see `cairn cluster status`"
+        ));
+    }
     let mut views = Vec::new();
     for (id, health) in &workers {
         let mut view = serde_json::to_value(health)?;
         view["worker"] = id.name().into();
         view["unit"] = id.unit_name().into();
+        view["unreported_partitions"] = unreported.into();
         views.push(view);
     }
     output.list(&views, |_| table(&workers, survey.time))?;
