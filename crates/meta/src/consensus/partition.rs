@@ -1,10 +1,12 @@
 //! A replica of one partition: how the rest of the crate proposes commands and reads state.
 
 mod incarnation;
+mod reads;
+mod writes;
 
 use super::{
-    proposals::{CommandLanes, LaneSender, PendingCommand, propose_batches},
-    raft::{EncodedEntry, Membership, Raft, SnapshotDir, TypeConfig, address_of},
+    proposals::{CommandLanes, LaneSender, propose_batches},
+    raft::{Membership, Raft, SnapshotDir, TypeConfig, address_of},
 };
 use crate::{
     peers::{admission_state::AdmissionState, connections::PeerConnections, peer_set::PeerSet},
@@ -16,14 +18,9 @@ use crate::{
         log_time::LogTime,
     },
 };
-use bytes::Bytes;
-use kvstore::{Read, Store};
-use model::{Error, ErrorKind, PartitionId, Recovery, RequestId, Subject, level};
-use openraft::{
-    RaftMetrics, ReadPolicy, ServerState,
-    async_runtime::WatchReceiver,
-    errors::{LinearizableReadError, RaftError},
-};
+use kvstore::Store;
+use model::{Error, PartitionId, Recovery};
+use openraft::{RaftMetrics, ServerState, async_runtime::WatchReceiver};
 use std::{
     future::Future,
     sync::{
@@ -32,12 +29,10 @@ use std::{
     },
     time::Duration,
 };
-use tokio::sync::{
-    Mutex,
-    mpsc::{self, error::SendTimeoutError},
-    oneshot, watch,
+use tokio::{
+    sync::{Mutex, mpsc, oneshot, watch},
+    time::Instant,
 };
-use tokio::time::{Instant, timeout, timeout_at};
 
 /// Timeout for a command's quorum, and for a read-index round.
 pub const DEADLINE: Duration = Duration::from_secs(10);
@@ -174,7 +169,7 @@ impl Partition {
             peers,
             queue,
         ));
-        let confirming = tokio::spawn(confirm_reads(replica.raft.clone(), requests));
+        let confirming = tokio::spawn(reads::confirm_reads(replica.raft.clone(), requests));
         let cursors = Mutex::default();
         let [last_leader_message, yields_until] = [Instant::now(); 2].map(parking_lot::Mutex::new);
         Self {
@@ -344,12 +339,6 @@ impl Partition {
         last.filter(|recovery| recovery.finished.is_none())
     }
 
-    /// A log index that covers everything acknowledged before the call.
-    pub async fn read_index(&self) -> Result<u64, RequestError> {
-        drop(self.linearizable_view().await?);
-        Ok(*self.inner.replica.applied.borrow())
-    }
-
     /// The leader's address, as far as this replica knows. A replica that yields leadership never returns
     /// its own: while Raft waits for the disk, it does not learn of a new leader.
     pub fn leader_address(&self) -> Option<String> {
@@ -360,81 +349,6 @@ impl Partition {
             metrics.current_leader.filter(|leader| !(is_yielding && self.is_on_node(*leader)))?;
         let node = metrics.membership_config.nodes().find(|(id, _)| **id == leader)?;
         Some(self.inner.admission.address(leader, address_of(node.1)))
-    }
-
-    /// Replicates a command, and returns its result once it is applied locally. `clock` is this node's clock.
-    pub async fn propose(
-        &self,
-        clock: u64,
-        request: Option<RequestId>,
-        command: state::Command,
-    ) -> Result<state::CommandResponse, RequestError> {
-        self.propose_within(clock, None, None, request, command).await
-    }
-
-    /// Like [`Self::propose`], for a command that is rejected once log time has advanced by `lifetime` microseconds.
-    /// The revisions that the command adds or changes record `writer`.
-    pub async fn propose_within(
-        &self,
-        clock: u64,
-        lifetime: Option<u64>,
-        writer: Option<model::Writer>,
-        request: Option<RequestId>,
-        command: state::Command,
-    ) -> Result<state::CommandResponse, RequestError> {
-        self.check_is_leader()?;
-        self.inner.admission.check_log()?;
-        self.await_unless_disk_hangs(true, self.append(clock, lifetime, writer, request, command))
-            .await
-    }
-
-    /// Appends a command to the log, and waits for its result.
-    async fn append(
-        &self,
-        clock: u64,
-        lifetime: Option<u64>,
-        writer: Option<model::Writer>,
-        request: Option<RequestId>,
-        command: state::Command,
-    ) -> Result<state::CommandResponse, RequestError> {
-        self.inner.admission.check_clock()?;
-        // A node proposes these commands once at startup, and must be able to start and serve reads on a full disk.
-        let is_startup_command = matches!(
-            command,
-            state::Command::RaiseFeatureLevel { .. }
-                | state::Command::SuspendUnusedGrants(_)
-                | state::Command::UpdateNode { .. }
-        );
-        if !is_startup_command {
-            self.inner.space.check().await?;
-        }
-        let applied_state = &self.inner.replica.applied_state;
-        let (time, level) = (applied_state.time.next(clock), applied_state.level());
-        if command.proposal_level() > level
-            && self.inner.admission.awaits_upgrade.load(std::sync::atomic::Ordering::Relaxed)
-        {
-            // The automatic upgrade is pending. Clients retry this error, unlike the error for a feature level that an
-            // operator has to upgrade.
-            return Err(model::Error::unavailable("the cluster is still starting").into());
-        }
-        let (parts, has_inline_data) = (command.assembled_parts(), command.inline_data_bytes() > 0);
-        let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
-        let ahead = time.saturating_sub(clock);
-        let jump = applied_state.time.clock_jump(clock);
-        let expires = lifetime.map(|lifetime| time.saturating_add(lifetime));
-        let entry = state::Entry { index: 0, time, ahead, jump, expires, writer, request, command };
-        let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
-        let (reply_to, receiver) = oneshot::channel();
-        let pending = PendingCommand {
-            entry,
-            time,
-            level,
-            depends_on_expiry,
-            has_inline_data,
-            parts,
-            reply_to,
-        };
-        submit(self.inner.id, &self.inner.proposals, pending, receiver).await
     }
 
     /// Waits for Raft's result, but fails with `NotLeader` if this node's disk hangs and other nodes can lead. The
@@ -453,85 +367,12 @@ impl Partition {
         }
     }
 
-    /// Confirms leadership and returns a linearizable view, which includes everything acknowledged before the call.
-    pub async fn linearizable_view(&self) -> Result<Box<dyn Read>, RequestError> {
-        if self.is_sole_leader() {
-            return Ok(self.inner.replica.store.snapshot());
-        }
-        self.check_is_leader()?;
-        self.await_unless_disk_hangs(false, self.confirm_leadership()).await?;
-        let view = self.inner.replica.store.snapshot();
-        if self.is_closed() {
-            return Err(RequestError::NotLeader { leader: None, proposed: false });
-        }
-        Ok(view)
-    }
-
-    /// A view that includes everything acknowledged [`proto::RECENT_READ_AGE`] ago, if this replica leads and a quorum has
-    /// responded to it since. It costs no round trip. It suffices to admit a write, because a deposed leader commits nothing.
-    pub fn recent_view(&self) -> Option<Box<dyn Read>> {
-        let is_recent = {
-            let metrics = self.inner.replica.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            let confirmed = metrics.last_quorum_acked;
-            self.is_caught_up_leader(&metrics)
-                && confirmed
-                    .is_some_and(|at| openraft::Instant::elapsed(&*at) < proto::RECENT_READ_AGE)
-        };
-        let is_handing_over =
-            self.inner.handover_at.lock().is_some_and(|at| at.elapsed() < MAX_LEADER_SILENCE);
-        (is_recent && !is_handing_over && !self.is_yielding())
-            .then(|| self.inner.replica.store.snapshot())
-    }
-
-    /// Returns once a quorum has confirmed that this replica leads.
-    async fn confirm_leadership(&self) -> Result<(), RequestError> {
-        let (reply_to, receiver) = oneshot::channel();
-        self.inner.readers.send(reply_to).map_err(|_| stopping_error())?;
-        match timeout(DEADLINE, receiver).await {
-            Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(stopping_error()),
-            Err(_) => Err(Error::unavailable(format!(
-                "partition {}: a quorum of its replicas did not respond in time",
-                self.inner.id
-            ))
-            .into()),
-        }
-    }
-
-    /// A view of this replica alone, which may be behind.
-    pub fn local_view(&self) -> Box<dyn Read> {
-        self.inner.replica.store.snapshot()
-    }
-
     /// Fails on a replica that does not lead, with the presumed leader's address.
     pub fn check_is_leader(&self) -> Result<(), RequestError> {
         if self.is_leader() {
             return Ok(());
         }
         Err(RequestError::NotLeader { leader: self.leader_address(), proposed: false })
-    }
-
-    /// Whether reads need no read-index round: this replica is the only voter, and has applied everything
-    /// acknowledged before its start and its term. No other node can then have acknowledged anything, and this one
-    /// acknowledges only applied commands. A second voter is visible here before it can help commit anything.
-    fn is_sole_leader(&self) -> bool {
-        let metrics = self.inner.replica.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let voters = metrics.membership_config.membership().get_joint_config();
-        let is_sole_voter =
-            matches!(&voters[..], [only] if only.len() == 1 && only.contains(&self.inner.node));
-        is_sole_voter && self.is_caught_up_leader(&metrics)
-    }
-
-    /// Whether this replica leads, and has applied everything that was acknowledged before its start and its term.
-    fn is_caught_up_leader(&self, metrics: &RaftMetrics<TypeConfig>) -> bool {
-        // After a restart, a sole voter may still lead in the same term, with entries that are not applied yet.
-        let caught_up = metrics.last_applied.is_some_and(|applied| {
-            applied.leader_id.term == metrics.current_term
-                && applied.index >= self.inner.replica.opened_at
-        });
-        caught_up && metrics.state == ServerState::Leader && metrics.running_state.is_ok()
     }
 
     /// Whether this replica is on the node with `id`.
@@ -553,76 +394,6 @@ pub fn unknown_outcome(why: &str) -> RequestError {
     Error::indeterminate(format!("{why}; the change may or may not have been applied")).into()
 }
 
-/// Serves all waiting readers with one shared read-index round.
-async fn confirm_reads(
-    raft: Raft,
-    mut requests: mpsc::UnboundedReceiver<oneshot::Sender<Result<(), RequestError>>>,
-) {
-    while let Some(first) = requests.recv().await {
-        let mut readers = vec![first];
-        while let Ok(reader) = requests.try_recv() {
-            readers.push(reader);
-        }
-        // A leader that is deposed before its first entry is committed could wait for that commit forever.
-        let result = match timeout(DEADLINE, raft.ensure_linearizable(ReadPolicy::ReadIndex)).await
-        {
-            Ok(confirmed) => confirmed.map(drop).map_err(read_error),
-            Err(_) => {
-                Err(Error::unavailable("a quorum of the replicas did not respond in time").into())
-            }
-        };
-        for reader in readers {
-            let _ = reader.send(result.clone());
-        }
-    }
-}
-
-fn read_error(error: RaftError<TypeConfig, LinearizableReadError<TypeConfig>>) -> RequestError {
-    match error {
-        RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => {
-            let leader = forward.leader_node.map(|node| address_of(&node).to_owned());
-            RequestError::NotLeader { leader, proposed: false }
-        }
-        RaftError::APIError(LinearizableReadError::QuorumNotEnough(error)) => {
-            Error::unavailable(error.to_string()).into()
-        }
-        RaftError::Fatal(fatal) => Error::new(
-            ErrorKind::Unavailable,
-            Subject::Partition,
-            format!("the partition has stopped: {fatal}"),
-        )
-        .into(),
-    }
-}
-
-/// Queues a command and waits for its result, both within one [`DEADLINE`]. A command that is still queued at the
-/// deadline never enters the log; the age limit for inline data relies on that.
-async fn submit(
-    id: PartitionId,
-    sender: &LaneSender,
-    pending: PendingCommand,
-    receiver: oneshot::Receiver<Result<state::Reply, RequestError>>,
-) -> Result<state::CommandResponse, RequestError> {
-    let deadline = Instant::now() + DEADLINE;
-    match sender.send(pending, DEADLINE).await {
-        Ok(()) => {}
-        Err(SendTimeoutError::Closed(_)) => return Err(stopping_error()),
-        Err(SendTimeoutError::Timeout(_)) => {
-            let message = format!(
-                "partition {id}: too many commands are waiting for a quorum of its replicas"
-            );
-            return Err(Error::unavailable(message).into());
-        }
-    }
-    match timeout_at(deadline, receiver).await {
-        Ok(Ok(reply)) => Ok(reply??),
-        Ok(Err(_)) => Err(unknown_outcome("the partition stopped before it responded")),
-        Err(_) => {
-            Err(unknown_outcome("a quorum of the partition's replicas did not respond in time"))
-        }
-    }
-}
-
 fn settled_peer_set_of(metrics: &RaftMetrics<TypeConfig>) -> Option<PeerSet> {
     let peer_set = peer_set_of(&metrics.membership_config);
     let is_applied = metrics.last_applied >= *metrics.membership_config.log_id();
@@ -635,42 +406,5 @@ fn peer_set_of(membership: &Membership) -> PeerSet {
         since: membership.log_id().map_or((0, 0), |id| (id.leader_id.term, id.index)),
         voter_sets: membership.membership().get_joint_config().clone(),
         nodes: membership.nodes().map(|(id, node)| (*id, address_of(node).to_owned())).collect(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn waiting_for_queue_capacity_counts_against_the_deadline() {
-        let command = || {
-            let (reply_to, receiver) = oneshot::channel();
-            let (entry, depends_on_expiry, has_inline_data) =
-                (EncodedEntry(Bytes::new()), false, true);
-            (
-                PendingCommand {
-                    entry,
-                    time: 0,
-                    level: 0,
-                    depends_on_expiry,
-                    has_inline_data,
-                    parts: 0,
-                    reply_to,
-                },
-                receiver,
-            )
-        };
-        let (sender, mut lanes) = CommandLanes::new();
-        while sender.send(command().0, DEADLINE).await.is_ok() {}
-        let (start, (pending, receiver)) = (Instant::now(), command());
-        let (outcome, _) =
-            tokio::join!(submit(PartitionId(1), &sender, pending, receiver), async {
-                tokio::time::sleep(DEADLINE / 2).await;
-                lanes.take(1)
-            });
-        assert!(outcome.is_err());
-        assert_eq!((start.elapsed(), lanes.queued()), (DEADLINE, 1));
-        assert!(lanes.take(1).is_empty());
     }
 }

@@ -1,0 +1,138 @@
+//! Views of a replica's state, and what each of them is sure to include.
+
+use super::{DEADLINE, MAX_LEADER_SILENCE, Partition, RequestError, stopping_error};
+use crate::consensus::raft::{Raft, TypeConfig, address_of};
+use kvstore::Read;
+use model::{Error, ErrorKind, Subject};
+use openraft::{
+    RaftMetrics, ReadPolicy, ServerState,
+    async_runtime::WatchReceiver,
+    errors::{LinearizableReadError, RaftError},
+};
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::timeout,
+};
+
+impl Partition {
+    /// A log index that covers everything acknowledged before the call.
+    pub async fn read_index(&self) -> Result<u64, RequestError> {
+        drop(self.linearizable_view().await?);
+        Ok(*self.inner.replica.applied.borrow())
+    }
+
+    /// Confirms leadership and returns a linearizable view, which includes everything acknowledged before the call.
+    pub async fn linearizable_view(&self) -> Result<Box<dyn Read>, RequestError> {
+        if self.is_sole_leader() {
+            return Ok(self.inner.replica.store.snapshot());
+        }
+        self.check_is_leader()?;
+        self.await_unless_disk_hangs(false, self.confirm_leadership()).await?;
+        let view = self.inner.replica.store.snapshot();
+        if self.is_closed() {
+            return Err(RequestError::NotLeader { leader: None, proposed: false });
+        }
+        Ok(view)
+    }
+
+    /// A view that includes everything acknowledged [`proto::RECENT_READ_AGE`] ago, if this replica leads and a quorum has
+    /// responded to it since. It costs no round trip. It suffices to admit a write, because a deposed leader commits nothing.
+    pub fn recent_view(&self) -> Option<Box<dyn Read>> {
+        let is_recent = {
+            let metrics = self.inner.replica.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            let confirmed = metrics.last_quorum_acked;
+            self.is_caught_up_leader(&metrics)
+                && confirmed
+                    .is_some_and(|at| openraft::Instant::elapsed(&*at) < proto::RECENT_READ_AGE)
+        };
+        let is_handing_over =
+            self.inner.handover_at.lock().is_some_and(|at| at.elapsed() < MAX_LEADER_SILENCE);
+        (is_recent && !is_handing_over && !self.is_yielding())
+            .then(|| self.inner.replica.store.snapshot())
+    }
+
+    /// Returns once a quorum has confirmed that this replica leads.
+    async fn confirm_leadership(&self) -> Result<(), RequestError> {
+        let (reply_to, receiver) = oneshot::channel();
+        self.inner.readers.send(reply_to).map_err(|_| stopping_error())?;
+        match timeout(DEADLINE, receiver).await {
+            Ok(Ok(result)) => result,
+            Ok(Err(_)) => Err(stopping_error()),
+            Err(_) => Err(Error::unavailable(format!(
+                "partition {}: a quorum of its replicas did not respond in time",
+                self.inner.id
+            ))
+            .into()),
+        }
+    }
+
+    /// A view of this replica alone, which may be behind.
+    pub fn local_view(&self) -> Box<dyn Read> {
+        self.inner.replica.store.snapshot()
+    }
+
+    /// Whether reads need no read-index round: this replica is the only voter, and has applied everything
+    /// acknowledged before its start and its term. No other node can then have acknowledged anything, and this one
+    /// acknowledges only applied commands. A second voter is visible here before it can help commit anything.
+    fn is_sole_leader(&self) -> bool {
+        let metrics = self.inner.replica.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let voters = metrics.membership_config.membership().get_joint_config();
+        let is_sole_voter =
+            matches!(&voters[..], [only] if only.len() == 1 && only.contains(&self.inner.node));
+        is_sole_voter && self.is_caught_up_leader(&metrics)
+    }
+
+    /// Whether this replica leads, and has applied everything that was acknowledged before its start and its term.
+    fn is_caught_up_leader(&self, metrics: &RaftMetrics<TypeConfig>) -> bool {
+        // After a restart, a sole voter may still lead in the same term, with entries that are not applied yet.
+        let caught_up = metrics.last_applied.is_some_and(|applied| {
+            applied.leader_id.term == metrics.current_term
+                && applied.index >= self.inner.replica.opened_at
+        });
+        caught_up && metrics.state == ServerState::Leader && metrics.running_state.is_ok()
+    }
+}
+
+/// Serves all waiting readers with one shared read-index round.
+pub(super) async fn confirm_reads(
+    raft: Raft,
+    mut requests: mpsc::UnboundedReceiver<oneshot::Sender<Result<(), RequestError>>>,
+) {
+    while let Some(first) = requests.recv().await {
+        let mut readers = vec![first];
+        while let Ok(reader) = requests.try_recv() {
+            readers.push(reader);
+        }
+        // A leader that is deposed before its first entry is committed could wait for that commit forever.
+        let result = match timeout(DEADLINE, raft.ensure_linearizable(ReadPolicy::ReadIndex)).await
+        {
+            Ok(confirmed) => confirmed.map(drop).map_err(read_error),
+            Err(_) => {
+                Err(Error::unavailable("a quorum of the replicas did not respond in time").into())
+            }
+        };
+        for reader in readers {
+            let _ = reader.send(result.clone());
+        }
+    }
+}
+
+fn read_error(error: RaftError<TypeConfig, LinearizableReadError<TypeConfig>>) -> RequestError {
+    match error {
+        RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => {
+            let leader = forward.leader_node.map(|node| address_of(&node).to_owned());
+            RequestError::NotLeader { leader, proposed: false }
+        }
+        RaftError::APIError(LinearizableReadError::QuorumNotEnough(error)) => {
+            Error::unavailable(error.to_string()).into()
+        }
+        RaftError::Fatal(fatal) => Error::new(
+            ErrorKind::Unavailable,
+            Subject::Partition,
+            format!("the partition has stopped: {fatal}"),
+        )
+        .into(),
+    }
+}

@@ -1,0 +1,156 @@
+//! Proposes a command to a replica, and waits for its result.
+
+use super::{DEADLINE, Partition, RequestError, stopping_error, unknown_outcome};
+use crate::consensus::{
+    proposals::{LaneSender, PendingCommand},
+    raft::EncodedEntry,
+};
+use bytes::Bytes;
+use model::{Error, PartitionId, RequestId, level};
+use tokio::{
+    sync::{mpsc::error::SendTimeoutError, oneshot},
+    time::{Instant, timeout_at},
+};
+
+impl Partition {
+    /// Replicates a command, and returns its result once it is applied locally. `clock` is this node's clock.
+    pub async fn propose(
+        &self,
+        clock: u64,
+        request: Option<RequestId>,
+        command: state::Command,
+    ) -> Result<state::CommandResponse, RequestError> {
+        self.propose_within(clock, None, None, request, command).await
+    }
+
+    /// Like [`Self::propose`], for a command that is rejected once log time has advanced by `lifetime` microseconds.
+    /// The revisions that the command adds or changes record `writer`.
+    pub async fn propose_within(
+        &self,
+        clock: u64,
+        lifetime: Option<u64>,
+        writer: Option<model::Writer>,
+        request: Option<RequestId>,
+        command: state::Command,
+    ) -> Result<state::CommandResponse, RequestError> {
+        self.check_is_leader()?;
+        self.inner.admission.check_log()?;
+        self.await_unless_disk_hangs(true, self.append(clock, lifetime, writer, request, command))
+            .await
+    }
+
+    /// Appends a command to the log, and waits for its result.
+    async fn append(
+        &self,
+        clock: u64,
+        lifetime: Option<u64>,
+        writer: Option<model::Writer>,
+        request: Option<RequestId>,
+        command: state::Command,
+    ) -> Result<state::CommandResponse, RequestError> {
+        self.inner.admission.check_clock()?;
+        // A node proposes these commands once at startup, and must be able to start and serve reads on a full disk.
+        let is_startup_command = matches!(
+            command,
+            state::Command::RaiseFeatureLevel { .. }
+                | state::Command::SuspendUnusedGrants(_)
+                | state::Command::UpdateNode { .. }
+        );
+        if !is_startup_command {
+            self.inner.space.check().await?;
+        }
+        let applied_state = &self.inner.replica.applied_state;
+        let (time, level) = (applied_state.time.next(clock), applied_state.level());
+        if command.proposal_level() > level
+            && self.inner.admission.awaits_upgrade.load(std::sync::atomic::Ordering::Relaxed)
+        {
+            // The automatic upgrade is pending. Clients retry this error, unlike the error for a feature level that an
+            // operator has to upgrade.
+            return Err(model::Error::unavailable("the cluster is still starting").into());
+        }
+        let (parts, has_inline_data) = (command.assembled_parts(), command.inline_data_bytes() > 0);
+        let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
+        let ahead = time.saturating_sub(clock);
+        let jump = applied_state.time.clock_jump(clock);
+        let expires = lifetime.map(|lifetime| time.saturating_add(lifetime));
+        let entry = state::Entry { index: 0, time, ahead, jump, expires, writer, request, command };
+        let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
+        let (reply_to, receiver) = oneshot::channel();
+        let pending = PendingCommand {
+            entry,
+            time,
+            level,
+            depends_on_expiry,
+            has_inline_data,
+            parts,
+            reply_to,
+        };
+        submit(self.inner.id, &self.inner.proposals, pending, receiver).await
+    }
+}
+
+/// Queues a command and waits for its result, both within one [`DEADLINE`]. A command that is still queued at the
+/// deadline never enters the log; the age limit for inline data relies on that.
+async fn submit(
+    id: PartitionId,
+    sender: &LaneSender,
+    pending: PendingCommand,
+    receiver: oneshot::Receiver<Result<state::Reply, RequestError>>,
+) -> Result<state::CommandResponse, RequestError> {
+    let deadline = Instant::now() + DEADLINE;
+    match sender.send(pending, DEADLINE).await {
+        Ok(()) => {}
+        Err(SendTimeoutError::Closed(_)) => return Err(stopping_error()),
+        Err(SendTimeoutError::Timeout(_)) => {
+            let message = format!(
+                "partition {id}: too many commands are waiting for a quorum of its replicas"
+            );
+            return Err(Error::unavailable(message).into());
+        }
+    }
+    match timeout_at(deadline, receiver).await {
+        Ok(Ok(reply)) => Ok(reply??),
+        Ok(Err(_)) => Err(unknown_outcome("the partition stopped before it responded")),
+        Err(_) => {
+            Err(unknown_outcome("a quorum of the partition's replicas did not respond in time"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::consensus::proposals::CommandLanes;
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_for_queue_capacity_counts_against_the_deadline() {
+        let command = || {
+            let (reply_to, receiver) = oneshot::channel();
+            let (entry, depends_on_expiry, has_inline_data) =
+                (EncodedEntry(Bytes::new()), false, true);
+            (
+                PendingCommand {
+                    entry,
+                    time: 0,
+                    level: 0,
+                    depends_on_expiry,
+                    has_inline_data,
+                    parts: 0,
+                    reply_to,
+                },
+                receiver,
+            )
+        };
+        let (sender, mut lanes) = CommandLanes::new();
+        while sender.send(command().0, DEADLINE).await.is_ok() {}
+        let (start, (pending, receiver)) = (Instant::now(), command());
+        let (outcome, _) =
+            tokio::join!(submit(PartitionId(1), &sender, pending, receiver), async {
+                tokio::time::sleep(DEADLINE / 2).await;
+                lanes.take(1)
+            });
+        assert!(outcome.is_err());
+        assert_eq!((start.elapsed(), lanes.queued()), (DEADLINE, 1));
+        assert!(lanes.take(1).is_empty());
+    }
+}
