@@ -61,6 +61,25 @@ def test_a_flipped_byte_is_found(old, proxy, run, store):
     assert_equal(old, store.user().s3, "data")
 
 
+def test_a_null_version_that_becomes_a_marker_is_no_difference(old, proxy, run, store):
+    old.create_bucket(Bucket="suspended")
+    old.put_bucket_versioning(Bucket="suspended", VersioningConfiguration={"Status": "Suspended"})
+    old.put_object(Bucket="suspended", Key="gone", Body=b"data")
+    listings = {}
+
+    def keep_listings(request, reply):
+        if b"<ListVersionsResult" in reply.body and b"<Key>gone" in reply.body:
+            reply.body = listings.setdefault("first", reply.body)
+            old.delete_object(Bucket="suspended", Key="gone")
+
+    proxy.tamper = keep_listings
+    assert run.run()["suspended"]["left_out"] == ["gone"]
+    assert list(differences(run.finish(code=1)["suspended"])) == ["gone"]
+    proxy.behave()
+    run.finish()
+    assert_equal(old, store.user().s3, "suspended")
+
+
 def test_a_flipped_byte_on_the_disk_is_found(minio, old, store):
     old.put_object(Bucket="data", Key="rotten", Body=bytes(3 * MIB))
     [file] = minio.directory.glob("data/data/rotten/*/part.1")

@@ -28,6 +28,8 @@ impl From<ApiError> for Failure {
         match error.status {
             _ if is_fatal => Self::Fatal(at_source(error)),
             404 | 412 => Self::Changed,
+            // While versioning is suspended, a delete marker replaces the null version.
+            405 if error.header("x-amz-delete-marker") == Some("true") => Self::Changed,
             400 if error.message.contains("form of Server Side Encryption") => {
                 Self::Differs("encrypted with SSE-C".into())
             }
