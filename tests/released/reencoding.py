@@ -81,8 +81,9 @@ def growth(binary: str, scratch: str) -> None:
         first = stack.enter_context(Machine(binary, f"{scratch}/host0", credentials, "--partitions=2", *place(0, 6)))
         first.wait()
         first.wait_until_healthy()
-        store.fill(first)
+        # Both create buckets of the same names, and S3 refuses a name that another account has.
         s3_store.fill(first, (s3_store.SMALLEST_PART, 1000))
+        store.fill(first)
         first.cli("user", "create", USER, "--role", "admin", "--key", KEY)
         token, gateways = first.swift.login(USER, KEY), [first.swift]
         writers = [SwiftWriter("versions", True, gateways, token), NativeWriter("appends", False, first)]
