@@ -179,6 +179,8 @@ def test_a_greedy_key_is_named(cluster):
 
 
 def test_a_slow_disk_is_named(cluster):
+    if b"INTERP" not in subprocess.check_output(["readelf", "--program-headers", cluster.binary]):
+        pytest.skip("LD_PRELOAD cannot slow down the disk of a static binary: set CAIRN_BIN to a dynamic one")
     with light_load(cluster):
         (cluster.scratch / "node2b.slow").touch()
         expect_cause(cluster, "slow-disk", "slow_disk", "(node2.b) is slow")
