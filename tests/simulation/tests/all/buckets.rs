@@ -8,6 +8,7 @@ use std::sync::Arc;
 const BUCKET: u8 = 0x14;
 const ORPHAN_PARTS: u8 = 0x45;
 const EVENT: u8 = 0x71;
+const NAMED_CONTAINER: u8 = 0x93;
 
 #[test]
 fn detects_orphan_parts() {
@@ -23,7 +24,8 @@ fn detects_a_bucket_name_with_two_owners() {
     assert_fires_with(
         "two accounts",
         Invariant::BucketOwner,
-        tampered(None, |change| !has_kind(BUCKET, change)),
+        // Without a reservation, the index of names would still find the owner.
+        tampered(None, |change| !has_kind(BUCKET, change) && !has_kind(NAMED_CONTAINER, change)),
     );
 }
 
