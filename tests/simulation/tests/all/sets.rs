@@ -14,9 +14,11 @@ use std::collections::BTreeSet;
 fn a_move_survives_a_power_cut_of_any_node_at_each_step() {
     let mut reached = BTreeSet::new();
     // Each of these seeds has the next variant, and the next pair of step and victim.
-    for seed in
-        (0..3 * Variant::ALL.len() as u64).map(|n| n * SEEDS_PER_VARIANT + n % SEEDS_PER_VARIANT)
-    {
+    let of_all_variants =
+        (0..3 * Variant::ALL.len() as u64).map(|n| n * SEEDS_PER_VARIANT + n % SEEDS_PER_VARIANT);
+    // Only about half of these restart the founder while it is the only voter.
+    let first_of_founder = Variant::Founder as u64 * SEEDS_PER_VARIANT;
+    for seed in of_all_variants.chain(first_of_founder..first_of_founder + SEEDS_PER_VARIANT) {
         let result = run(seed, &Options::sets());
         let violations: Vec<_> = result.violations.iter().map(ToString::to_string).collect();
         assert!(
