@@ -4,7 +4,7 @@ use super::{SECOND_SET, STEP_TIMEOUT, SetsRunner, moves::ELECTION_TIME};
 use crate::{
     invariant::{Invariant, convergence::partition_id, moves_end},
     raft_group::Group,
-    sets::MoveStep,
+    sets::{MoveStep, tracker::GroupTracker},
 };
 use client::SetOrder;
 use kvstore::Store;
@@ -29,7 +29,19 @@ impl SetsRunner<'_, '_, '_> {
         let away = self.begin_move(SECOND_SET)?;
         let stale = self.pick_follower(SetId::FIRST)?;
         self.withhold_entries(Some(&stale));
-        self.finish_with_power_cut(&away)?;
+        self.cut_power_at_planned_step(&away)?;
+        let partition = self.partition;
+        let has_moved =
+            |tracker: &GroupTracker| tracker.step(partition, away.to) >= Some(MoveStep::Discard);
+        self.await_groups("the move, or the election of the stale node", |tracker| {
+            has_moved(tracker) || tracker.leader(partition).as_ref() == Some(&stale)
+        })?;
+        if !self.groups(|tracker| has_moved(tracker)) {
+            // The node had missed no entry of the partition yet. As its leader, it needs the directory's entries.
+            self.count("stale sources elected");
+            self.withhold_entries(None);
+        }
+        self.finish_move(&away)?;
 
         let back = self.begin_move(SetId::FIRST)?;
         let leader = self.groups(|tracker| tracker.leader(PartitionId::DIRECTORY));

@@ -74,13 +74,18 @@ impl SetsRunner<'_, '_, '_> {
     }
 
     pub(super) fn finish_with_power_cut(&mut self, begun: &BegunMove) -> Result<(), String> {
+        self.cut_power_at_planned_step(begun)?;
+        self.finish_move(begun)
+    }
+
+    pub(super) fn cut_power_at_planned_step(&mut self, begun: &BegunMove) -> Result<(), String> {
         if self.runner.rng.one_in(4) {
             self.set_disk_latency(SLOW_DISK_LATENCY);
         }
         self.await_step(begun, self.plan.step)?;
         self.cut_power(begun)?;
         self.count(&format!("power cut of {:?} at {:?}", self.plan.victim, self.plan.step));
-        self.finish_move(begun)
+        Ok(())
     }
 
     /// Cuts the power of the seed's victim, and restores it after a while.
