@@ -80,6 +80,27 @@ def test_a_null_version_that_becomes_a_marker_is_no_difference(old, proxy, run, 
     assert_equal(old, store.user().s3, "suspended")
 
 
+def test_a_deletion_between_the_download_and_the_tags_is_no_difference(old, proxy, run, store):
+    old.create_bucket(Bucket="suspended")
+    old.put_bucket_versioning(Bucket="suspended", VersioningConfiguration={"Status": "Suspended"})
+    old.put_object(Bucket="suspended", Key="gone", Body=b"data", Tagging="a=b")
+    statuses = []
+
+    def delete_after_download(request, reply):
+        # Without tags in the listing, the import requests them.
+        reply.body = re.sub(b"<UserTags>.*?</UserTags>", b"", reply.body)
+        if "/gone" in request.path and "tagging" in request.path:
+            statuses.append(reply.status)
+        elif "/gone" in request.path and is_download(request, reply):
+            old.delete_object(Bucket="suspended", Key="gone")
+
+    proxy.tamper = delete_after_download
+    assert run.run()["suspended"]["differences"] == []
+    assert 405 in statuses
+    run.finish()
+    assert_equal(old, store.user().s3, "suspended")
+
+
 def test_a_flipped_byte_on_the_disk_is_found(minio, old, store):
     old.put_object(Bucket="data", Key="rotten", Body=bytes(3 * MIB))
     [file] = minio.directory.glob("data/data/rotten/*/part.1")

@@ -114,7 +114,12 @@ impl Transfers<'_> {
         listed: &ListEntry,
         response: &ApiResponse,
     ) -> Result<Attributes, Failure> {
-        let attributes = self.source.attributes(listed, &response.headers).await?;
+        let attributes = self.source.attributes(listed, &response.headers).await;
+        // MinIO refuses the tags of a version that has become a delete marker, but only a HEAD says why.
+        if attributes.as_ref().is_err_and(|error| error.status == 405) {
+            self.source.read(Method::HEAD, listed).await?;
+        }
+        let attributes = attributes?;
         let mut report = self.report.borrow_mut();
         for reason in &attributes.faults {
             report.object_differs(&listed.key, listed.version_id.as_deref(), reason.clone());
