@@ -101,6 +101,17 @@ def test_a_deletion_between_the_download_and_the_tags_is_no_difference(old, prox
     assert_equal(old, store.user().s3, "suspended")
 
 
+def test_a_bucket_is_missing_only_if_its_listing_says_so(old, proxy, run, store):
+    def deny_buckets(request, reply):
+        if request.command == "HEAD" and request.path.rstrip("/") == "/data":
+            reply.status = 404
+
+    proxy.tamper = deny_buckets
+    assert "NoSuchBucket" in run.text("--bucket", "absent", code=5)
+    run.finish()
+    assert_equal(old, store.user().s3, "data")
+
+
 def test_a_flipped_byte_on_the_disk_is_found(minio, old, store):
     old.put_object(Bucket="data", Key="rotten", Body=bytes(3 * MIB))
     [file] = minio.directory.glob("data/data/rotten/*/part.1")

@@ -49,10 +49,7 @@ impl Settings {
             quotas: Default::default(),
             checksum: Checksum::default(),
         };
-        let response = bucket
-            .store
-            .send_in_any_region(&|| ApiRequest::object(Method::HEAD, &bucket.name, ""))
-            .await?;
+        let response = bucket.head().await?;
         if bucket.store.dialect == Dialect::Swift {
             settings.read_swift(&response, &mut report.borrow_mut())?;
         } else {

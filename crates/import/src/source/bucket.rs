@@ -33,6 +33,18 @@ impl Bucket {
         Self { store, name, has_versions, is_unordered: Cell::new(false) }
     }
 
+    /// Checks that the bucket exists, and finds its region. The response has the metadata of a Swift container.
+    pub async fn head(&mut self) -> ApiResult<ApiResponse> {
+        let request = |method| ApiRequest::object(method, &self.name, "");
+        match self.store.send_in_any_region(&|| request(Method::HEAD)).await {
+            // SeaweedFS returns 404 for its internal errors too. The response to a GET names the cause.
+            Err(error) if error.status == 404 && self.store.dialect != Dialect::Swift => {
+                self.store.send(&|| request(Method::GET).query("max-keys", "1")).await
+            }
+            other => other,
+        }
+    }
+
     /// The listing of all versions.
     pub fn pages(&self, limit: Option<u32>) -> Pages {
         let metadata = self.store.dialect == Dialect::Minio;
