@@ -16,6 +16,7 @@ from harness import raises_s3_error
 from importing import Import
 
 from support.minio_server import PASSWORD, Minio
+from support.waiting import eventually_true
 
 
 def rule(effect, actions, resources, condition=None, **more):
@@ -263,6 +264,8 @@ def test_a_later_run_remembers_the_rename_and_accepts_one_gain(moved):
     ids = {text.split()[2]: id for text, id in zip(line["users"]["differences"], line["difference_ids"], strict=True)}
     assert list(ids) == [f"{key}:" for key in GAINING]
     moved.run.text(*options, "--accept", ids["by-new-name:"], code=1)
+    # The gateway may have cached the disabled key, for at most five seconds.
+    eventually_true(lambda: works(moved.new("by-new-name").get_object, Bucket="files", Key="k"), 6)
     keys = "app", "not-docs", "by-new-name", "by-group"
     assert [works(moved.new(key).get_object, Bucket="files", Key="k") for key in keys] == [True, False, True, False]
 
