@@ -210,6 +210,8 @@ def test_a_backup_and_the_usage_fail_without_a_set(cluster: SetCluster, tmp_path
         assert "set 1" in refusal(cluster.root, "usage", "--timeout", "4s")
         assert b"lacks the workers of 2 of" in cluster.root.run("worker", "list").stderr
         refusal(cluster.root, "worker", "run", "comparison", "--wait", "10s")
+        cluster.root.cli("worker", "run", "backup")
+        eventually_true(lambda: b"set 1" in cluster.root.run("worker", "list").stdout, seconds=90)
 
 
 def test_a_replacement_needs_a_new_node_and_a_majority(cluster: SetCluster) -> None:

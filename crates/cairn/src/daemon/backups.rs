@@ -63,7 +63,12 @@ impl BackgroundTask for BackupWorker {
         // Health checks report only a worker's internal errors, so a failed backup becomes one, except during startup.
         let is_starting = self.started.elapsed() < VOLUME_REGISTRATION_TIMEOUT;
         let to_worker_error = |error| {
-            let message = format!("cannot store a backup of the metadata: {error}");
+            let cause = match error {
+                // Reading the metadata failed.
+                client::Error::Source(cause) => cause.to_string(),
+                other => other.to_string(),
+            };
+            let message = format!("cannot store a backup of the metadata: {cause}");
             if is_starting { Error::unavailable(message) } else { Error::internal(message) }
         };
         if self.newest.is_none() {
