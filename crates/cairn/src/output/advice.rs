@@ -26,11 +26,25 @@ impl<T> Advised<T> {
     pub fn notes(&self) -> String {
         let mut text = String::new();
         for note in &self.advice.notes {
-            text += &format!("{:<10}{}\n", note_heading(note.label), printable(&note.text));
+            text += &format!("{:<9} {}\n", note_heading(note.label), printable(&note.text));
             text.extend(
                 note.step.iter().map(|step| format!("{:<10}next: {}\n", "", printable(step))),
             );
         }
         text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use diagnosis::Note;
+
+    #[test]
+    fn a_space_follows_every_heading() {
+        let note = |label| Note { label, text: "text".into(), step: None, volume: None };
+        let notes = vec![note("disk"), note("incomplete")];
+        let advised = Advised { value: (), advice: Advice { verdict: String::new(), notes } };
+        assert_eq!(advised.notes(), "disk      text\nincomplete text\n");
     }
 }
