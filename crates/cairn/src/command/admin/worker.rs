@@ -126,7 +126,7 @@ fn table(workers: &[(WorkerId, WorkerHealth)], now: u64) -> String {
         ]);
     }
     let error_line = |(id, health): &(WorkerId, WorkerHealth)| {
-        Some(format!("\n{id}: {}", printable(health.trouble.as_ref()?)))
+        Some(format!("\n{id}: {}\n", printable(health.trouble.as_ref()?)))
     };
     table.render() + &workers.iter().filter_map(error_line).collect::<String>()
 }
