@@ -18,7 +18,11 @@ pub(crate) fn has_sets<'a>(
             first.members.contains(&node.id) && !votes_in(node, PartitionId::DIRECTORY);
         lacks_partitions || is_data_voter_only
     };
-    let members_differ = map.partitions.iter().any(|other| other.members != first.members);
+    // The partitions of one set can list its nodes in different orders.
+    let members_differ = map.partitions.iter().any(|other| {
+        other.members.len() != first.members.len()
+            || other.members.iter().any(|id| !first.members.contains(id))
+    });
     let is_changing_sets = first.members.len() > MAX_VOTERS;
     map.nodes.len() > SET_SIZES[0]
         && (members_differ || is_changing_sets || nodes.into_iter().any(shows_sets))

@@ -90,6 +90,12 @@ fn may_stop_is_exact_with_a_report_and_never_a_false_yes_without() {
 }
 
 #[test]
+fn five_founders_in_different_orders_are_one_set() {
+    let survey = survey(5, [&[1, 2, 3, 4, 5], &[2, 3, 4, 5, 1], &[3, 4, 5, 1, 2]], &[]);
+    assert!(!crate::voters::has_sets(&survey.map, &survey.nodes));
+}
+
+#[test]
 fn a_lost_node_holds_up_only_its_own_set() {
     let survey = survey(6, [A, A, B], &[6]);
     let may_stop = (1..=6).filter(|id| keeps_majority(&survey, &report(&[]), *id));
