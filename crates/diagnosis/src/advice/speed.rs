@@ -55,7 +55,10 @@ fn speed_advice(activity: &Activity, survey: Option<&Survey>, causes: &[SpeedCau
         notes.push(scope_note(activity));
     }
     if !activity.is_complete() {
-        let text = "some requests were not counted, so a cause may be missing".to_owned();
+        let mut text = "some requests were not counted, so a cause may be missing".to_owned();
+        if survey.is_some() && !activity.missing_nodes.is_empty() {
+            text += &format!(": no response from {}", activity.missing_nodes.join(", "));
+        }
         notes.push(note("incomplete", text, None));
     }
     Advice { verdict: sentences.join(" "), notes }

@@ -166,7 +166,10 @@ impl Warning {
             Self::SetIncomplete { set } => note(
                 "metadata",
                 format!("replica set {set} holds no partitions until three of its nodes are ready"),
-                format!("start its nodes, or add more with `cairn token --role meta --set {set}`"),
+                format!(
+                    "`cairn member list` shows what its nodes wait for; add more with \
+                     `cairn token --role meta --set {set}`"
+                ),
             ),
             Self::MoveStuck { partition, reason } => note(
                 "metadata",

@@ -147,10 +147,28 @@ fn remaining_work(report: &SetsReport) -> String {
         return majority_advice(set);
     }
     let Some(next) = running(report).next().or(report.moves.first()) else {
-        return "a set is incomplete, or no set has room; see `cairn member list`".to_owned();
+        return format!("{}; see `cairn member list`", obstacle(report));
     };
     let count = words::format_count(report.moves.len() as u64, "move");
     format!("{count} left; partition {} to set {}: {}", next.partition, next.to, progress(next))
+}
+
+/// Why the sets are not settled although no move is planned.
+fn obstacle(report: &SetsReport) -> String {
+    for set in &report.sets {
+        for node in &set.nodes {
+            if let Some(trouble) = &node.trouble {
+                return printable(&format!(
+                    "{} of set {}: {trouble}",
+                    node.member.address, set.set
+                ));
+            }
+        }
+        if set.nodes.iter().all(|node| !node.votes) {
+            return format!("set {} has fewer than three nodes that are ready", set.set);
+        }
+    }
+    "no set has room".to_owned()
 }
 
 fn progress(moving: &MoveReport) -> String {
@@ -215,7 +233,7 @@ pub fn render(report: &SetsReport) -> String {
             set.set.to_string(),
             state(set).to_owned(),
             set.nodes.len().to_string(),
-            words::format_bytes(set.bytes),
+            if lacks_majority(set) { "unknown".to_owned() } else { words::format_bytes(set.bytes) },
             set.free.map_or_else(|| "unknown".to_owned(), words::format_bytes),
             Vec::from_iter(set.partitions.iter().map(ToString::to_string)).join(" "),
         ]);
