@@ -214,6 +214,21 @@ def test_a_backup_and_the_usage_fail_without_a_set(cluster: SetCluster, tmp_path
         eventually_true(lambda: b"set 1" in cluster.root.run("worker", "list").stdout, seconds=90)
 
 
+def test_an_account_warns_of_the_counts_from_a_silent_set(cluster: SetCluster) -> None:
+    tenants = [cluster.tenant(f"counted{number}") for number in range(6)]
+    for tenant in tenants:
+        create_buckets(tenant)
+        assert not tenant.store.run("bucket", "list").stderr
+    with without(cluster, cluster.sets[1]):
+        # An account in set 1 has no answer at all.
+        tenant = next(it for it in tenants if not it.store.run("bucket", "list", "--timeout", "2s").returncode)
+        listed = tenant.store.run("bucket", "list")
+        assert listed.stdout.count(tenant.account.encode()) == NAMES and b"may be out of date" in listed.stderr
+        shown = tenant.store.run("account", "show", tenant.account, "--json")
+        assert json.loads(shown.stdout)["containers"] == NAMES
+        assert "may be out of date" in json.loads(shown.stderr)["warning"]["message"]
+
+
 def test_a_replacement_needs_a_new_node_and_a_majority(cluster: SetCluster) -> None:
     replace = ("member", "replace", cluster.sets[1][-1].address, "--no-wait")
     assert "--role meta --set 1" in refusal(cluster.root, *replace)

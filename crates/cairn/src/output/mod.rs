@@ -91,6 +91,15 @@ impl Output {
         }
     }
 
+    /// Says on standard error that a result is incomplete, also with `--json`.
+    pub fn warning(self, message: &str) {
+        if self.json {
+            let _ = self.show_on_stderr(&serde_json::json!({ "warning": { "message": message } }));
+        } else {
+            self.note(&format!("warning: {message}"));
+        }
+    }
+
     /// Reports a failure on standard error.
     pub fn failure(self, failure: &ErrorReport) {
         #[derive(Serialize)]

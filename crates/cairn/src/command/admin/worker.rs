@@ -32,8 +32,8 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
     workers.retain(|(id, _)| selected_worker.is_none_or(|selected| *id == selected));
     let unreported = survey.map.partitions.len().saturating_sub(survey.partitions.len());
     if unreported > 0 {
-        output.note(&format!(
-            "warning: this list lacks the workers of {unreported} of the partitions, for which no \
+        output.warning(&format!(
+            "this list lacks the workers of {unreported} of the partitions, for which no \
              leader responded: see `cairn cluster status`"
         ));
     }

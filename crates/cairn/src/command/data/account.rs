@@ -1,5 +1,6 @@
 //! `cairn account`.
 
+use super::stale_counts;
 use crate::{
     arguments::{AccountAction, AccountCommand},
     command::common::{
@@ -277,7 +278,9 @@ fn advise_creation(error: client::Error) -> client::Error {
 }
 
 async fn show(client: &Client, account: &AccountName, output: Output) -> anyhow::Result<()> {
-    Ok(output.show(&client.show_account_details(account).await?, text)?)
+    output.show(&client.show_account_details(account).await?, text)?;
+    stale_counts::warn(client, account, output).await;
+    Ok(())
 }
 
 /// Reports that an account was changed; with `--json`, prints the updated account.

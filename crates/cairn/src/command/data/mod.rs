@@ -3,3 +3,4 @@
 pub mod account;
 pub mod container;
 pub mod object;
+mod stale_counts;

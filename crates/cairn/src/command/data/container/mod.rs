@@ -206,6 +206,7 @@ async fn list(
         )?;
         is_first_page = false;
     }
+    super::stale_counts::warn(client, account, output).await;
     Ok(())
 }
 
