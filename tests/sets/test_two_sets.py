@@ -281,3 +281,16 @@ def test_a_set_on_one_host_is_refused(binary: str, tmp_path: Path) -> None:
         wait_until("the second node of the host exits", second.process.poll, seconds=30)
         assert "host localhost" in second.log() and "set 1" in second.log()
         assert len(cluster.root.cli("member", "list")) == 4
+
+
+def test_a_set_at_a_name_that_several_hosts_share_gets_no_partitions(binary: str, tmp_path: Path) -> None:
+    with SetCluster(binary, tmp_path, PARTITIONS) as cluster:
+        nodes = [cluster.join(1, "127.0.0.1") for _ in range(3)]
+        eventually_true(lambda: b"could be on one host" in cluster.root.run("member", "list").stdout, seconds=60)
+        assert "could be on one host" in refusal(cluster.root, "member", "move", "--wait", "5s")
+        assert cluster.report()["sets"][1]["state"] == "forming" and not cluster.held()[1]
+
+        for node, host in zip(nodes, ("localhost", "127.1", "127.0.1"), strict=True):
+            node.daemon.arguments += ("--advertise", node.address.replace("127.0.0.1", host))
+        cluster.restart(nodes)
+        cluster.grow(1)

@@ -46,10 +46,7 @@ class Tenant:
 
 
 class SetCluster:
-    """Set 0, a chunk server and a gateway. All daemons are killed at the end of a `with` block.
-
-    The volumes at 127.0.0.1 name several hosts, so each metadata node there counts as a host of its own.
-    """
+    """Set 0, a chunk server and a gateway. All daemons are killed at the end of a `with` block."""
 
     def __init__(self, binary: str, directory: Path, partitions: int, *meta_options: str) -> None:
         self.binary = binary
@@ -58,6 +55,7 @@ class SetCluster:
         self.meta_options = meta_options
         self.secret = f"{directory}/secret"
         self.numbers = itertools.count()
+        self.joins = itertools.count(1)
         self.daemons: list[Daemon] = []
         self.sets: dict[int, list[MetaNode]] = {}
         self.root = Store(binary, f"{directory}/root.toml", Http(""))
@@ -107,14 +105,19 @@ class SetCluster:
         options = ["--meta", self.founders, "--lifecycle-day", "2s"]
         return str(self.start(binary, self.new_path("gateway"), "gateway", *listen, *options).ready()["s3"])
 
-    def join(self, number: int, host: str = "127.0.0.1") -> MetaNode:
-        """Starts a node that joins a set, and does not wait for it. `host` is another name for this machine."""
+    def join(self, number: int, host: str | None = None) -> MetaNode:
+        """Starts a node that joins a set, and does not wait for it. `host` is a name for this machine.
+
+        By default each node gets a spelling of 127.0.0.1 with more zeros, which passes for a host of its own.
+        """
+        host = host or f"127.0.0.{'0' * next(self.joins)}1"
         [address] = free_addresses(1)
         machine = self.new_path("machine")
         token = self.root.cli("token", "--role", "meta", *(["--set", str(number)] if number else []))["token"]
         advertised = address.replace("127.0.0.1", host)
         self.root.cli("join", token, "--data", machine, "--listen", address, "--advertise", advertised)
         node = self.start_meta(self.new_path("meta"), address, "--config", f"{machine}/cairn.toml")
+        node.address = advertised
         self.sets.setdefault(number, []).append(node)
         return node
 

@@ -14,6 +14,7 @@
 //! - `tally`: the census of one partition; `survey`: the reports of all partitions.
 //! - `health`, `finding`, `warning`, `workers`: the verdict, and the conditions that need attention.
 //! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
+//! - `node_hosts`: the hosts that metadata nodes run on.
 //! - `voters`, `quorums`, `sets`: the majorities and the warnings of a cluster with several replica sets.
 //! - `links`: the hosts that reach each other poorly or not at all.
 //! - `goal`: the plan for a redundancy goal, and whether a goal is met.
@@ -40,6 +41,7 @@ mod gateway_workers;
 mod goal;
 mod health;
 mod links;
+mod node_hosts;
 mod packing;
 mod plan;
 mod problem;
@@ -73,9 +75,9 @@ pub use gateway_workers::GatewayWorker;
 pub use goal::{GoalPlan, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use links::{FaultyLink, LinkFault, link_warnings, remove_link_symptoms};
+pub use node_hosts::{is_loopback, possible_hosts};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
-pub use quorums::host_of_node;
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};

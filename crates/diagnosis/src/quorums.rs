@@ -5,26 +5,10 @@
 
 use crate::{
     NodeStatus, Survey,
-    stop::strip_port,
     voters::{SET_SIZES, has_sets, replica_of, votes_in},
 };
-use model::{ClusterMap, NodeId, Partition, PartitionId, SetId, SetsReport};
+use model::{NodeId, Partition, PartitionId, SetId, SetsReport};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The host of the metadata node at an address: that of the disks in its process or at its machine's name.
-pub fn host_of_node<'a>(map: &'a ClusterMap, address: &'a str) -> &'a str {
-    let machine = strip_port(address);
-    let mut disks = map.volumes.iter().filter(|volume| {
-        volume.exists() && !volume.is_remote() && strip_port(&volume.address) == machine
-    });
-    let hosts: BTreeSet<_> = disks.clone().map(|volume| volume.location.host()).collect();
-    match disks.find(|volume| hosts.len() == 1 || volume.address == address) {
-        Some(volume) => volume.location.host(),
-        None if hosts.is_empty() => machine,
-        // A name that several hosts share, such as a proxy's, does not identify a host.
-        None => address,
-    }
-}
 
 /// The voters of the partitions of a cluster with several replica sets.
 pub(crate) struct Quorums<'a> {

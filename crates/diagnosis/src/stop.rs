@@ -3,6 +3,7 @@
 use crate::{
     NodeStatus, Survey, Warning, leaders,
     links::host_name,
+    node_hosts::hosts_depended_on,
     quorums::{Quorums, changing_partitions},
     survey::volumes_in,
 };
@@ -225,7 +226,28 @@ impl Survey {
             servers.contains(&*node.address) || is_host_address(strip_port(&node.address))
         };
         let nodes_on_host = self.map.nodes.iter().filter(is_on_host).chain(self.nodes_at(host));
-        let stopping: BTreeSet<NodeId> = nodes_on_host.map(|node| node.id).collect();
+        let certain: BTreeSet<NodeId> = nodes_on_host.map(|node| node.id).collect();
+
+        // A node at such an address could run on any of those hosts.
+        let disks = self.volumes().filter(|volume| servers.contains(&*volume.address));
+        let hosts: BTreeSet<_> = disks.map(|volume| volume.location.host()).collect();
+        let names: BTreeSet<_> = servers.iter().copied().map(strip_port).collect();
+        let may_be_on_host = |node: &&Node| {
+            names.contains(strip_port(&node.address))
+                && !hosts_depended_on(&self.map, &node.address).is_disjoint(&hosts)
+        };
+        let mut possible = certain.clone();
+        possible.extend(self.map.nodes.iter().filter(may_be_on_host).map(|node| node.id));
+        let count = self.partitions_that_need(&certain, sets);
+        if possible == certain {
+            count
+        } else {
+            count.max(self.partitions_that_need(&possible, sets))
+        }
+    }
+
+    /// The number of partitions that would lack a majority without the `stopping` nodes.
+    fn partitions_that_need(&self, stopping: &BTreeSet<NodeId>, sets: &SetsReport) -> usize {
         // If no node's address matches, the host may still run a node under another name, so assume that one voter
         // of each set stops.
         let is_learner =
@@ -239,7 +261,7 @@ impl Survey {
 
         let leaders = leaders(&self.nodes);
         let quorums = Quorums::new(self, sets);
-        let changing = changing_partitions(sets, &stopping);
+        let changing = changing_partitions(sets, stopping);
         let lacks_majority = |id: &PartitionId| {
             let Some((_, leader)) = leaders.get(id) else { return true };
             let staying = self

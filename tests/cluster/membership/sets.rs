@@ -7,7 +7,6 @@ use model::SetId;
 #[test]
 fn a_second_set_takes_a_partition_and_gives_it_back() {
     let scene = Scene::new();
-    // The volumes at 127.0.0.1 name two hosts, so each metadata node there counts as a host of its own.
     let (mut cluster, mut operator) = start_cluster(&scene, 3, &[2, 2]);
     let client = cluster.store.client(TIMEOUT);
     let wait_until_second_set_holds = |count: usize| {
@@ -19,10 +18,14 @@ fn a_second_set_takes_a_partition_and_gives_it_back() {
     };
 
     let mut joined = Vec::new();
-    for address in scene.free_addresses(3) {
+    // Three spellings of 127.0.0.1 pass for three hosts.
+    for (address, host) in
+        scene.free_addresses(3).into_iter().zip(["localhost", "127.1", "127.0.1"])
+    {
         operator.new_machine("node4:7800", &address);
         operator.create_token("cairn token --role meta --set 1");
-        operator.run("cairn join TOKEN --data /var/lib/cairn --listen node4:7800").ok();
+        let join = "cairn join TOKEN --data /var/lib/cairn --listen node4:7800";
+        operator.run(&format!("{join} --advertise {}", address.replace("127.0.0.1", host))).ok();
         let arguments = operator.arguments("cairn meta --config /var/lib/cairn/cairn.toml");
         joined.push(cluster.add_meta(&address, arguments));
     }

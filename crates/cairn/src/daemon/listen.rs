@@ -29,9 +29,8 @@ pub async fn bind(address: &ListenAddress, flag: &str) -> anyhow::Result<(TcpLis
 /// machine's own name the address 127.0.1.1.
 pub fn hidden_loopback(address: &str, resolved: SocketAddr, flag: &str) -> Option<String> {
     let (host, _) = address.rsplit_once(':')?;
-    let is_plain = host == "localhost" || address.parse::<SocketAddr>().is_ok();
     let ip = resolved.ip();
-    (ip.is_loopback() && !is_plain).then(|| {
+    (ip.is_loopback() && !diagnosis::is_loopback(address)).then(|| {
         format!(
             "{flag} {address} is the loopback address {ip} on this machine, so other machines cannot \
              connect: give {host} its real address in /etc/hosts, or listen on that address"

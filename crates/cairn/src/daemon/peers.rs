@@ -11,11 +11,12 @@ use crate::{
 use anyhow::{anyhow, ensure};
 use chunk::ChunkServer;
 use client::Client;
+use diagnosis::is_loopback;
 use futures::future::join_all;
 use meta::Node;
 use model::{Administrative, ErrorKind, Liveness, MAX_VOTERS, NodeId, SetId, Volume};
 use proto::v1::{IdentifyRequest, IdentifyResponse, peer_client::PeerClient};
-use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::{AccessKey, Connect, Keys};
 
@@ -77,11 +78,6 @@ pub async fn join(
         config.metadata.set_join(others);
     }
     Ok(())
-}
-
-fn is_loopback(address: &str) -> bool {
-    address.starts_with("localhost:")
-        || address.parse::<SocketAddr>().is_ok_and(|socket| socket.ip().is_loopback())
 }
 
 async fn identify(

@@ -3,7 +3,8 @@
 use super::implies;
 use crate::{
     NodeStatus, Survey, Warning,
-    quorums::{Quorums, host_of_node},
+    node_hosts::{hosts_depended_on, nodes_left},
+    quorums::Quorums,
     words::{format_bytes, format_count},
 };
 use model::{
@@ -21,8 +22,8 @@ pub(super) struct Hardware<'a> {
     class: Option<&'a Class>,
     /// The volumes that stay in service. They may be down, so that a reboot does not change the choice of a code.
     pub volumes: Vec<&'a Volume>,
-    /// The host of each metadata node that stays.
-    hosts: BTreeMap<NodeId, &'a str>,
+    /// The possible hosts of each metadata node that stays.
+    hosts: BTreeMap<NodeId, BTreeSet<&'a str>>,
     /// The voters that stay, by replica set. Never empty.
     sets: BTreeSet<BTreeSet<NodeId>>,
 }
@@ -42,9 +43,13 @@ impl Survey {
             let mut volumes = self.volumes().filter(|volume| volume.location.host() == host);
             volumes.clone().next().is_some() && volumes.all(|volume| without.contains(&volume.id))
         };
-        let hosts =
-            self.map.nodes.iter().map(|node| (node.id, host_of_node(&self.map, &node.address)));
-        let hosts: BTreeMap<_, _> = hosts.filter(|(_, host)| !is_leaving(host)).collect();
+        let mut hosts = BTreeMap::new();
+        for node in &self.map.nodes {
+            let possible = hosts_depended_on(&self.map, &node.address);
+            if !possible.iter().any(|host| is_leaving(host)) {
+                hosts.insert(node.id, possible);
+            }
+        }
         Hardware {
             survey: self,
             class,
@@ -109,13 +114,13 @@ impl Hardware<'_> {
     }
 
     fn set_too_small_for(&self, hosts: u8) -> Option<&BTreeSet<NodeId>> {
-        self.sets.iter().find(|voters| {
-            2 * left_without(self.hosts_of(voters).into_iter(), hosts) <= voters.len()
-        })
+        self.sets
+            .iter()
+            .find(|voters| 2 * nodes_left(&self.hosts_of(voters), hosts) <= voters.len())
     }
 
-    fn hosts_of(&self, nodes: &BTreeSet<NodeId>) -> Vec<&str> {
-        nodes.iter().filter_map(|id| self.hosts.get(id).copied()).collect()
+    fn hosts_of(&self, nodes: &BTreeSet<NodeId>) -> Vec<&BTreeSet<&str>> {
+        nodes.iter().filter_map(|id| self.hosts.get(id)).collect()
     }
 
     /// Like [`Self::has_voters_for`], but counts only the voters that serve now.
@@ -123,7 +128,7 @@ impl Hardware<'_> {
         let serving = self.survey.nodes.iter().filter(|status| status.trouble.is_none());
         let serving: BTreeSet<_> = serving.map(|status| status.id).collect();
         let survives = |voters: &BTreeSet<NodeId>| {
-            2 * left_without(self.hosts_of(&(voters & &serving)).into_iter(), hosts) > voters.len()
+            2 * nodes_left(&self.hosts_of(&(voters & &serving)), hosts) > voters.len()
         };
         match Quorums::new(self.survey, &SetsReport::default()) {
             Some(quorums) => quorums.all_voter_sets().iter().all(survives),
@@ -188,7 +193,11 @@ impl Hardware<'_> {
         }
         let set = self.set_too_small_for(failures.hosts).filter(|_| failures.hosts > 0)?;
         let voters = set.len();
-        let hosts = format_count(BTreeSet::from_iter(self.hosts_of(set)).len() as u64, "host");
+        let hosts = BTreeSet::from_iter(self.hosts_of(set));
+        let hosts = match hosts.iter().any(|possible| possible.len() > 1) {
+            true => "hosts that share a name: advertise a name of its own for each".to_owned(),
+            false => format_count(hosts.len() as u64, "host"),
+        };
         let owner = if self.sets.len() > 1 { "one replica set" } else { "the cluster" };
         Some(format!("{needed} metadata nodes on {needed} hosts ({owner} has {voters} on {hosts})"))
     }

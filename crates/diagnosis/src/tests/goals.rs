@@ -144,6 +144,31 @@ fn plan_for_shrinking_names_the_policies_that_block_the_drain() {
     assert!(survey.goal_plan(&request).unwrap().blocking.is_empty());
 }
 
+/// Three hosts whose daemons all have one name. With `are_servers`, each node shares a process with its host's volumes.
+fn at_one_name(name: &str, are_servers: bool) -> Survey {
+    let mut survey = cluster(3, 4);
+    let map = map_of(&mut survey);
+    for volume in &mut map.volumes {
+        volume.address = format!("{name}:{}", 7000 + volume.id.0.div_ceil(4));
+    }
+    for (port, node) in (if are_servers { 7001 } else { 6001 }..).zip(&mut map.nodes) {
+        node.address = format!("{name}:{port}");
+    }
+    survey
+}
+
+#[test]
+fn a_node_at_a_shared_name_may_stop_with_any_of_its_hosts() {
+    assert!(at_one_name("proxy", true).keeps_majority_without("host1"));
+    assert!(!at_one_name("proxy", false).keeps_majority_without("host1"));
+    assert!(at_one_name("127.0.0.1", false).keeps_majority_without("host1"));
+
+    let mut mixed = at_one_name("proxy", true);
+    map_of(&mut mixed).nodes[2].address = "proxy:6000".into();
+    assert!(!mixed.keeps_majority_without("host1"));
+    assert!(mixed.keeps_majority_without("host3"));
+}
+
 #[test]
 fn refusal_names_what_is_missing_and_a_goal_that_is_accepted() {
     let (mut one_machine, mut learners, mut full) = (cluster(3, 4), cluster(3, 4), cluster(3, 4));
@@ -156,6 +181,7 @@ fn refusal_names_what_is_missing_and_a_goal_that_is_accepted() {
         (cluster(3, 1), (1, 2), "3 disks outside the largest host (the cluster has 2)", (1, 1)),
         (cluster(1, 2), (0, 2), "3 disks (the cluster has 2)", (0, 1)),
         (one_machine, (1, 1), "the cluster has 3 on 2 hosts", (0, 2)),
+        (at_one_name("proxy", false), (1, 1), "hosts that share a name", (0, 2)),
         (learners, (1, 0), "the cluster has 1 on 1 host", (0, 2)),
         (full, (0, 8), "more disk space", (0, 7)),
     ] {

@@ -9,6 +9,7 @@ use crate::{
         rules::{MIN_VOTERS, check_departure, check_join},
     },
 };
+use diagnosis::is_loopback;
 use model::{
     Error, ErrorKind, MAX_VOTERS, Members, MembersReport, NodeId, SetId, SetLayout, Subject,
     error_condition::{cluster_needs_level, join_clock_skew},
@@ -18,7 +19,6 @@ use proto::v1;
 use state::read;
 use std::{
     collections::BTreeSet,
-    net::SocketAddr,
     sync::{Arc, atomic::Ordering},
 };
 
@@ -233,9 +233,4 @@ fn set_of_nodes(layout: &SetLayout, names: &[String]) -> Result<SetId, Error> {
         return Err(Error::invalid("the nodes belong to different sets: change one set at a time"));
     }
     Ok(sets.pop_first().unwrap_or(SetId::FIRST))
-}
-
-fn is_loopback(address: &str) -> bool {
-    address.starts_with("localhost:")
-        || address.parse::<SocketAddr>().is_ok_and(|socket| socket.ip().is_loopback())
 }

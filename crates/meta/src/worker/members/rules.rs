@@ -1,5 +1,6 @@
 //! The members that a replica set may have, in a cluster with several sets.
 
+use diagnosis::possible_hosts;
 use model::{
     ClusterMap, Error, ErrorKind, Goals, MAX_VOTERS, Member, Members, NodeId, SetId, Subject,
 };
@@ -12,7 +13,9 @@ pub(crate) const MIN_VOTERS: usize = 3;
 pub(crate) fn check_join(map: &ClusterMap, set: SetId, members: &Members) -> Result<(), Error> {
     let staying = addresses(members, |member| !member.leaving);
     let size = if staying.len() > MIN_VOTERS { MAX_VOTERS } else { MIN_VOTERS };
-    check_hosts(map, set, members, &staying, size)
+    // A server's volumes register after its join and then tell its host. `check_new_voters` waits for that.
+    let located = staying.into_iter().filter(|address| possible_hosts(map, address).len() == 1);
+    check_hosts(map, set, members, &located.collect(), size)
 }
 
 /// Checks the voters that are to follow those of `members`.
@@ -74,8 +77,8 @@ fn addresses(members: &Members, is_selected: impl Fn(&Member) -> bool) -> BTreeS
     selected.map(|member| member.address.as_str()).collect()
 }
 
-/// Rejects `planned` addresses that give one host a majority of `size` voters. A set that already depends on one host
-/// passes, because its failed nodes must remain replaceable.
+/// Rejects `planned` addresses that could give one host a majority of `size` voters. A set that already depends on one
+/// host passes, because its failed nodes must remain replaceable.
 fn check_hosts(
     map: &ClusterMap,
     set: SetId,
@@ -83,21 +86,35 @@ fn check_hosts(
     planned: &BTreeSet<&str>,
     size: usize,
 ) -> Result<(), Error> {
-    let current = addresses(members, |member| members.voters.contains(&member.id));
+    let mut current = addresses(members, |member| members.voters.contains(&member.id));
+    // The unknown host of a voter that goes, such as a dead server without its volumes, excuses nothing.
+    current.retain(|address| planned.contains(address) || possible_hosts(map, address).len() == 1);
     let depends_on_one_host = host_with_majority(map, &current, members.voters.len()).is_some();
-    match host_with_majority(map, planned, size) {
-        Some(host) if !depends_on_one_host => Err(Error::invalid(format!(
-            "host {host} would have a majority of the {size} voters of set {set}, so the set would \
-             not survive the loss of one host: run the set's nodes on {size} different hosts"
-        ))),
-        _ => Ok(()),
+    let Some(host) = host_with_majority(map, planned, size).filter(|_| !depends_on_one_host) else {
+        return Ok(());
+    };
+    let on_host = planned.iter().filter(|address| possible_hosts(map, address).contains(&*host));
+    let on_host: Vec<_> = on_host.copied().collect();
+    let nodes = on_host.join(", ");
+    if on_host.iter().any(|address| possible_hosts(map, address).len() > 1) {
+        return Err(Error::invalid(format!(
+            "{nodes} could be on one host, which would have a majority of set {set}: several hosts \
+             share their name. Give each node its own host's name with --advertise"
+        )));
     }
+    Err(Error::invalid(format!(
+        "host {host} would have a majority of the {size} voters of set {set} ({nodes}), so the set \
+         would not survive the loss of one host: run the set's nodes on {size} different hosts; \
+         `cairn member remove` removes a node that has joined"
+    )))
 }
 
 fn host_with_majority(map: &ClusterMap, addresses: &BTreeSet<&str>, size: usize) -> Option<String> {
     let mut counts = BTreeMap::<&str, usize>::new();
     for address in addresses {
-        *counts.entry(diagnosis::host_of_node(map, address)).or_default() += 1;
+        for host in possible_hosts(map, address) {
+            *counts.entry(host).or_default() += 1;
+        }
     }
     counts.into_iter().find(|(_, count)| 2 * count > size).map(|(host, _)| host.to_owned())
 }

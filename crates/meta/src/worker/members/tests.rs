@@ -13,8 +13,9 @@ use crate::{
     peers::peer_set::PeerSet,
 };
 use model::{
-    Assignment, ClusterId, ClusterMap, Failures, Goal, Goals, Holder, Member, Members, MoveStage,
-    NodeId, PartitionId, PartitionMove, PartitionTable, ReplicaSet, SetChange, SetId, SetLayout,
+    Administrative, Assignment, ClusterId, ClusterMap, Failures, Goal, Goals, Holder, Liveness,
+    Member, Members, MoveStage, NodeId, PartitionId, PartitionMove, PartitionTable, ReplicaSet,
+    SetChange, SetId, SetLayout, Volume, VolumeId,
 };
 use proto::v1::{
     GroupsReport,
@@ -198,19 +199,56 @@ fn a_drain_needs_room_but_not_all_of_its_own_nodes() {
     }
 }
 
-#[test]
-fn no_host_gains_the_majority_of_a_set() {
-    let map = ClusterMap {
+/// A map with a volume at each address and location.
+fn map_with(volumes: &[(&str, &str)]) -> ClusterMap {
+    let volume = |(id, (address, location)): (u32, &(&str, &str))| Volume {
+        id: VolumeId(id),
+        identity: String::new(),
+        address: (*address).to_owned(),
+        location: location.parse().unwrap(),
+        capacity: 0,
+        free: 0,
+        score: 0,
+        liveness: Liveness::Up,
+        administrative: Administrative::In,
+        trouble: None,
+        standing: Default::default(),
+        vitals: Default::default(),
+    };
+    ClusterMap {
         epoch: 1,
         cluster: ClusterId([1; 16]),
         nodes: Vec::new(),
-        volumes: Vec::new(),
+        volumes: (1..).zip(volumes).map(volume).collect(),
         policies: Vec::new(),
         classes: BTreeMap::new(),
         default_policy: "EC22".parse().unwrap(),
         partitions: Vec::new(),
         slots: PartitionTable::even(1),
-    };
+    }
+}
+
+#[test]
+fn a_successor_at_a_shared_name_votes_only_once_it_is_known_to_be_on_another_host() {
+    let mut members = layout(None).sets[&TARGET.set].members.clone();
+    members.nodes[2].leaving = true;
+    members.nodes.push(Member { id: NodeId(7), address: String::new(), leaving: false });
+    members.nodes.iter_mut().for_each(|node| node.address = format!("proxy:{}", node.id.0));
+    let voters = [4, 5, 7].map(NodeId).into();
+    for (third_volume, may_join, may_vote) in [
+        (("proxy:7", "c.v"), true, true),
+        (("proxy:7", "a.w"), false, false),
+        (("proxy:9", "c.v"), true, false),
+    ] {
+        let map = map_with(&[("proxy:4", "a.v"), ("proxy:5", "b.v"), third_volume]);
+        assert_eq!(check_join(&map, TARGET.set, &members).is_ok(), may_join);
+        assert_eq!(check_new_voters(&map, TARGET.set, &members, &voters).is_ok(), may_vote);
+    }
+}
+
+#[test]
+fn no_host_gains_the_majority_of_a_set() {
+    let map = map_with(&[]);
     let mut members = layout(None).sets[&TARGET.set].members.clone();
     members.nodes[2].leaving = true;
     let voters = [4, 5, 7].map(NodeId).into();
