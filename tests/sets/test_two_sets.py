@@ -294,3 +294,20 @@ def test_a_set_at_a_name_that_several_hosts_share_gets_no_partitions(binary: str
             node.daemon.arguments += ("--advertise", node.address.replace("127.0.0.1", host))
         cluster.restart(nodes)
         cluster.grow(1)
+
+
+def test_a_set_whose_nodes_move_to_one_host_gets_no_further_partition(binary: str, tmp_path: Path) -> None:
+    with SetCluster(binary, tmp_path, PARTITIONS) as cluster:
+        cluster.grow(1)
+        for node in cluster.sets[1][:2]:
+            node.daemon.arguments += ("--advertise", f"localhost:{node.address.split(':')[1]}")
+            cluster.restart([node])
+        eventually_true(lambda: cluster.root.run("member", "list").stdout.count(b"localhost:") == 2, seconds=60)
+        cluster.wait_for_voters()
+        held = cluster.held()
+        assert "host localhost" in refusal(cluster.root, "member", "move", str(held[0][0]), "--set", "1")
+
+        # The balance would undo this move.
+        cluster.root.cli("member", "move", str(held[1][0]), "--set", "0", "--wait", "2m")
+        eventually_true(lambda: b"takes no partitions" in cluster.root.run("cluster", "health").stdout, seconds=60)
+        assert cluster.held()[1] == held[1][1:]

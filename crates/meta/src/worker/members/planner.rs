@@ -2,11 +2,11 @@
 
 use super::{
     reports::GroupReports,
-    rules::{check_size, conflict},
+    rules::{check_target, conflict},
 };
 use crate::{config::PlantedFault, consensus::raft::SNAPSHOT_DEADLINE, node::Node};
 use diagnosis::words::format_bytes;
-use model::{Error, ErrorKind, Goals, PartitionId, SetId, Subject};
+use model::{ClusterMap, Error, ErrorKind, Goals, PartitionId, SetId, Subject};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// The size of a store omits its write buffer, so even a partition of size 0 needs room.
@@ -23,13 +23,19 @@ pub(super) struct PlannedMove {
 
 pub(super) struct MovePlanner<'a> {
     pub(super) reports: &'a GroupReports,
+    pub(super) map: Arc<ClusterMap>,
     pub(super) goals: Arc<Goals>,
     pub(super) fault: Option<PlantedFault>,
 }
 
 impl Node {
     pub(super) fn planner<'a>(&self, reports: &'a GroupReports) -> Result<MovePlanner<'a>, Error> {
-        Ok(MovePlanner { reports, goals: self.registry.goals()?, fault: self.config.hooks.fault })
+        Ok(MovePlanner {
+            reports,
+            map: self.registry.logged_map()?,
+            goals: self.registry.goals()?,
+            fault: self.config.hooks.fault,
+        })
     }
 }
 
@@ -69,7 +75,7 @@ impl MovePlanner<'_> {
     /// Checks that a formed set can take a partition.
     pub(super) fn check_move(&self, id: PartitionId, to: SetId) -> Result<(), Error> {
         let reports = self.reports;
-        check_size(&self.goals, to, reports.voters(to).len())?;
+        check_target(&self.map, &self.goals, to, &reports.voters(to))?;
         if let Some(reason) =
             reports.silent_majority(self.home(id)).or_else(|| reports.silent_majority(to))
         {
@@ -111,11 +117,11 @@ impl MovePlanner<'_> {
     fn plan(&self) -> Result<Vec<(PartitionId, SetId)>, Error> {
         let mut usable = BTreeMap::new();
         let mut all = BTreeMap::new();
-        for (&id, set) in &self.reports.layout.sets {
+        for &id in self.reports.layout.sets.keys() {
             let room = self.reports.room(id);
             all.insert(id, room.unwrap_or(u64::MAX));
             if let Some(room) = room
-                && check_size(&self.goals, id, set.members.voters.len()).is_ok()
+                && check_target(&self.map, &self.goals, id, &self.reports.voters(id)).is_ok()
             {
                 usable.insert(id, room);
             }

@@ -58,8 +58,27 @@ pub(crate) fn check_departure(
     }
 }
 
+/// Checks that a set may get further partitions. Its voters can have moved to other hosts since the set formed.
+pub(super) fn check_target(
+    map: &ClusterMap,
+    goals: &Goals,
+    set: SetId,
+    voters: &[&Member],
+) -> Result<(), Error> {
+    check_size(goals, set, voters.len())?;
+    let addresses = voters.iter().map(|voter| voter.address.as_str()).collect();
+    // Every partition depends on set 0 anyway.
+    match host_with_majority(map, &addresses, voters.len()).filter(|_| set != SetId::FIRST) {
+        Some(host) => Err(conflict(format!(
+            "set {set} takes no partitions, because the loss of host {host} could cost its majority: \
+             run the set's nodes on different hosts, each under its own host's name"
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// Checks that a set with this many voters meets every redundancy goal.
-pub(super) fn check_size(goals: &Goals, set: SetId, voters: usize) -> Result<(), Error> {
+fn check_size(goals: &Goals, set: SetId, voters: usize) -> Result<(), Error> {
     match goals.goals.iter().find(|goal| goal.failures.voters() > voters) {
         Some(goal) => Err(conflict(format!(
             "the redundancy goal of {} needs {} voters in set {set}, not {voters}: lower the goal, \

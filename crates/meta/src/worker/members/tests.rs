@@ -193,7 +193,12 @@ fn a_drain_needs_room_but_not_all_of_its_own_nodes() {
     reports.nodes.remove(&NodeId(6));
     for (usable, fits) in [(1 << 30, true), (0, false)] {
         node(&mut reports, 2).usable = usable;
-        let planner = MovePlanner { reports: &reports, goals: Arc::default(), fault: None };
+        let planner = MovePlanner {
+            reports: &reports,
+            map: map_with(&[]).into(),
+            goals: Arc::default(),
+            fault: None,
+        };
         assert_eq!(planner.check_drains().is_ok(), fits);
         assert_eq!(planner.planned_moves()[0].obstacle.is_none(), fits);
     }
@@ -271,7 +276,8 @@ fn a_set_that_is_too_small_for_a_goal_takes_no_partition() {
             epoch: 1,
         };
         let goals = Arc::new(Goals { goals: vec![goal], ..Goals::default() });
-        MovePlanner { reports: &reports, goals, fault: None }.check_move(PARTITION, TARGET.set)
+        MovePlanner { reports: &reports, map: map_with(&[]).into(), goals, fault: None }
+            .check_move(PARTITION, TARGET.set)
     };
     assert_eq!(check(1), Ok(()));
     assert!(check(2).unwrap_err().message.contains("needs 5 voters in set 1"));
@@ -286,7 +292,12 @@ fn three_copies_must_fit_in_half_of_the_snapshot_deadline() {
     }
     let mut check = |bytes| {
         node(&mut reports, 1).groups[0].bytes = bytes;
-        let planner = MovePlanner { reports: &reports, goals: Arc::default(), fault: None };
+        let planner = MovePlanner {
+            reports: &reports,
+            map: map_with(&[]).into(),
+            goals: Arc::default(),
+            fault: None,
+        };
         planner.check_move(PARTITION, TARGET.set)
     };
     assert_eq!(check(largest), Ok(()));
