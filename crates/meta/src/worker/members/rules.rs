@@ -124,7 +124,7 @@ fn check_hosts(
     Err(Error::invalid(format!(
         "host {host} would have a majority of the {size} voters of set {set} ({nodes}), so the set \
          would not survive the loss of one host: run the set's nodes on {size} different hosts; \
-         `cairn member remove` removes a node that has joined"
+         `cairn member remove ADDRESS` removes a node that has joined"
     )))
 }
 
