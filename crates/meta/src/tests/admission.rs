@@ -252,7 +252,7 @@ async fn a_copy_with_snapshots_newer_than_its_log_says_which_to_remove() {
         why.contains("the `.snapshot` file with the highest number in `snapshots/p1`"),
         "{why}"
     );
-    std::fs::remove_dir_all(cluster.path(0).join("state")).unwrap();
+    std::fs::remove_dir_all(cluster.dir_once_closed(0).await.join("state")).unwrap();
     let snapshots = std::fs::read_dir(cluster.path(0).join("snapshots/p1")).unwrap();
     let newest = snapshots.map(|entry| entry.unwrap().path()).max().unwrap();
     std::fs::remove_file(newest).unwrap();
