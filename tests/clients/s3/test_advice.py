@@ -78,7 +78,7 @@ def test_host_rebuild_spares_the_new_machine_that_has_the_old_name():
 
 def test_a_name_of_a_loopback_address_is_reported():
     # The resolver gives this name the address 127.0.0.1, as /etc/hosts of Debian gives a machine's name 127.0.1.1.
-    with Store("--listen", "127.1:0") as store:
+    with Store("--listen", "2130706433:0") as store:
         assert "is the loopback address 127.0.0.1" in store.log()
         done = subprocess.run([binary(), "token", "--role", "server", "--credentials", store.ready["credentials"]],
                               capture_output=True, text=True, check=True)
