@@ -22,9 +22,9 @@ pub(super) struct Hardware<'a> {
     class: Option<&'a Class>,
     /// The volumes that stay in service. They may be down, so that a reboot does not change the choice of a code.
     pub volumes: Vec<&'a Volume>,
-    /// The possible hosts of each metadata node that stays.
+    /// The possible hosts of each metadata node that is sure to stay.
     hosts: BTreeMap<NodeId, BTreeSet<&'a str>>,
-    /// The voters that stay, by replica set. Never empty.
+    /// The voters that may stay, by replica set. Never empty. A voter that may also leave counts as lost.
     sets: BTreeSet<BTreeSet<NodeId>>,
 }
 
@@ -44,8 +44,12 @@ impl Survey {
             volumes.clone().next().is_some() && volumes.all(|volume| without.contains(&volume.id))
         };
         let mut hosts = BTreeMap::new();
+        let mut may_stay = BTreeSet::new();
         for node in &self.map.nodes {
             let possible = hosts_depended_on(&self.map, &node.address);
+            if !possible.iter().all(|host| is_leaving(host)) {
+                may_stay.insert(node.id);
+            }
             if !possible.iter().any(|host| is_leaving(host)) {
                 hosts.insert(node.id, possible);
             }
@@ -54,7 +58,7 @@ impl Survey {
             survey: self,
             class,
             volumes: self.pool(class).filter(stays).collect(),
-            sets: self.voters_by_set(&hosts.keys().copied().collect()),
+            sets: self.voters_by_set(&may_stay),
             hosts,
         }
     }
@@ -193,10 +197,10 @@ impl Hardware<'_> {
         }
         let set = self.set_too_small_for(failures.hosts).filter(|_| failures.hosts > 0)?;
         let voters = set.len();
-        let hosts = BTreeSet::from_iter(self.hosts_of(set));
-        let hosts = match hosts.iter().any(|possible| possible.len() > 1) {
-            true => "hosts that share a name: advertise a name of its own for each".to_owned(),
-            false => format_count(hosts.len() as u64, "host"),
+        let has_known_host = |id| self.hosts.get(id).is_some_and(|possible| possible.len() == 1);
+        let hosts = match set.iter().all(has_known_host) {
+            true => format_count(BTreeSet::from_iter(self.hosts_of(set)).len() as u64, "host"),
+            false => "hosts that share a name: advertise a name of its own for each".to_owned(),
         };
         let owner = if self.sets.len() > 1 { "one replica set" } else { "the cluster" };
         Some(format!("{needed} metadata nodes on {needed} hosts ({owner} has {voters} on {hosts})"))

@@ -12,7 +12,7 @@ const GIB: u64 = 1 << 30;
 
 /// Hosts with equal disks. The first three run the metadata nodes. Each of the two partitions has 100 GiB as three
 /// copies on one host.
-fn cluster(hosts: u32, disks: u32) -> Survey {
+pub(super) fn cluster(hosts: u32, disks: u32) -> Survey {
     let on_host = |id: u32| Volume {
         address: format!("10.0.1.{}:7000", id.div_ceil(disks)),
         location: format!("host{}.v{id}", id.div_ceil(disks)).parse().unwrap(),

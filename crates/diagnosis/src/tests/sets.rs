@@ -1,9 +1,10 @@
 //! Verdicts on clusters with several replica sets.
 
-use super::{kinds, map, nodes};
-use crate::{Kind, NodeStatus, Objection, Survey, Warning};
+use super::{kinds, map, nodes, volume};
+use crate::{GoalRequest, Kind, NodeStatus, Objection, Survey, Warning};
 use model::{
-    Member, MemberReport, MoveReport, Node, NodeId, PartitionId, SetId, SetReport, SetsReport,
+    Failures, Member, MemberReport, MoveReport, Node, NodeId, PartitionId, Policy, SetId,
+    SetReport, SetsReport, Volume,
 };
 use std::sync::Arc;
 
@@ -113,6 +114,38 @@ fn no_node_stops_while_the_voters_of_its_set_change() {
     sets.sets[1].groups = 1;
     assert!(keeps_majority(&survey, &sets, 1));
     assert!(!keeps_majority(&survey, &sets, 4));
+}
+
+#[test]
+fn a_goal_plan_omits_only_a_set_that_is_sure_to_leave() {
+    let mut survey = survey(6, [A, A, B], &[]);
+    survey.partitions = super::goals::cluster(6, 1).partitions;
+    for replica in survey.nodes.iter_mut().flat_map(|node| &mut node.replicas) {
+        replica.level = model::level::REENCODING;
+    }
+    // Hosts 4 to 6, and the nodes of the second set, are behind one name.
+    let on_host = |id: u32| Volume {
+        address: if id <= 3 { format!("10.0.1.{id}:7000") } else { format!("proxy:700{id}") },
+        location: format!("host{id}.v{id}").parse().unwrap(),
+        ..volume(id)
+    };
+    let map = Arc::make_mut(&mut survey.map);
+    map.volumes = (1..=6).map(on_host).collect();
+    map.policies = Policy::built_in();
+    map.default_policy = "THREECOPIES".parse().unwrap();
+    for node in &mut map.nodes[3..] {
+        node.address = format!("proxy:600{}", node.id.0);
+    }
+    let plan_without = |hosts: &[&str]| {
+        survey.goal_plan(&GoalRequest {
+            failures: Some(Failures { hosts: 1, disks: 0 }),
+            without: hosts.iter().map(ToString::to_string).collect(),
+            ..Default::default()
+        })
+    };
+    let message = plan_without(&["host6"]).unwrap_err().message;
+    assert!(message.contains("one replica set has 3 on hosts that share a name"), "{message}");
+    assert_eq!(plan_without(&["host4", "host5", "host6"]).unwrap().voters, 3);
 }
 
 #[test]
