@@ -229,6 +229,20 @@ def test_an_account_warns_of_the_counts_from_a_silent_set(cluster: SetCluster) -
         assert "may be out of date" in json.loads(shown.stderr)["warning"]["message"]
 
 
+def test_a_user_who_cannot_check_the_other_set_is_warned(cluster: SetCluster) -> None:
+    tenant = cluster.tenant("unchecked")
+    create_buckets(tenant)
+    statement = {"Effect": "Allow", "Action": "s3:ListAllMyBuckets", "Resource": "*"}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    lister = Store(cluster.binary, f"{cluster.directory}/lister.toml", tenant.store.swift)
+    cluster.root.cli("user", "create", "unchecked:lister", "--role", "member", "--out", lister.credentials)
+    cluster.root.cli("iam", "policy", "put", "unchecked:list", "-", data=policy.encode())
+    cluster.root.cli("iam", "user", "set", "unchecked:lister", "--attach", "list")
+    eventually_true(lambda: not lister.run("bucket", "list").returncode)
+    listed = lister.run("bucket", "list")
+    assert listed.stdout.count(b"unchecked") == NAMES and b"without s3:GetBucketLocation" in listed.stderr
+
+
 def test_a_replacement_needs_a_new_node_and_a_majority(cluster: SetCluster) -> None:
     replace = ("member", "replace", cluster.sets[1][-1].address, "--no-wait")
     assert "--role meta --set 1" in refusal(cluster.root, *replace)

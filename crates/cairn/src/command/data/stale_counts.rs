@@ -14,21 +14,21 @@ use tokio::time::timeout;
 /// Longer than an election.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Warns of each replica set that stores buckets of the account and does not respond.
+/// Warns of each replica set that stores buckets of the account and is not known to respond.
 pub async fn warn(client: &Client, account: &AccountName, output: Output) {
     let probe = async |bucket: ContainerName| {
-        let is_unavailable =
-            match timeout(PROBE_TIMEOUT, client.show_container(account, &bucket)).await {
-                Ok(result) => result.is_err_and(|error| error.kind() == ErrorKind::Unavailable),
-                Err(_) => true,
-            };
-        if is_unavailable {
-            output.warning(&format!(
-                "the replica set that stores bucket {} does not respond, so the counts of that \
-                 set's buckets may be out of date: an operator can check `cairn member list`",
-                printable(bucket.as_str())
-            ));
-        }
+        let response = timeout(PROBE_TIMEOUT, client.show_container(account, &bucket)).await;
+        let problem = match response.map(|result| result.map_err(|error| error.kind())) {
+            Ok(Ok(_) | Err(ErrorKind::NotFound)) => return,
+            // A node can deny a request without its set's majority.
+            Ok(Err(ErrorKind::Denied)) => "cannot be checked without s3:GetBucketLocation",
+            Ok(Err(_)) | Err(_) => "does not respond",
+        };
+        output.warning(&format!(
+            "the replica set that stores bucket {} {problem}, so the counts of that set's buckets \
+             may be out of date: an operator can check `cairn member list`",
+            printable(bucket.as_str())
+        ));
     };
     match one_bucket_of_each_set(client, account).await {
         Ok(buckets) => drop(join_all(buckets.into_iter().map(probe)).await),
