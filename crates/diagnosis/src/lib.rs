@@ -75,7 +75,7 @@ pub use gateway_workers::GatewayWorker;
 pub use goal::{GoalPlan, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use links::{FaultyLink, LinkFault, link_warnings, remove_link_symptoms};
-pub use node_hosts::{is_loopback, possible_hosts};
+pub use node_hosts::{is_loopback, nodes_left, possible_hosts};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;

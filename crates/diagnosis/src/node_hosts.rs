@@ -26,7 +26,7 @@ pub(crate) fn hosts_depended_on<'a>(map: &'a ClusterMap, address: &'a str) -> BT
 }
 
 /// The least number of nodes that remain after the loss of `lost` hosts. Each node is given by its possible hosts.
-pub(crate) fn nodes_left(nodes: &[&BTreeSet<&str>], lost: u8) -> usize {
+pub fn nodes_left(nodes: &[&BTreeSet<&str>], lost: u8) -> usize {
     if lost == 0 {
         return nodes.len();
     }

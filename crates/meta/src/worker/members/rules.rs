@@ -1,6 +1,6 @@
 //! The members that a replica set may have, in a cluster with several sets.
 
-use diagnosis::possible_hosts;
+use diagnosis::{nodes_left, possible_hosts};
 use model::{
     ClusterMap, Error, ErrorKind, Goals, MAX_VOTERS, Member, Members, NodeId, SetId, Subject,
 };
@@ -14,8 +14,7 @@ pub(crate) fn check_join(map: &ClusterMap, set: SetId, members: &Members) -> Res
     let staying = addresses(members, |member| !member.leaving);
     let size = if staying.len() > MIN_VOTERS { MAX_VOTERS } else { MIN_VOTERS };
     // A server's volumes register after its join and then tell its host. `check_new_voters` waits for that.
-    let located = staying.into_iter().filter(|address| possible_hosts(map, address).len() == 1);
-    check_hosts(map, set, members, &located.collect(), size)
+    check_hosts(map, set, members, &with_known_host(map, &staying), size)
 }
 
 /// Checks the voters that are to follow those of `members`.
@@ -66,15 +65,27 @@ pub(super) fn check_target(
     voters: &[&Member],
 ) -> Result<(), Error> {
     check_size(goals, set, voters.len())?;
-    let addresses = voters.iter().map(|voter| voter.address.as_str()).collect();
     // Every partition depends on set 0 anyway.
-    match host_with_majority(map, &addresses, voters.len()).filter(|_| set != SetId::FIRST) {
-        Some(host) => Err(conflict(format!(
+    if set == SetId::FIRST {
+        return Ok(());
+    }
+    let addresses = voters.iter().map(|voter| voter.address.as_str()).collect();
+    if let Some(host) = host_with_majority(map, &addresses, voters.len()) {
+        return Err(conflict(format!(
             "set {set} takes no partitions, because the loss of host {host} could cost its majority: \
              run the set's nodes on different hosts, each under its own host's name"
-        ))),
-        None => Ok(()),
+        )));
     }
+    let hosts: Vec<_> = addresses.iter().map(|address| possible_hosts(map, address)).collect();
+    let lost = goals.goals.iter().map(|goal| goal.failures.hosts).max().unwrap_or_default();
+    if lost > 0 && 2 * nodes_left(&Vec::from_iter(&hosts), lost) <= voters.len() {
+        return Err(conflict(format!(
+            "set {set} takes no partitions, because its majority may not survive the host failures of the \
+             redundancy goal: run the set's nodes on {} different hosts, or lower the goal",
+            voters.len()
+        )));
+    }
+    Ok(())
 }
 
 /// Checks that a set with this many voters meets every redundancy goal.
@@ -108,8 +119,15 @@ fn check_hosts(
     let mut current = addresses(members, |member| members.voters.contains(&member.id));
     // The unknown host of a voter that goes, such as a dead server without its volumes, excuses nothing.
     current.retain(|address| planned.contains(address) || possible_hosts(map, address).len() == 1);
-    let depends_on_one_host = host_with_majority(map, &current, members.voters.len()).is_some();
-    let Some(host) = host_with_majority(map, planned, size).filter(|_| !depends_on_one_host) else {
+    if host_with_majority(map, &with_known_host(map, &current), members.voters.len()).is_some() {
+        return Ok(());
+    }
+    // A majority that is only possible today does not excuse a certain one.
+    let planned = match host_with_majority(map, &current, members.voters.len()) {
+        Some(_) => &with_known_host(map, planned),
+        None => planned,
+    };
+    let Some(host) = host_with_majority(map, planned, size) else {
         return Ok(());
     };
     let on_host = planned.iter().filter(|address| possible_hosts(map, address).contains(&*host));
@@ -126,6 +144,10 @@ fn check_hosts(
          would not survive the loss of one host: run the set's nodes on {size} different hosts; \
          `cairn member remove ADDRESS` removes a node that has joined"
     )))
+}
+
+fn with_known_host<'a>(map: &ClusterMap, addresses: &BTreeSet<&'a str>) -> BTreeSet<&'a str> {
+    addresses.iter().copied().filter(|address| possible_hosts(map, address).len() == 1).collect()
 }
 
 fn host_with_majority(map: &ClusterMap, addresses: &BTreeSet<&str>, size: usize) -> Option<String> {

@@ -5,7 +5,7 @@ use super::{
     orders::apply_order,
     planner::MovePlanner,
     reports::GroupReports,
-    rules::{check_join, check_new_voters},
+    rules::{check_join, check_new_voters, check_target},
     stages::{MoveStep, next_step},
 };
 use crate::{
@@ -248,6 +248,39 @@ fn a_successor_at_a_shared_name_votes_only_once_it_is_known_to_be_on_another_hos
         let map = map_with(&[("proxy:4", "a.v"), ("proxy:5", "b.v"), third_volume]);
         assert_eq!(check_join(&map, TARGET.set, &members).is_ok(), may_join);
         assert_eq!(check_new_voters(&map, TARGET.set, &members, &voters).is_ok(), may_vote);
+    }
+}
+
+#[test]
+fn a_possible_majority_on_one_host_does_not_excuse_a_certain_one() {
+    let mut members = layout(None).sets[&TARGET.set].members.clone();
+    members.nodes[2].leaving = true;
+    members.nodes.push(Member { id: NodeId(7), address: String::new(), leaving: false });
+    members.nodes.iter_mut().for_each(|node| node.address = format!("proxy:{}", node.id.0));
+    let voters = [4, 5, 7].map(NodeId).into();
+    for (successor, may_vote) in [("c.w", true), ("b.w", false)] {
+        // Node 4 has no volume, so its host is unknown.
+        let map = map_with(&[("proxy:5", "b.v"), ("proxy:6", "c.v"), ("proxy:7", successor)]);
+        assert_eq!(check_new_voters(&map, TARGET.set, &members, &voters).is_ok(), may_vote);
+    }
+}
+
+#[test]
+fn a_goal_of_two_hosts_needs_a_target_on_five_hosts() {
+    for (hosts, fifth, fits) in [(1, "a:2", true), (2, "a:2", false), (2, "e:1", true)] {
+        let goal = Goal {
+            policy: "EC22".parse().unwrap(),
+            failures: Failures { hosts, disks: 0 },
+            replaces: [].into(),
+            epoch: 1,
+        };
+        let goals = Goals { goals: vec![goal], ..Default::default() };
+        let voters: Vec<_> = (4..)
+            .zip(["a:1", "b:1", "c:1", "d:1", fifth])
+            .map(|(id, address)| Member { id: NodeId(id), address: address.into(), leaving: false })
+            .collect();
+        let result = check_target(&map_with(&[]), &goals, TARGET.set, &Vec::from_iter(&voters));
+        assert_eq!(result.is_ok(), fits, "{hosts} hosts with {fifth}");
     }
 }
 
