@@ -1,7 +1,30 @@
 //! Health stays accurate while volumes and leaders fail and return, and workers follow their settings.
 
 use super::*;
-use crate::harness::get;
+use crate::harness::{get, server_arguments};
+
+#[test]
+fn objects_are_not_readable_without_a_majority_of_the_metadata() {
+    let scene = Scene::new();
+    let volumes = (0..6).map(|number| {
+        format!("--volume={}=host{number}.a", scene.path(format!("volume{number}")).display())
+    });
+    let mut arguments = server_arguments(&scene, &scene.path("data"));
+    arguments.extend(volumes);
+    let mut server = scene.daemon("server", &arguments);
+    let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
+    store.wait_until_healthy();
+    let file = scene.file("object", &seeded_bytes(1, 500_000));
+    store.cli(&["object", "put", "c", "o", file.to_str().unwrap()]).ok();
+    wait_for_verdict(&store, "whole");
+
+    // Five chunks would remain, but the only metadata node stops with the server of host0.
+    eventually("`--without` names the metadata", TIMEOUT, || {
+        let output = run(&store, "cluster health --without host0");
+        assert_eq!(output.code, Some(1));
+        String::from_utf8(output.stdout).unwrap().contains("would lack a majority").then_some(())
+    });
+}
 
 #[test]
 fn health_follows_the_loss_and_the_return_of_hosts() {

@@ -9,7 +9,7 @@ use crate::{
 use client::{
     Client, Cluster, Error, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning,
 };
-use diagnosis::{PolicyRow, SafetyReport, domain};
+use diagnosis::{Note, Objection, PolicyRow, SafetyReport, domain};
 use model::NodeId;
 use serde::Serialize;
 use std::{
@@ -105,24 +105,21 @@ async fn check_tolerance(
             cluster.count_without_waking(waiting::CENSUS_TIMEOUT).await?
         };
         has_started_census = true;
-        let broken_links = match &without {
-            Some(domain) => {
-                let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await?;
-                survey.broken_links_without(domain, &links)
-            }
+        let obstacles = match &without {
+            Some(domain) => obstacles_to_reads(cluster, &survey, domain).await?,
             None => Vec::new(),
         };
-        Ok((survey, broken_links))
+        Ok((survey, obstacles))
     };
-    let pending_reason = |(survey, broken_links): &(Survey, Vec<Warning>)| {
+    let pending_reason = |(survey, obstacles): &(Survey, Vec<Note>)| {
         let health = survey.health();
         match health.exact && (args.lost || passes(&health)) {
-            true => broken_links.first().map(|link| link.note().text),
+            true => obstacles.first().map(|note| note.text.clone()),
             false => Some(SafetyReport::new(survey).advice.verdict),
         }
     };
     let timeout = args.wait.map(|span| span.0).unwrap_or_default();
-    let (survey, broken_links) = waiting::poll(timeout, output, request, pending_reason).await?;
+    let (survey, obstacles) = waiting::poll(timeout, output, request, pending_reason).await?;
     // The verdict must not wait for a partition that has no leader.
     let listed = client.until(Instant::now() + VERDICT_TIMEOUT).list_replications(None).await;
     let mut warnings = cluster.access_warnings(&survey).await;
@@ -134,10 +131,10 @@ async fn check_tolerance(
         _ if args.lost => drop(print_lost(cluster, &report.advice.verdict, true, output).await?),
         Some(domain) => {
             let mut advised = Advised::new(value, Topic::Without(&report.health, domain));
-            if passes(&report.health) && !broken_links.is_empty() {
+            if passes(&report.health) && !obstacles.is_empty() {
                 advised.advice.verdict =
                     format!("Without {domain}, the other hosts could not reach all objects.");
-                advised.advice.notes.extend(broken_links.iter().map(Warning::note));
+                advised.advice.notes.extend(obstacles.iter().cloned());
             }
             output.show(&advised, Advised::text)?
         }
@@ -154,11 +151,37 @@ async fn check_tolerance(
         output.note("disks that slept are still being checked: --wait waits for them");
         return Ok(false);
     }
-    Ok(passes(&report.health) && broken_links.is_empty())
+    Ok(passes(&report.health) && obstacles.is_empty())
 }
 
 fn responding_nodes(survey: &Survey) -> Vec<NodeId> {
     survey.nodes.iter().map(|status| status.id).collect()
+}
+
+/// Whether a host may stop, and the warnings about links that the verdict rests on.
+async fn stop_verdict(
+    cluster: &Cluster,
+    survey: &Survey,
+    host: &str,
+) -> Result<(StopVerdict, Vec<Warning>), Error> {
+    let links = cluster.probe_links(&survey.map, &responding_nodes(survey)).await?;
+    let sets = match cluster.sets_if_several().await {
+        // Without the sets, the verdict only objects more often.
+        Err(Error::Denied(_)) => model::SetsReport::default(),
+        sets => sets?,
+    };
+    Ok((survey.may_stop_with_sets(host, &links, &sets), links))
+}
+
+/// Why reads could fail without a domain. They need the metadata and the network too, but no write quorum.
+async fn obstacles_to_reads(
+    cluster: &Cluster,
+    survey: &Survey,
+    domain: &str,
+) -> Result<Vec<Note>, Error> {
+    let (mut verdict, links) = stop_verdict(cluster, survey, domain).await?;
+    verdict.objections.retain(|objection| !matches!(objection, Objection::Quorum { .. }));
+    Ok(survey.stop_advice_with(&verdict, &links).notes)
 }
 
 async fn may_stop(
@@ -171,13 +194,7 @@ async fn may_stop(
     let request = async || {
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
         let host = survey.host_named(host)?;
-        let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await?;
-        let sets = match cluster.sets_if_several().await {
-            // Without the sets, the verdict only objects more often.
-            Err(client::Error::Denied(_)) => model::SetsReport::default(),
-            sets => sets?,
-        };
-        let verdict = survey.may_stop_with_sets(&host, &links, &sets);
+        let (verdict, links) = stop_verdict(cluster, &survey, &host).await?;
         Ok(Advised { advice: survey.stop_advice_with(&verdict, &links), value: verdict })
     };
     let pending_reason =
