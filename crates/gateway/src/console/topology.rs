@@ -7,7 +7,7 @@ use crate::console::{
 };
 use askama::Template;
 use client::{Administrative, Finding, Liveness, Survey, Verdict, Volume, VolumeId, Warning};
-use diagnosis::SafetyReport;
+use diagnosis::{Objection, SafetyReport, volumes_in};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With more volumes than this, each host is one bar, and only volumes in an abnormal state are drawn.
@@ -69,6 +69,7 @@ impl FailureImpact {
             || if is_degraded(survey, safety) { Self::Critical } else { Self::Required };
         match health.tolerates_without(domain, 0) {
             _ if !survey.keeps_majority_without(domain) => impact_if_needed(),
+            true if is_needed_for_access(survey, &safety.warnings, domain) => impact_if_needed(),
             true => Self::Harmless,
             false if health.counted && health.exact => impact_if_needed(),
             false => Self::Unknown,
@@ -89,10 +90,21 @@ impl FailureImpact {
     }
 }
 
-/// Whether chunks or metadata nodes are missing, or chunks are not spread over the hosts as they should be.
+/// Whether reads need a domain to reach chunks outside it: beside a broken link, or on a remote volume that it serves.
+fn is_needed_for_access(survey: &Survey, warnings: &[Warning], domain: &str) -> bool {
+    let mut remote = survey.map.volumes.iter().filter(|it| it.exists() && it.is_remote());
+    let serves_remote =
+        remote.any(|it| volumes_in(&survey.map, domain).any(|disk| disk.address == it.address));
+    // `may_stop` evaluates the whole census, which is too slow for each host of a large cluster.
+    !survey.broken_links_without(domain, warnings).is_empty()
+        || (serves_remote && survey.may_stop(domain).objections.contains(&Objection::Unreadable))
+}
+
+/// Whether chunks, metadata nodes or links are missing, or chunks are not spread over the hosts as they should be.
 fn is_degraded(survey: &Survey, SafetyReport { health, warnings, .. }: &SafetyReport) -> bool {
     matches!(health.verdict, Verdict::Reduced { .. } | Verdict::Lost { .. })
         || survey.nodes.len() < survey.map.nodes.len()
+        || warnings.iter().any(Warning::is_broken_link)
         || health.findings.iter().any(|finding| matches!(finding, Finding::Crowded { .. }))
         || warnings.iter().any(|warning| matches!(warning, Warning::HostNeeded { .. }))
 }
@@ -194,6 +206,39 @@ mod tests {
             vitals: Default::default(),
         };
         (0..count).map(volume).collect()
+    }
+
+    #[test]
+    fn remote_volumes_and_broken_links_make_a_host_needed() {
+        let mut volumes = volumes(31);
+        for volume in &mut volumes {
+            volume.address = format!("h{}:7800", volume.id.0 / 10 % 3);
+        }
+        // It has a location of its own, and the address of h0. No census shows that it is dispensable.
+        volumes[30].standing.kind.remote = true;
+        let map = model::ClusterMap {
+            epoch: 1,
+            cluster: model::ClusterId([1; 16]),
+            nodes: Vec::new(),
+            volumes,
+            policies: model::Policy::built_in(),
+            classes: BTreeMap::new(),
+            default_policy: "EC42".parse().unwrap(),
+            partitions: vec![model::Partition { id: model::PartitionId(1), members: Vec::new() }],
+            slots: model::PartitionTable::even(1),
+        };
+        let survey = Survey::new(map.into(), Vec::new());
+        let hosts = ["paris.r0.h0", "paris.r1.h1", "paris.r0.h2"];
+        let needed = |warnings| hosts.map(|host| is_needed_for_access(&survey, warnings, host));
+        assert_eq!(needed(&[]), [true, false, false]);
+
+        let link = diagnosis::FaultyLink {
+            from: "h0:7800".to_owned(),
+            to: "h1:7800".to_owned(),
+            fault: diagnosis::LinkFault::Broken,
+        };
+        let links = diagnosis::link_warnings(&survey.map, &[], &[link]);
+        assert_eq!(needed(&links), [true, false, true]);
     }
 
     #[test]
