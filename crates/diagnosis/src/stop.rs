@@ -1,13 +1,13 @@
 //! Whether a host may be switched off now.
 
 use crate::{
-    NodeStatus, Survey, Warning, leaders,
+    Health, NodeStatus, Survey, Warning, leaders,
     links::host_name,
     node_hosts::hosts_depended_on,
     quorums::{Quorums, changing_partitions},
-    survey::volumes_in,
+    survey::{is_in, volumes_in},
 };
-use model::{Liveness, Node, NodeId, PartitionId, PolicyName, SetsReport};
+use model::{Liveness, Node, NodeId, PartitionId, PolicyName, SetsReport, Volume};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -72,6 +72,42 @@ impl Survey {
         }
     }
 
+    /// The remote volumes outside a site, rack or host that stop with its servers.
+    pub fn remote_volumes_served_by<'a>(
+        &'a self,
+        domain: &'a str,
+    ) -> impl Iterator<Item = &'a Volume> {
+        self.volumes().filter(move |remote| {
+            remote.is_remote()
+                && !is_in(remote, domain)
+                && volumes_in(&self.map, domain).any(|disk| disk.address == remote.address)
+        })
+    }
+
+    /// Like [`Self::health`], but the entry of `domain` also counts the remote volumes that the domain serves. Their
+    /// chunks survive its loss, but cannot be read until another server takes over.
+    pub fn health_for_reads_without(&self, domain: &str) -> Health {
+        let mut health = self.health();
+        let Some(entry) = health.domains.iter_mut().find(|entry| entry.name == domain) else {
+            return health;
+        };
+        for (losses, row) in entry.survives.iter_mut().zip(&health.policies) {
+            let has_chunks = |volume: &&Volume| {
+                let censuses = self.partitions.values().flat_map(|report| &report.census);
+                censuses.flat_map(|census| &census.policies).any(|count| {
+                    count.policy == row.policy && count.without.contains_key(volume.location.host())
+                })
+            };
+            let served = self.remote_volumes_served_by(domain).filter(has_chunks).count();
+            // Each volume costs a metachunk at most one chunk. This lower bound proves no loss.
+            *losses -= served as i32;
+            if served > 0 && *losses < 0 {
+                health.exact = false;
+            }
+        }
+        health
+    }
+
     /// Whether a host may stop: a site, rack or host by its full name, or a metadata node's address.
     /// The survey must have the status of the nodes. Of the network, it knows only which heartbeats arrive; see
     /// [`Self::may_stop_with`].
@@ -92,14 +128,9 @@ impl Survey {
         warnings: &[Warning],
         sets: &SetsReport,
     ) -> StopVerdict {
-        // A server's remote volumes stop with it, whatever their locations.
         let is_on_host = |address: &str| address == host || strip_port(address) == host;
-        let is_served_remote = |remote: &model::Volume| {
-            remote.is_remote()
-                && volumes_in(&self.map, host).any(|disk| disk.address == remote.address)
-        };
-        let at_address =
-            self.volumes().filter(|volume| is_on_host(&volume.address) || is_served_remote(volume));
+        let at_address = self.volumes().filter(|volume| is_on_host(&volume.address));
+        let at_address = at_address.chain(self.remote_volumes_served_by(host));
         let domains: BTreeSet<_> =
             at_address.map(|volume| volume.location.host()).chain([host]).collect();
         let stopping = || domains.iter().flat_map(|domain| volumes_in(&self.map, domain));

@@ -207,6 +207,24 @@ fn a_provider_with_too_many_chunks_counts_as_a_host() {
 }
 
 #[test]
+fn the_margin_without_a_host_counts_the_remote_volume_that_it_serves() {
+    let mut map = on_hosts([1, 2, 3, 4, 5, 6, 7, 8]);
+    for volume in &mut map.volumes {
+        volume.address = format!("server{}:7800", volume.id);
+    }
+    map.volumes[1].standing.kind.remote = true;
+    map.volumes[1].address = map.volumes[0].address.clone();
+    let survey = survey(&map, &map);
+    let tolerates = |volume: usize, losses| {
+        let host = map.volumes[volume].location.host();
+        survey.health_for_reads_without(host).tolerates_without(host, losses)
+    };
+    assert!(tolerates(0, 0) && !tolerates(0, 1));
+    assert!(tolerates(1, 1), "the provider's loss does not stop the server");
+    assert!(tolerates(2, 1));
+}
+
+#[test]
 fn every_unreadable_metachunk_is_counted_however_many_chunks_it_lacks() {
     // The three metachunks have 5, 4 and 4 chunks on the first six volumes.
     let map = on_hosts([1, 1, 1, 1, 1, 1, 2, 3]);

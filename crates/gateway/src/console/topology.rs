@@ -7,7 +7,7 @@ use crate::console::{
 };
 use askama::Template;
 use client::{Administrative, Finding, Liveness, Survey, Verdict, Volume, VolumeId, Warning};
-use diagnosis::{Objection, SafetyReport, volumes_in};
+use diagnosis::{Objection, SafetyReport};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With more volumes than this, each host is one bar, and only volumes in an abnormal state are drawn.
@@ -92,9 +92,7 @@ impl FailureImpact {
 
 /// Whether reads need a domain to reach chunks outside it: beside a broken link, or on a remote volume that it serves.
 fn is_needed_for_access(survey: &Survey, warnings: &[Warning], domain: &str) -> bool {
-    let mut remote = survey.map.volumes.iter().filter(|it| it.exists() && it.is_remote());
-    let serves_remote =
-        remote.any(|it| volumes_in(&survey.map, domain).any(|disk| disk.address == it.address));
+    let serves_remote = survey.remote_volumes_served_by(domain).next().is_some();
     // `may_stop` evaluates the whole census, which is too slow for each host of a large cluster.
     !survey.broken_links_without(domain, warnings).is_empty()
         || (serves_remote && survey.may_stop(domain).objections.contains(&Objection::Unreadable))

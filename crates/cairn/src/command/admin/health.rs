@@ -89,6 +89,10 @@ async fn check_tolerance(
         None => None,
     };
     let losses = args.require_tolerance.unwrap_or(0);
+    let health_of = |survey: &Survey| match &without {
+        Some(domain) => survey.health_for_reads_without(domain),
+        None => survey.health(),
+    };
     let passes = |health: &Health| match &without {
         Some(domain) => health.tolerates_without(domain, losses),
         None if args.require_tolerance.is_some() => health.tolerates(losses),
@@ -112,7 +116,7 @@ async fn check_tolerance(
         Ok((survey, obstacles))
     };
     let pending_reason = |(survey, obstacles): &(Survey, Vec<Note>)| {
-        let health = survey.health();
+        let health = health_of(survey);
         match health.exact && (args.lost || passes(&health)) {
             true => obstacles.first().map(|note| note.text.clone()),
             false => Some(SafetyReport::new(survey).advice.verdict),
@@ -126,11 +130,12 @@ async fn check_tolerance(
     warnings.extend(client.declaration_warnings(crate::identity::now_micros(client)).await);
     let report = SafetyReport::with_warnings(&survey, warnings)
         .with_replication(&listed.map(|all| all.sources).unwrap_or_default());
-    let value = HealthOutput { health: &report.health, warnings: &report.warnings };
+    let health = Health { findings: report.health.findings.clone(), ..health_of(&survey) };
+    let value = HealthOutput { health: &health, warnings: &report.warnings };
     match &without {
         _ if args.lost => drop(print_lost(cluster, &report.advice.verdict, true, output).await?),
         Some(domain) => {
-            let mut advised = Advised::new(value, Topic::Without(&report.health, domain));
+            let mut advised = Advised::new(value, Topic::Without(&health, domain));
             if passes(&report.health) && !obstacles.is_empty() {
                 advised.advice.verdict =
                     format!("Without {domain}, the other hosts could not reach all objects.");
@@ -151,7 +156,7 @@ async fn check_tolerance(
         output.note("disks that slept are still being checked: --wait waits for them");
         return Ok(false);
     }
-    Ok(passes(&report.health) && obstacles.is_empty())
+    Ok(passes(&health) && obstacles.is_empty())
 }
 
 fn responding_nodes(survey: &Survey) -> Vec<NodeId> {
