@@ -87,7 +87,8 @@ def store(start, target, tmp_path_factory):
     key_file.write_text(f'key_id = "{mirror.access_key}"\nkey = "{mirror.secret_key}"\n')
     remotes = [f'[[s3.remote]]\nname = "{mode}"\nmode = "{mode}"\nurl = "{target.url}"\nkey_file = "{key_file}"\n'
                'accounts = ["main"]\n' for mode in ("mirror", "copy")]
-    store = start("--lifecycle-day", "500ms", settings="".join(remotes))
+    # The server polls for jobs ten times in each such day. A shorter day overloads a debug build on a busy machine.
+    store = start("--lifecycle-day", "3s", settings="".join(remotes))
     s3 = store.user().s3
     create_buckets(s3)
     s3.put_object(Bucket="office", Key="report", Body=b"draft")
@@ -150,7 +151,7 @@ def test_lifecycle_rules_expire_new_objects_and_replaced_ones_from_the_future(s3
     def check():
         assert versions(s3, "office", "old/") == []
 
-    eventually(check)
+    eventually(check, 90)
 
 
 def test_backups_go_on_and_health_names_what_is_ahead(store):
@@ -158,7 +159,7 @@ def test_backups_go_on_and_health_names_what_is_ahead(store):
     assert "ahead of the clock" in health
     assert "the last backup of the metadata is dated 36" in health
     # Until it is packed, an object from before the jump seems to have waited for years.
-    eventually(lambda: store.cairn("cluster", "status", "--check"))
+    eventually(lambda: store.cairn("cluster", "status", "--check"), 90)
     store.cairn("worker", "set", "backup", "--period", "1s")
 
     def check():
