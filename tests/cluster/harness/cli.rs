@@ -115,7 +115,9 @@ impl CliOutput {
     /// The exit codes are 1 (failure), 2 (usage), 3 (unavailable), 4 (denied), 5 (not found) and 6 (conflict).
     #[track_caller]
     pub fn assert_error(&self, code: i32, expected: &[&str]) {
-        assert!(self.stderr.starts_with("error: "), "{}", self.stderr);
+        // On a busy machine, any command may first say that the server is slow.
+        let first = self.stderr.lines().find(|line| !line.starts_with("waiting for a response"));
+        assert!(first.is_some_and(|line| line.starts_with("error: ")), "{}", self.stderr);
         self.assert_error_with_notes(code, expected);
     }
 
