@@ -160,7 +160,7 @@ def test_backups_go_on_and_health_names_what_is_ahead(store):
     assert "the last backup of the metadata is dated 36" in health
     # Until it is packed, an object from before the jump seems to have waited for years.
     eventually(lambda: store.cairn("cluster", "status", "--check"), 90)
-    store.cairn("worker", "set", "backup", "--period", "1s")
+    store.cairn("worker", "set", "backup", "--period", "5s")
 
     def check():
         names = [row["name"] for row in store.rows(*BACKUPS)]
