@@ -85,6 +85,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             vec![Command::ConfirmClock],
         ]
         .concat(),
+        14 => Vec::new(),
         _ => panic!("level {level} needs samples"),
     }
 }
