@@ -57,3 +57,13 @@ class Server(Store):
 
     def __exit__(self, *_: object) -> None:
         self.daemon.stop()
+
+
+class StartedServer(Server):
+    """A healthy server that the caller has started with arguments of its own."""
+
+    def __init__(self, binary: str, daemon: Daemon) -> None:
+        self.daemon = daemon
+        ready = daemon.ready()
+        Store.__init__(self, binary, ready["credentials"], Http(ready.get("swift") or ""))
+        self.wait_until_healthy()
