@@ -2,5 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod crates;
+mod image;
 mod imports;
 mod modules;

@@ -5,6 +5,7 @@
 //! write, and a second listing that has nothing more, are the proof of equality. The source is only read.
 
 mod config;
+mod destination;
 mod error;
 mod names;
 mod order;
@@ -16,7 +17,6 @@ mod rights;
 mod run;
 mod settings;
 mod source;
-mod target;
 mod transfer;
 pub mod users;
 mod witness;

@@ -8,11 +8,11 @@ mod rights;
 
 use crate::{
     config::{Config, Mode},
+    destination::{Existing, Target, check_gateway},
     error::{self, at_cluster, at_source},
     report::{BucketReport, Event},
     retry::SourceAccess,
     source::{Bucket, Dialect, Store},
-    target::{Existing, Target, check_gateway},
 };
 use client::Client;
 use conclusion::{Ending, Outcome};

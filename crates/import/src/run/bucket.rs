@@ -3,6 +3,7 @@
 use super::{Import, SelectedBucket, conclusion::Ending};
 use crate::{
     config::{Config, Mode},
+    destination::{Existing, FinishRecord},
     error::{at_cluster, at_gateway, at_replica},
     names::SourceNames,
     pass::{Depth, Pass},
@@ -10,7 +11,6 @@ use crate::{
     retry::{Backoff, Cause},
     settings::{Settings, encrypts_by_default},
     source::{Bucket, Dialect, Store},
-    target::{Existing, FinishRecord},
     transfer::Transfers,
     witness::{ListingSummary, SecondListing},
 };

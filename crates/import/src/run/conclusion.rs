@@ -3,10 +3,10 @@
 use super::Import;
 use crate::{
     config::Mode,
+    destination::FinishRecord,
     error::{self, at_cluster},
     report::{BucketReport, BucketState, Event},
     settings::Settings,
-    target::FinishRecord,
 };
 use model::{ContainerName, Error, Peer};
 use std::collections::BTreeSet;

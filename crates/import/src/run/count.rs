@@ -6,10 +6,10 @@
 use super::{Import, SelectedBucket};
 use crate::{
     config::Mode,
+    destination::CountRecord,
     pass::Depth,
     report::{BucketReport, Phase},
     source::{Dialect, ScannedCounts, Store},
-    target::CountRecord,
 };
 use model::Error;
 use provider::api::ApiError;

@@ -2,12 +2,12 @@
 
 use super::{Import, SelectedBucket};
 use crate::{
+    destination::FinishRecord,
     error::{Failure, at_gateway, at_source},
     names::SourceNames,
     report::{BucketReport, Phase},
     settings::Settings,
     source::{Bucket, Dialect, Store},
-    target::FinishRecord,
     transfer::{Reading, compare_bytes},
     witness::{ListingSummary, PROOF_PAGE, SecondListing},
 };

@@ -3,6 +3,7 @@
 use super::{Import, RefusedBucket, SelectedBucket};
 use crate::{
     config::{Mode, SourceLogin},
+    destination::Existing,
     error::{self, at_cluster, at_source},
     report::{Event, user_difference_id},
     rights::{
@@ -11,7 +12,6 @@ use crate::{
     },
     settings::Settings,
     source::{Bucket, Dialect},
-    target::Existing,
     users::{self, Destination, UsersReport},
 };
 use http::Method;
