@@ -12,15 +12,20 @@ mod foreign;
 mod hardware;
 mod mounts;
 mod os;
-mod threads;
+mod queue;
 
 pub use foreign::{is_foreign, remove_own};
 pub use hardware::DiskHardware;
 pub use os::OsDisk;
-pub use threads::{ThreadShare, blocking_threads};
+pub use queue::{DiskQueue, WorkCounts, WorkKind, blocking_threads};
 
-use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
-use threads::ThreadPermit;
+use std::{
+    io,
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 /// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -167,8 +172,8 @@ pub trait Disk: Send + Sync + 'static {
     fn descriptors(&self) -> u64 {
         1024
     }
-    /// Limits the threads that [`offload`] lets wait for this disk; `None` for no limit.
-    fn threads(&self) -> Option<Arc<ThreadShare>> {
+    /// The queue in which [`offload`] puts this disk's work; `None` if each call gets a thread at once.
+    fn queue(&self) -> Option<Arc<DiskQueue>> {
         None
     }
     /// Whether calls block a thread (a real disk) or return immediately (a simulated one).
@@ -179,11 +184,21 @@ pub trait Disk: Send + Sync + 'static {
     }
 }
 
-/// Runs blocking disk work: on the blocking pool for a real disk, in place for a simulated one.
+/// Runs blocking disk work: on the blocking pool for a real disk, in place for a simulated one. After the first poll the
+/// work needs no other. Dropping the future cancels work that has no thread yet.
 ///
 /// # Panics
 /// Resumes a panic of `work`.
-pub async fn offload<T: Send + 'static>(
+pub fn offload<T: Send + 'static>(
+    disk: &dyn Disk,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> impl Future<Output = T> {
+    offload_as(WorkKind::General, disk, work)
+}
+
+/// Like [`offload`], for any kind of work.
+pub async fn offload_as<T: Send + 'static>(
+    kind: WorkKind,
     disk: &dyn Disk,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> T {
@@ -194,36 +209,35 @@ pub async fn offload<T: Send + 'static>(
         }
         return work();
     }
-    let value = run_blocking(disk.threads(), Box::new(|| Box::new(work()))).await;
+    let value = run_blocking(disk.queue(), kind, Box::new(|| Box::new(work()))).await;
     *value.downcast().expect("the value is that of `work`")
 }
 
 type AnyValue = Box<dyn std::any::Any + Send>;
 
 async fn run_blocking(
-    threads: Option<Arc<ThreadShare>>,
+    queue: Option<Arc<DiskQueue>>,
+    kind: WorkKind,
     work: Box<dyn FnOnce() -> AnyValue + Send>,
 ) -> AnyValue {
-    let permit = match threads {
-        Some(threads) => Some(threads.acquire().await),
-        None => None,
-    };
-    match spawn_blocking(work, permit).await {
-        Ok(value) => value,
-        Err(join) => std::panic::resume_unwind(join.into_panic()),
+    let (reply_to, result) = tokio::sync::oneshot::channel();
+    let job = move || drop(reply_to.send(catch_unwind(AssertUnwindSafe(work))));
+    let _ticket = submit(queue, kind, Box::new(job));
+    match result.await {
+        Ok(result) => result.unwrap_or_else(|panic| resume_unwind(panic)),
+        // The runtime is shutting down, and drops this task next.
+        Err(_) => std::future::pending().await,
     }
 }
 
 /// Not generic, because the code of a tokio task is compiled again for each type of closure.
 #[inline(never)]
-fn spawn_blocking(
-    work: Box<dyn FnOnce() -> AnyValue + Send>,
-    permit: Option<ThreadPermit>,
-) -> tokio::task::JoinHandle<AnyValue> {
-    tokio::task::spawn_blocking(move || {
-        let _permit = permit;
-        work()
-    })
+fn submit(queue: Option<Arc<DiskQueue>>, kind: WorkKind, job: queue::Job) -> Option<queue::Ticket> {
+    let Some(queue) = queue else {
+        tokio::task::spawn_blocking(job);
+        return None;
+    };
+    Some(queue.submit(kind, job))
 }
 
 /// Whether an error means that the file system is full, or that a quota is used up.

@@ -1,7 +1,7 @@
 //! Detects hung disks by watching the progress of calls. A hung disk returns no error; its calls just never
 //! finish.
 
-use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, FileSize, OpenMode, ThreadShare};
+use disk::{DirEntry, Disk, DiskHardware, DiskQueue, DiskSpace, File, FileSize, OpenMode};
 use parking_lot::Mutex;
 use std::{
     io,
@@ -156,15 +156,15 @@ impl DiskCalls {
     }
 }
 
-/// Wraps a disk, to count its calls and limit its threads.
+/// Wraps a disk, to count its calls and queue its work.
 pub(crate) fn watch_disk(disk: Arc<dyn Disk>, calls: Arc<DiskCalls>) -> Arc<dyn Disk> {
-    Arc::new(WatchedDisk { disk, calls, threads: Arc::default() })
+    Arc::new(WatchedDisk { disk, calls, queue: Arc::default() })
 }
 
 struct WatchedDisk {
     disk: Arc<dyn Disk>,
     calls: Arc<DiskCalls>,
-    threads: Arc<ThreadShare>,
+    queue: Arc<DiskQueue>,
 }
 
 impl WatchedDisk {
@@ -240,8 +240,8 @@ impl Disk for WatchedDisk {
     fn descriptors(&self) -> u64 {
         self.disk.descriptors()
     }
-    fn threads(&self) -> Option<Arc<ThreadShare>> {
-        Some(self.threads.clone())
+    fn queue(&self) -> Option<Arc<DiskQueue>> {
+        Some(self.queue.clone())
     }
     fn blocks(&self) -> bool {
         self.disk.blocks()

@@ -4,7 +4,7 @@ use super::temporary::TemporaryChunk;
 use crate::{VolumeError, engine::ChunkWriter};
 use async_trait::async_trait;
 use bytes::Bytes;
-use disk::offload;
+use disk::{WorkKind, offload_as};
 use model::ChunkName;
 
 pub(super) struct FileWriter {
@@ -18,10 +18,11 @@ impl FileWriter {
         Self { name, temporary: Some(temporary) }
     }
 
-    /// Runs blocking work on the temporary file. If this future is dropped, the work still finishes and then
-    /// drops the file.
+    /// Runs blocking work on the temporary file. If this future is dropped, the file is dropped too, after work
+    /// that has begun.
     async fn with_temporary<T: Send + 'static>(
         &mut self,
+        kind: WorkKind,
         work: impl FnOnce(TemporaryChunk) -> Result<T, VolumeError> + Send + 'static,
     ) -> Result<T, VolumeError> {
         let Some(temporary) = self.temporary.take() else {
@@ -29,7 +30,7 @@ impl FileWriter {
             return Err(VolumeError::NotFound(self.name));
         };
         let (disk, health) = (temporary.shared().disk.clone(), temporary.shared().health.clone());
-        offload(&*disk, move || health.catch_panic(|| work(temporary))).await
+        offload_as(kind, &*disk, move || health.catch_panic(|| work(temporary))).await
     }
 }
 
@@ -41,7 +42,7 @@ impl ChunkWriter for FileWriter {
         }
         let work =
             move |mut temporary: TemporaryChunk| temporary.append(&slices).map(|()| temporary);
-        self.temporary = Some(self.with_temporary(work).await?);
+        self.temporary = Some(self.with_temporary(WorkKind::General, work).await?);
         Ok(())
     }
 
@@ -51,7 +52,7 @@ impl ChunkWriter for FileWriter {
 
     async fn finish(mut self: Box<Self>, slices: Vec<Bytes>) -> Result<(), VolumeError> {
         let name = self.name;
-        self.with_temporary(move |mut temporary| {
+        self.with_temporary(WorkKind::Commit, move |mut temporary| {
             if !slices.is_empty() {
                 temporary.append(&slices)?;
             }
