@@ -132,7 +132,7 @@ impl Volume {
 
     /// Checks the disk's progress, and closes expired cached files. Called once a second.
     pub(crate) fn tick(&self) {
-        self.health.check_progress();
+        self.health.check_progress(|| self.unwatched_disk.device_counters(&self.drive.device));
         self.engine.close_expired_files();
     }
 

@@ -1,4 +1,4 @@
-//! The model, the serial number and the kind of a disk, from sysfs.
+//! The model, the serial number, the kind and the counters of a disk, from sysfs.
 
 use rustix::fs::{major, minor};
 use std::{fs, path::Path};
@@ -54,6 +54,22 @@ pub(crate) fn identify(sysfs: &Path, device: u64) -> DiskHardware {
     }
 }
 
+/// The requests of all programs that a device has completed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct DeviceCounters {
+    /// Completed reads.
+    pub reads: u64,
+    /// Completed writes.
+    pub writes: u64,
+}
+
+/// Reads the kernel's statistics of the device `major:minor`.
+pub(crate) fn counters(sysfs: &Path, device: &str) -> Option<DeviceCounters> {
+    let text = fs::read_to_string(sysfs.join("dev/block").join(device).join("stat")).ok()?;
+    let field = |index| text.split_whitespace().nth(index)?.parse().ok();
+    Some(DeviceCounters { reads: field(0)?, writes: field(4)? })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -92,5 +108,16 @@ mod tests {
             hardware_of(7),
             DiskHardware { device: "7:0".into(), ..DiskHardware::default() }
         );
+    }
+
+    #[test]
+    fn counters_are_the_completed_reads_and_writes() {
+        let sysfs = tempfile::tempdir().unwrap();
+        let device = sysfs.path().join("dev/block/8:1");
+        fs::create_dir_all(&device).unwrap();
+        fs::write(device.join("stat"), "   21   2  304   5   67   8  900  10  0  12  13\n")
+            .unwrap();
+        assert_eq!(counters(sysfs.path(), "8:1"), Some(DeviceCounters { reads: 21, writes: 67 }));
+        assert_eq!(counters(sysfs.path(), "0:45"), None);
     }
 }

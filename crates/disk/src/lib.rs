@@ -15,7 +15,7 @@ mod os;
 mod queue;
 
 pub use foreign::{is_foreign, remove_own};
-pub use hardware::DiskHardware;
+pub use hardware::{DeviceCounters, DiskHardware};
 pub use os::OsDisk;
 pub use queue::{DiskQueue, WorkCounts, WorkKind, blocking_threads};
 
@@ -163,6 +163,10 @@ pub trait Disk: Send + Sync + 'static {
     /// The device that holds `path`, as far as known.
     fn hardware(&self, _path: &Path) -> DiskHardware {
         DiskHardware::default()
+    }
+    /// The counters of a [device](DiskHardware::device); `None` if it has none, as with ZFS. Never waits for the disk.
+    fn device_counters(&self, _device: &str) -> Option<DeviceCounters> {
+        None
     }
 
     /// Locks a file exclusively until the guard is dropped, and creates the file if necessary. Fails with `WouldBlock`

@@ -283,6 +283,10 @@ impl Disk for OsDisk {
         self.file_system(path).ok().flatten().map(identify_device).unwrap_or_default()
     }
 
+    fn device_counters(&self, device: &str) -> Option<crate::DeviceCounters> {
+        crate::hardware::counters(Path::new("/sys"), device)
+    }
+
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
         let file = fs::OpenOptions::new()
             .read(true)

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 use std::{
     collections::BTreeMap,
+    fmt,
     sync::{
         Arc, LazyLock,
         atomic::{AtomicUsize, Ordering::SeqCst},
@@ -80,6 +81,12 @@ struct Lane {
     arrivals: u64,
     running: usize,
     finished: u64,
+}
+
+impl fmt::Debug for DiskQueue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DiskQueue").finish_non_exhaustive()
+    }
 }
 
 impl Default for DiskQueue {

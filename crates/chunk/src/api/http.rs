@@ -128,7 +128,11 @@ impl ChunkHandler {
         let result = match parts.method.as_str() {
             "PUT" => {
                 let _upload = volume.admit_upload(AccountTag::of_request(&parts.headers))?;
-                put::put(&volume, name, parts, &self.memory, body).await
+                tokio::select! {
+                    biased;
+                    result = put::put(&volume, name, parts, &self.memory, body) => result,
+                    error = volume.health().until_hung() => Err(error.into()),
+                }
             }
             "GET" => get::get(&volume, name, parts).await.map(|result| {
                 result.map(|body| match permit {

@@ -4,7 +4,7 @@ use crate::{
     VolumeError,
     engine::{READ_BYTES, watchdog::DiskCalls},
 };
-use disk::{DiskSpace, InodeCounts};
+use disk::{DeviceCounters, DiskSpace, InodeCounts};
 use parking_lot::Mutex;
 use std::{
     fmt,
@@ -15,6 +15,7 @@ use std::{
         atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering},
     },
 };
+use tokio::sync::Notify;
 
 /// Total buffer bytes of all requests of a server. With more requests, each buffer shrinks. Uploads use up to twice
 /// this, because they fill one batch while they write another.
@@ -40,6 +41,8 @@ pub struct HealthMonitor {
     calls: Arc<DiskCalls>,
     /// Whether the disk was hung at the last check.
     hung: AtomicBool,
+    /// Notified by each check that finds the disk hung.
+    found_hung: Notify,
     /// Whether the file system was read-only at the last query of its space.
     read_only: AtomicBool,
     /// Why the volume was full at the last heartbeat.
@@ -75,6 +78,7 @@ impl HealthMonitor {
             failed: OnceLock::new(),
             calls: Arc::default(),
             hung: AtomicBool::new(false),
+            found_hung: Notify::new(),
             read_only: AtomicBool::new(false),
             full_reason: Mutex::default(),
             out_of_space: AtomicBool::new(false),
@@ -121,9 +125,12 @@ impl HealthMonitor {
     }
 
     /// Checks whether the disk makes progress. Called once a second.
-    pub(crate) fn check_progress(&self) {
-        self.calls.check();
+    pub(crate) fn check_progress(&self, read_counters: impl FnOnce() -> Option<DeviceCounters>) {
+        self.calls.check(read_counters);
         let hangs = self.calls.changes_hang();
+        if hangs {
+            self.found_hung.notify_waiters();
+        }
         if self.hung.swap(hangs, Ordering::Relaxed) == hangs {
             return;
         }
@@ -134,6 +141,29 @@ impl HealthMonitor {
                 metrics::counter!("cairn_volume_hangs_total").increment(1);
             }
             false => tracing::info!(%volume, "the volume's disk responds again"),
+        }
+    }
+
+    /// Returns when the disk is found hung. Clients wait long for a busy disk, so their uploads must fail then.
+    pub(crate) async fn until_hung(&self) -> VolumeError {
+        self.found_hung.notified().await;
+        self.hung_error()
+    }
+
+    /// Waits for a read, but fails if the disk's reads hang meanwhile.
+    pub(crate) async fn unless_reads_hang<T>(
+        &self,
+        read: impl Future<Output = Result<T, VolumeError>>,
+    ) -> Result<T, VolumeError> {
+        let hang = async {
+            while !self.calls.reads_hang() {
+                self.found_hung.notified().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            result = read => result,
+            () = hang => Err(self.hung_error()),
         }
     }
 

@@ -1,11 +1,15 @@
 //! Detects hung disks by watching the progress of calls. A hung disk returns no error; its calls just never
 //! finish.
+//!
+//! Calls also stop finishing on a busy disk, when they all wait for one journal commit. That disk gets more time.
 
-use disk::{DirEntry, Disk, DiskHardware, DiskQueue, DiskSpace, File, FileSize, OpenMode};
+mod watched_disk;
+
+pub(crate) use watched_disk::watch_disk;
+
+use disk::{DeviceCounters, DiskQueue, WorkKind};
 use parking_lot::Mutex;
 use std::{
-    io,
-    path::Path,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed},
@@ -17,40 +21,88 @@ use tokio::time::Instant;
 /// The interval between checks of a disk.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Consecutive checks without progress after which a disk counts as hung. A merely busy disk finishes some call in that
-/// time, and clients also give up on a chunk after such a stall.
+/// Consecutive checks without progress after which a disk counts as hung, unless it is busy.
 const MAX_STALLED_CHECKS: u32 = 5;
+
+/// The same for a disk that is busy, or may be spinning up.
+const MAX_BUSY_CHECKS: u32 = model::SPIN_UP_TIME.as_secs() as u32;
+
+/// A device without counters is taken to be busy while it has this much to write: seconds of work for a shingled disk.
+const BUSY_UNSYNCED_BYTES: u64 = 16 << 20;
 
 /// A disk is assumed to spin up at most this often.
 const MIN_SPIN_UP_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// For how long some work has waited without progress.
+#[derive(Debug, Default)]
+struct Standstill {
+    /// The amount of finished work at the last check.
+    finished: AtomicU64,
+    /// Consecutive checks that found work waiting and none newly finished.
+    checks: AtomicU32,
+    /// The latest of those checks in a row at which the disk was not busy either.
+    idle_checks: AtomicU32,
+}
+
+impl Standstill {
+    fn check(&self, is_waiting: bool, finished: u64, is_busy: bool) {
+        let has_progressed = self.finished.swap(finished, Relaxed) != finished;
+        if has_progressed || !is_waiting {
+            self.checks.store(0, Relaxed);
+            self.idle_checks.store(0, Relaxed);
+            return;
+        }
+        self.checks.fetch_add(1, Relaxed);
+        // Only progress ends a hang.
+        if is_busy && !self.is_hang() {
+            self.idle_checks.store(0, Relaxed);
+        } else {
+            self.idle_checks.fetch_add(1, Relaxed);
+        }
+    }
+
+    fn is_hang(&self) -> bool {
+        self.idle_checks.load(Relaxed) >= MAX_STALLED_CHECKS
+            || self.checks.load(Relaxed) >= MAX_BUSY_CHECKS
+    }
+}
 
 /// The progress of one kind of call.
 #[derive(Debug, Default)]
 struct CallProgress {
     in_flight: AtomicU64,
     finished: AtomicU64,
-    /// The number of finished calls at the last check.
-    finished_at_last_check: AtomicU64,
-    /// Consecutive checks that found calls in flight and none newly finished.
-    stalled_checks: AtomicU32,
+    standstill: Standstill,
+}
+
+/// A call in flight, until this value is dropped.
+struct CallGuard<'a>(&'a CallProgress);
+
+impl Drop for CallGuard<'_> {
+    fn drop(&mut self) {
+        self.0.in_flight.fetch_sub(1, Relaxed);
+    }
 }
 
 impl CallProgress {
-    fn run<T>(&self, call: impl FnOnce() -> T) -> T {
+    fn begin(&self) -> CallGuard<'_> {
         self.in_flight.fetch_add(1, Relaxed);
+        CallGuard(self)
+    }
+
+    fn run<T>(&self, call: impl FnOnce() -> T) -> T {
+        let _call = self.begin();
         let result = call();
         self.finished.fetch_add(1, Relaxed);
-        self.in_flight.fetch_sub(1, Relaxed);
         result
     }
 
-    fn check(&self) {
-        let finished = self.finished.load(Relaxed);
-        let has_progressed = self.finished_at_last_check.swap(finished, Relaxed) != finished;
-        match has_progressed || self.in_flight.load(Relaxed) == 0 {
-            true => self.stalled_checks.store(0, Relaxed),
-            false => _ = self.stalled_checks.fetch_add(1, Relaxed),
-        }
+    fn is_waiting(&self) -> bool {
+        self.in_flight.load(Relaxed) > 0
+    }
+
+    fn check(&self, is_busy: bool) {
+        self.standstill.check(self.is_waiting(), self.finished.load(Relaxed), is_busy);
     }
 }
 
@@ -73,6 +125,17 @@ pub(crate) struct DiskCalls {
     /// Indexed by [`ReadKind`].
     reads: [CallProgress; 3],
     changes: CallProgress,
+    queue: Arc<DiskQueue>,
+    /// The periodic probe, which also waits if work gets stuck on its way to the disk.
+    probes: CallProgress,
+    /// The commits of chunks, which can also get stuck in the index.
+    commits: Standstill,
+    /// The number of finished syncs of files.
+    syncs: AtomicU64,
+    /// The bytes that open files have been given since their last sync.
+    unsynced_bytes: AtomicU64,
+    /// The device's counters at the last check, if calls were in flight.
+    device: Mutex<Option<DeviceCounters>>,
     /// The moving average of the time of reads and syncs, in microseconds.
     latency: AtomicU64,
     /// Whether any call may have to wait for the disk to spin up. The server cannot know when that is: a disk also spins
@@ -96,15 +159,6 @@ impl DiskCalls {
         let mut spun_up_at = self.spun_up_at.lock();
         spun_up_at.take_if(|at| at.elapsed() >= MIN_SPIN_UP_INTERVAL);
         start < *spun_up_at.get_or_insert_with(Instant::now)
-    }
-
-    fn hangs(&self, calls: &CallProgress) -> bool {
-        let stalled_checks = calls.stalled_checks.load(Relaxed);
-        if self.may_spin_up.load(Relaxed) {
-            CHECK_INTERVAL * stalled_checks >= model::SPIN_UP_TIME
-        } else {
-            stalled_checks >= MAX_STALLED_CHECKS
-        }
     }
 
     /// How long recent reads and syncs took on average, in microseconds.
@@ -135,156 +189,55 @@ impl DiskCalls {
 
     /// Checks once; called every [`CHECK_INTERVAL`]. Counts checks rather than seconds, so that a pause of the whole
     /// process is not mistaken for a hang.
-    pub(crate) fn check(&self) {
-        self.reads.iter().for_each(CallProgress::check);
-        self.changes.check();
+    pub(crate) fn check(&self, read_counters: impl FnOnce() -> Option<DeviceCounters>) {
+        let has_calls = self.all_calls().any(CallProgress::is_waiting);
+        let counters = if has_calls { read_counters() } else { None };
+        let previous = std::mem::replace(&mut *self.device.lock(), counters);
+        let (is_reading, is_writing) = match (previous, counters) {
+            (Some(before), Some(now)) => (before.reads != now.reads, before.writes != now.writes),
+            _ => (false, self.unsynced_bytes.load(Relaxed) >= BUSY_UNSYNCED_BYTES),
+        };
+        let may_spin_up = self.may_spin_up.load(Relaxed);
+        for reads in &self.reads {
+            reads.check(may_spin_up || is_reading || is_writing);
+        }
+        // A frozen file system still reads, so only writes excuse a change.
+        self.changes.check(may_spin_up || is_writing);
+
+        // Probes and commits wait in the queue, so they always get the time of a busy disk.
+        let finished =
+            self.all_calls().chain([&self.probes]).map(|calls| calls.finished.load(Relaxed));
+        self.probes.standstill.check(self.probes.is_waiting(), finished.sum(), true);
+        let commits = self.queue.counts(WorkKind::Commit);
+        let steps = commits.finished + self.syncs.load(Relaxed);
+        self.commits.check(commits.queued + commits.running > 0, steps, true);
+    }
+
+    /// Watches a probe from outside the disk's queue.
+    pub(crate) async fn probe<T>(&self, probe: impl Future<Output = T>) -> T {
+        let _call = self.probes.begin();
+        let result = probe.await;
+        self.probes.finished.fetch_add(1, Relaxed);
+        result
+    }
+
+    fn all_calls(&self) -> impl Iterator<Item = &CallProgress> {
+        self.reads.iter().chain([&self.changes])
     }
 
     /// Whether the last check found calls that made no progress.
     fn is_stalled(&self) -> bool {
-        self.reads.iter().chain([&self.changes]).any(|calls| calls.stalled_checks.load(Relaxed) > 0)
+        self.all_calls().any(|calls| calls.standstill.checks.load(Relaxed) > 0)
     }
 
     /// Whether reads are hung.
     pub(crate) fn reads_hang(&self) -> bool {
-        self.reads.iter().any(|calls| self.hangs(calls))
+        self.reads.iter().chain([&self.probes]).any(|calls| calls.standstill.is_hang())
     }
 
     /// Whether changes or reads are hung.
     pub(crate) fn changes_hang(&self) -> bool {
-        self.hangs(&self.changes) || self.reads_hang()
-    }
-}
-
-/// Wraps a disk, to count its calls and queue its work.
-pub(crate) fn watch_disk(disk: Arc<dyn Disk>, calls: Arc<DiskCalls>) -> Arc<dyn Disk> {
-    Arc::new(WatchedDisk { disk, calls, queue: Arc::default() })
-}
-
-struct WatchedDisk {
-    disk: Arc<dyn Disk>,
-    calls: Arc<DiskCalls>,
-    queue: Arc<DiskQueue>,
-}
-
-impl WatchedDisk {
-    fn read<T>(&self, kind: ReadKind, call: impl FnOnce(&dyn Disk) -> T) -> T {
-        self.calls.read(kind, || call(&*self.disk))
-    }
-
-    fn change<T>(&self, call: impl FnOnce(&dyn Disk) -> T) -> T {
-        self.calls.changes.run(|| call(&*self.disk))
-    }
-}
-
-impl Disk for WatchedDisk {
-    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
-        let file = match mode {
-            OpenMode::Read | OpenMode::ReadWrite => {
-                self.read(ReadKind::Names, |disk| disk.open(path, mode))
-            }
-            OpenMode::CreateNew => self.change(|disk| disk.open(path, mode)),
-        };
-        Ok(Arc::new(WatchedFile { file: file?, calls: self.calls.clone() }))
-    }
-    fn can_open_cached(&self, path: &Path) -> bool {
-        self.read(ReadKind::Statistics, |disk| disk.can_open_cached(path))
-    }
-    /// Not counted, because a cached path shows nothing about the disk.
-    fn open_cached(&self, path: &Path) -> Option<(Arc<dyn File>, u64)> {
-        let (file, length) = self.disk.open_cached(path)?;
-        Some((Arc::new(WatchedFile { file, calls: self.calls.clone() }), length))
-    }
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.change(|disk| disk.rename(from, to))
-    }
-    fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.change(|disk| disk.rename_new(from, to))
-    }
-    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.change(|disk| disk.hard_link(from, to))
-    }
-    fn remove_file(&self, path: &Path) -> io::Result<()> {
-        self.change(|disk| disk.remove_file(path))
-    }
-    fn create_dir(&self, path: &Path) -> io::Result<()> {
-        self.change(|disk| disk.create_dir(path))
-    }
-    fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        self.change(|disk| disk.create_dir_all(path))
-    }
-    fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        self.change(|disk| disk.sync_dir(path))
-    }
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
-        self.read(ReadKind::Names, |disk| disk.read_dir(path))
-    }
-    fn file_size(&self, path: &Path) -> io::Result<FileSize> {
-        self.read(ReadKind::Names, |disk| disk.file_size(path))
-    }
-    fn exists(&self, path: &Path) -> io::Result<bool> {
-        self.read(ReadKind::Names, |disk| disk.exists(path))
-    }
-    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
-        self.read(ReadKind::Statistics, |disk| disk.space(path))
-    }
-    fn file_system(&self, path: &Path) -> io::Result<Option<u64>> {
-        self.read(ReadKind::Statistics, |disk| disk.file_system(path))
-    }
-    fn hardware(&self, path: &Path) -> DiskHardware {
-        self.read(ReadKind::Statistics, |disk| disk.hardware(path))
-    }
-    fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        self.change(|disk| disk.lock(path))
-    }
-    fn descriptors(&self) -> u64 {
-        self.disk.descriptors()
-    }
-    fn queue(&self) -> Option<Arc<DiskQueue>> {
-        Some(self.queue.clone())
-    }
-    fn blocks(&self) -> bool {
-        self.disk.blocks()
-    }
-    fn delay(&self) -> Duration {
-        self.disk.delay()
-    }
-}
-
-struct WatchedFile {
-    file: Arc<dyn File>,
-    calls: Arc<DiskCalls>,
-}
-
-impl File for WatchedFile {
-    /// Not counted, because cached data shows nothing about the disk. Skipped on a stalled disk: a miss can
-    /// start read-ahead, which blocks if the disk's queue is full.
-    fn read_cached(&self, buf: &mut [u8], offset: u64) -> bool {
-        !self.calls.is_stalled() && self.file.read_cached(buf, offset)
-    }
-    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        self.calls.read(ReadKind::Data, || self.calls.timed(|| self.file.read_at(buf, offset)))
-    }
-    fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
-        self.calls.changes.run(|| self.file.write_all_at(bufs, offset))
-    }
-    fn write_uncached(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
-        self.calls.changes.run(|| self.file.write_uncached(bufs, offset))
-    }
-    fn sync_data(&self) -> io::Result<()> {
-        self.calls.changes.run(|| self.calls.timed(|| self.file.sync_data()))
-    }
-    fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {
-        self.calls.changes.run(|| self.file.start_writeback(offset, len))
-    }
-    fn allocate(&self, len: u64) -> io::Result<()> {
-        self.calls.changes.run(|| self.file.allocate(len))
-    }
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.calls.changes.run(|| self.file.set_len(len))
-    }
-    fn len(&self) -> io::Result<u64> {
-        self.calls.read(ReadKind::Statistics, || self.file.len())
+        self.changes.standstill.is_hang() || self.commits.is_hang() || self.reads_hang()
     }
 }
 
@@ -293,8 +246,8 @@ mod tests {
     use super::*;
 
     fn hangs_after_checks(progress: &CallProgress, count: u32) -> bool {
-        (0..count).for_each(|_| progress.check());
-        DiskCalls::default().hangs(progress)
+        (0..count).for_each(|_| progress.check(false));
+        progress.standstill.is_hang()
     }
 
     #[test]
@@ -320,7 +273,7 @@ mod tests {
         let seconds = |count: u32, others: &[ReadKind]| {
             for _ in 0..count {
                 others.iter().for_each(|kind| calls.read(*kind, || ()));
-                calls.check();
+                calls.check(|| None);
             }
             calls.reads_hang()
         };
@@ -336,5 +289,52 @@ mod tests {
             );
             assert!(seconds(MAX_STALLED_CHECKS, &[ReadKind::Statistics]));
         });
+    }
+
+    /// The number of checks until a waiting change counts as hung, given the device's counters at each second.
+    fn checks_until_hang(calls: &DiskCalls, counters: fn(u64) -> Option<DeviceCounters>) -> u32 {
+        calls.check(|| None);
+        let _change = calls.changes.begin();
+        let is_hang = |second: &u32| {
+            calls.check(|| counters((*second).into()));
+            calls.changes_hang()
+        };
+        (1..100).find(is_hang).unwrap()
+    }
+
+    #[test]
+    fn a_device_that_writes_is_busy_and_not_hung() {
+        let calls = DiskCalls::default();
+        let writing = |writes| Some(DeviceCounters { reads: 0, writes });
+        assert_eq!(checks_until_hang(&calls, writing), MAX_BUSY_CHECKS);
+        let frozen = |reads| Some(DeviceCounters { reads, writes: 0 });
+        assert_eq!(checks_until_hang(&calls, frozen), MAX_STALLED_CHECKS);
+    }
+
+    #[test]
+    fn a_device_without_counters_is_busy_while_much_is_unsynced() {
+        let calls = Arc::new(DiskCalls::default());
+        let dir = tempfile::tempdir().unwrap();
+        let disk = watch_disk(Arc::new(disk::OsDisk), calls.clone());
+        let file = disk.open(&dir.path().join("chunk"), disk::OpenMode::CreateNew).unwrap();
+        let data = vec![0; BUSY_UNSYNCED_BYTES as usize];
+        file.write_all_at(&[std::io::IoSlice::new(&data)], 0).unwrap();
+        assert_eq!(checks_until_hang(&calls, |_| None), MAX_BUSY_CHECKS);
+        drop(file);
+        assert_eq!(checks_until_hang(&calls, |_| None), MAX_STALLED_CHECKS);
+    }
+
+    #[tokio::test]
+    async fn work_that_never_reaches_an_idle_disk_is_a_hang() {
+        let calls = DiskCalls::default();
+        let mut probe = Box::pin(calls.probe(std::future::pending::<()>()));
+        assert!(futures::poll!(&mut probe).is_pending());
+        for _ in 0..2 * MAX_BUSY_CHECKS {
+            calls.read(ReadKind::Data, || ());
+            calls.check(|| None);
+            assert!(!calls.reads_hang(), "a long queue that moves is no hang");
+        }
+        (0..MAX_BUSY_CHECKS).for_each(|_| calls.check(|| None));
+        assert!(calls.reads_hang());
     }
 }

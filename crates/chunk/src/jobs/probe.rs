@@ -86,7 +86,8 @@ pub(crate) async fn check_identity(volume: &Volume) {
     }
     let disk = volume.unwatched_disk.clone();
     let file = VolumePaths::new(volume.path(), VolumePaths::DIGITS).identity();
-    let stored_identity = offload(&*volume.disk, move || VolumeIdentity::read(&*disk, &file)).await;
+    let read = offload(&*volume.disk, move || VolumeIdentity::read(&*disk, &file));
+    let stored_identity = volume.health().calls().probe(read).await;
     if let Some(why) = identity_fault(stored_identity, &volume.identity().identity) {
         volume.health().fail(why);
     }

@@ -6,7 +6,10 @@ use super::{
 };
 use crate::{
     VolumeError,
-    engine::{ChunkReader, health::RequestGuard},
+    engine::{
+        ChunkReader,
+        health::{HealthMonitor, RequestGuard},
+    },
     volume::Volume,
 };
 use bytes::Bytes;
@@ -36,7 +39,7 @@ pub(super) async fn get(
     {
         return get_short(volume, name, first, (last - first) as usize + 1).await;
     }
-    let reader = volume.engine()?.get(&name).await?;
+    let reader = volume.health().unless_reads_hang(volume.engine()?.get(&name)).await?;
     let total = reader.bytes();
     let range = match requested {
         Some(requested) => {
@@ -49,7 +52,8 @@ pub(super) async fn get(
     // A receiver in this process verifies each block while it is in the CPU cache. A socket needs larger writes.
     let is_in_process = request.extensions.get::<InProcessMarker>().is_some();
     let cached_piece_bytes = if is_in_process { FULL_BLOCK_BYTES } else { piece_bytes };
-    let pieces = read(reader, range.clone(), cached_piece_bytes, piece_bytes);
+    let pieces =
+        read(volume.health().clone(), reader, range.clone(), cached_piece_bytes, piece_bytes);
     let frames = frames(volume.clone(), pieces, in_flight);
     Ok(data_response(StreamBody::new(frames).boxed_unsync(), range, requested.map(|_| total)))
 }
@@ -91,6 +95,7 @@ fn data_response(body: Body, range: Range<u64>, complete_length: Option<u64>) ->
 
 /// Reads a range: from the page cache without a blocking thread, and after the first miss from the disk.
 fn read(
+    health: Arc<HealthMonitor>,
     reader: Arc<dyn ChunkReader>,
     range: Range<u64>,
     cached_piece_bytes: usize,
@@ -105,7 +110,8 @@ fn read(
                 stream::once(cooperative(ready(Ok(piece)))).left_stream()
             }
             None => {
-                read_ahead(reader.clone(), std::mem::take(&mut rest), piece_bytes).right_stream()
+                read_ahead(health.clone(), reader.clone(), std::mem::take(&mut rest), piece_bytes)
+                    .right_stream()
             }
         })
     });
@@ -114,6 +120,7 @@ fn read(
 
 /// Reads a range from the disk, a little ahead of the receiver.
 fn read_ahead(
+    health: Arc<HealthMonitor>,
     reader: Arc<dyn ChunkReader>,
     range: Range<u64>,
     piece_bytes: usize,
@@ -121,7 +128,8 @@ fn read_ahead(
     let pieces = range.clone().step_by(piece_bytes).map(move |start| {
         let bytes = (range.end - start).min(piece_bytes as u64) as usize;
         let reader = reader.clone();
-        async move { reader.read(start, bytes).await }
+        let health = health.clone();
+        async move { health.unless_reads_hang(reader.read(start, bytes)).await }
     });
     stream::iter(pieces).buffered(READS_AHEAD).then(|read| async move {
         if read.is_err() {
