@@ -2,6 +2,9 @@
 
 mod budget;
 mod buffer;
+#[cfg(test)]
+mod compaction_tests;
+mod compactor;
 mod damage;
 mod flush;
 mod opening;
@@ -9,6 +12,7 @@ mod partition;
 mod strays;
 #[cfg(test)]
 mod tests;
+mod throttle;
 mod view;
 
 use crate::{Error, Store};
@@ -16,6 +20,7 @@ use ::fjall::compaction::Leveled;
 use ::fjall::config::{CompressionPolicy, PartitioningPolicy};
 use ::fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use budget::MemoryBudget;
+use compactor::Compactor;
 use parking_lot::Mutex;
 use partition::PartitionStore;
 use std::collections::BTreeMap;
@@ -63,6 +68,7 @@ pub struct FjallDatabase {
 
 /// The state that the partitions share.
 struct DatabaseState {
+    compactor: Compactor,
     database: Database,
     directory: PathBuf,
     /// The memory for the write buffers, without their large values.
@@ -90,7 +96,10 @@ impl FjallDatabase {
                 .map_err(|error| Error::engine("sync", error))?;
         }
         let third = config.memtables_bytes / 3;
+        let compactor =
+            Compactor::start(database.clone()).map_err(|error| Error::engine("open", error))?;
         let shared = DatabaseState {
+            compactor,
             database,
             directory: directory.to_owned(),
             record_budget: MemoryBudget::new(3 * third, 3 * third),

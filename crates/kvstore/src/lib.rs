@@ -19,6 +19,7 @@ pub mod gaps;
 mod memory;
 
 use std::ops::Bound;
+use std::time::Duration;
 
 pub use error::Error;
 pub use excerpt::{Excerpt, MAX_EXCERPT_BYTES, Recorder};
@@ -81,8 +82,15 @@ pub trait Store: Send + Sync + 'static {
     /// the store is unchanged. After [`Error::Engine`] it is unknown whether the batch was written.
     fn write(&self, batch: Vec<Change>) -> Result<(), Error>;
 
-    /// Makes all batches written so far survive a loss of power.
+    /// Makes all batches written so far survive a loss of power. Also starts the compactions that are due, so call
+    /// this regularly, even without writes.
     fn sync(&self) -> Result<(), Error>;
+
+    /// How long to pause before the next write, so that compactions keep up: at most a second. A writer of unbounded
+    /// amounts must ask after each write.
+    fn take_pause(&self) -> Option<Duration> {
+        None
+    }
 
     /// Whether the buffered changes need a sync.
     fn sync_need(&self) -> SyncNeed {

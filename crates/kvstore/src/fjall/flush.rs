@@ -5,17 +5,15 @@ use crate::RESERVED_KEY;
 use ::fjall::{AbstractTree, Keyspace, PersistMode, Result};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
-use std::thread;
-use std::time::Duration;
 
-/// Maximum full memtables of one partition that wait to be flushed. The engine's limit is four.
-const MAX_SEALED: usize = 3;
+/// Maximum full memtables of one partition that wait to be flushed. The engine blocks at four, and may add one itself.
+const MAX_SEALED: usize = 2;
 
 /// Maximum full memtables of all partitions that wait to be flushed.
 const MAX_QUEUED: usize = 16;
 
-/// Maximum tables of a partition that wait for compaction. Every read searches each of them.
-const MAX_UNMERGED: usize = 12;
+/// Maximum unmerged runs at which the journal is used. The engine spins from 20 on, and blocks at 30.
+const MAX_RUNS_FOR_JOURNAL: usize = 19;
 
 /// A full compaction is worth its cost if it may free one byte in this many.
 const COMPACTION_GAIN_DIVISOR: u64 = 8;
@@ -35,7 +33,8 @@ impl BufferFlusher {
 
     /// Atomically makes the changes of a buffer durable.
     pub fn flush(&mut self, keyspace: &Keyspace, buffer: &WriteBuffer) -> Result<()> {
-        self.wait_for_worker(keyspace)?;
+        // Writes nothing, but fails if the engine has failed.
+        self.shared.database.persist(PersistMode::Buffer)?;
         let size = buffer.size();
         // The engine merges the newest tables as soon as there are four, so only four buffers count.
         self.large_bytes =
@@ -45,7 +44,7 @@ impl BufferFlusher {
         let buffer_budget = self.shared.record_budget.bytes();
         let min_table_bytes =
             (keyspace.disk_space() / 8).clamp(buffer_budget / 96, buffer_budget / 6);
-        if size.records + size.large < min_table_bytes {
+        if size.records + size.large < min_table_bytes && !self.is_engine_behind(keyspace) {
             return self.write_journal(keyspace, buffer);
         }
         self.write_table(keyspace, buffer)
@@ -111,21 +110,11 @@ impl BufferFlusher {
         Ok(())
     }
 
-    /// Waits while too much is queued for the engine's worker. The limits are below those at which the engine itself
-    /// would block, because it blocks forever if its worker has failed.
-    fn wait_for_worker(&self, keyspace: &Keyspace) -> Result<()> {
-        let database = &self.shared.database;
-        loop {
-            // Writes nothing, but fails if the engine has failed.
-            database.persist(PersistMode::Buffer)?;
-            let is_behind = keyspace.sealed_memtable_count() >= MAX_SEALED
-                || database.outstanding_flushes() >= MAX_QUEUED
-                || (keyspace.tree.l0_run_count() >= MAX_UNMERGED
-                    && database.active_compactions() > 0);
-            if !is_behind {
-                return Ok(());
-            }
-            thread::sleep(Duration::from_millis(1));
-        }
+    /// Whether a batch of the journal might wait for the engine's worker, which can be busy with another partition, or
+    /// dead. A table never waits for the worker, and flushes the partition's memtables too.
+    fn is_engine_behind(&self, keyspace: &Keyspace) -> bool {
+        keyspace.sealed_memtable_count() >= MAX_SEALED
+            || self.shared.database.outstanding_flushes() >= MAX_QUEUED
+            || keyspace.tree.l0_run_count() > MAX_RUNS_FOR_JOURNAL
     }
 }

@@ -3,19 +3,28 @@
 use super::DatabaseState;
 use super::budget::BudgetShare;
 use super::buffer::{BufferSize, BufferSnapshot, WriteBuffer};
+use super::compactor::StoreFailure;
 use super::flush::BufferFlusher;
+use super::throttle::WriteThrottle;
 use super::view::PartitionSnapshot;
 use crate::{Change, Error, Pairs, Read, Store, SyncNeed, check};
 use ::fjall::{AbstractTree, Keyspace};
 use parking_lot::{Mutex, RwLock};
 use std::ops::Bound;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::time::Duration;
 
 /// A sync is overdue once the buffer reaches this percentage of its share.
 const OVERDUE_PERCENT: u64 = 120;
 
 /// A write syncs the store itself once the buffer reaches this percentage of its share.
 const FORCED_SYNC_PERCENT: u64 = 150;
+
+/// With this many unmerged runs, the throttle has not sufficed, and a sync waits. The engine's format holds 255.
+const MAX_UNMERGED_RUNS: usize = 128;
+
+/// How often such a sync counts the runs.
+const MERGE_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A [`Store`] in one keyspace of a [`FjallDatabase`](super::FjallDatabase).
 pub struct PartitionStore {
@@ -26,8 +35,8 @@ pub struct PartitionStore {
     layers: RwLock<StoreLayers>,
     record_share: BudgetShare,
     large_value_share: BudgetShare,
-    /// The error of a failed sync, after which all writes are rejected.
-    failure: OnceLock<Arc<::fjall::Error>>,
+    throttle: Mutex<WriteThrottle>,
+    failure: StoreFailure,
 }
 
 /// The layers that hold a partition's pairs, newest first.
@@ -84,7 +93,8 @@ impl PartitionStore {
             layers: RwLock::new(StoreLayers::new(keyspace, latest.unwrap_or(0))),
             record_share: shared.record_budget.share(),
             large_value_share: shared.large_value_budget.share(),
-            failure: OnceLock::new(),
+            throttle: Mutex::default(),
+            failure: StoreFailure::default(),
             shared,
         })
     }
@@ -111,6 +121,23 @@ impl PartitionStore {
     /// How full the active buffer is, as a percentage of its share.
     fn fill_percent(&self) -> u64 {
         self.record_share.percent().max(self.large_value_share.percent())
+    }
+
+    fn request_compaction(&self) {
+        // The lock keeps `clear` from cancelling before this request.
+        if let Some(keyspace) = &self.layers.read().keyspace {
+            self.shared.compactor.request(keyspace.clone(), self.failure.clone());
+        }
+    }
+
+    /// The unmerged runs that wait for the compactor.
+    fn backlog(&self) -> usize {
+        match &self.layers.read().keyspace {
+            Some(keyspace) if self.shared.compactor.has_work(keyspace) => {
+                keyspace.tree.l0_run_count()
+            }
+            _ => 0,
+        }
     }
 
     fn check_alive(&self, action: &'static str) -> Result<(), Error> {
@@ -165,7 +192,7 @@ impl PartitionStore {
 
 impl Drop for PartitionStore {
     fn drop(&mut self) {
-        if let Err(error) = self.sync() {
+        if let Err(error) = self.flush(&mut self.flusher.lock()) {
             tracing::warn!(%error, partition = self.name, "cannot sync a state store while closing it");
         }
     }
@@ -192,6 +219,9 @@ impl Store for PartitionStore {
     fn write(&self, batch: Vec<Change>) -> Result<(), Error> {
         check(&batch)?;
         self.check_alive("write")?;
+        let sizes = batch.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len));
+        let backlog = self.backlog();
+        self.throttle.lock().charge(sizes.sum(), self.shared.record_budget.bytes(), backlog);
         {
             let layers = self.layers.read();
             let mut active = layers.active.write();
@@ -202,7 +232,17 @@ impl Store for PartitionStore {
     }
 
     fn sync(&self) -> Result<(), Error> {
-        self.flush(&mut self.flusher.lock()).map(drop)
+        while self.backlog() >= MAX_UNMERGED_RUNS {
+            std::thread::sleep(MERGE_POLL_INTERVAL);
+        }
+        self.flush(&mut self.flusher.lock())?;
+        // Also without changes: the store may have been opened with a backlog, or the engine has flushed a memtable.
+        self.request_compaction();
+        Ok(())
+    }
+
+    fn take_pause(&self) -> Option<Duration> {
+        self.throttle.lock().take_pause()
     }
 
     fn sync_need(&self) -> SyncNeed {
@@ -244,6 +284,7 @@ impl Store for PartitionStore {
             .map_err(clear_error)?;
         *layers = StoreLayers::new(Some(keyspace), generation);
         self.record_buffer_size(BufferSize::default());
+        self.shared.compactor.cancel(&old);
         self.shared.database.delete_keyspace(old).map_err(clear_error)
     }
 

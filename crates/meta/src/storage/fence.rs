@@ -13,6 +13,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 /// Why a read or write fails behind a closed fence.
@@ -71,6 +72,10 @@ impl Store for FencedStore {
 
     fn sync(&self) -> Result<(), Error> {
         self.store.sync()
+    }
+
+    fn take_pause(&self) -> Option<Duration> {
+        self.store.take_pause()
     }
 
     fn sync_need(&self) -> SyncNeed {

@@ -5,7 +5,9 @@ use crate::{
     consensus::partition::Partition, node::Node, peers::set_voters::voters_of_further_set,
     storage::free_space::MIN_FREE_BYTES,
 };
-use std::time::Duration;
+use futures::{FutureExt, future::BoxFuture};
+use model::PartitionId;
+use std::{collections::BTreeMap, time::Duration};
 
 /// Interval between measurements of free space.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -14,7 +16,31 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// crash, the log of that period is replayed.
 const STEPS_PER_ROUND: u32 = 10;
 
+/// How long a round waits for one partition before it also begins with the next.
+const TURN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Lets partitions use the disk one after another, without letting a slow one hold up the rest.
+#[derive(Default)]
+struct PartitionTurns {
+    overdue: BTreeMap<PartitionId, BoxFuture<'static, ()>>,
+}
+
+impl PartitionTurns {
+    /// Runs `work`, unless the partition's earlier work is still running.
+    async fn run(&mut self, id: PartitionId, work: impl Future<Output = ()> + Send + 'static) {
+        self.overdue.retain(|_, task| task.now_or_never().is_none());
+        if self.overdue.contains_key(&id) {
+            return;
+        }
+        let mut task = transport::in_own_task(work).boxed();
+        if tokio::time::timeout(TURN_TIMEOUT, &mut task).await.is_err() {
+            self.overdue.insert(id, task);
+        }
+    }
+}
+
 pub async fn run(node: Node) {
+    let mut turns = PartitionTurns::default();
     let mut synced = 0;
     let is_new = node.is_bootstrapping();
     let round = node.config.step_interval * STEPS_PER_ROUND;
@@ -41,11 +67,16 @@ pub async fn run(node: Node) {
             synced = log_index_sum;
             // The first sync creates the stores' files, which would compete with the first start for the disk.
             let is_starting = is_new && check == 0;
-            if !is_starting {
-                sync_stores(&node).await;
-            }
             for partition in node.partitions.values() {
-                snapshot_and_purge(&node, partition).await;
+                let id = partition.id();
+                let (node, partition) = (node.clone(), partition.clone());
+                let work = async move {
+                    if !is_starting {
+                        sync_store(&node, &partition).await;
+                    }
+                    snapshot_and_purge(&node, &partition).await;
+                };
+                turns.run(id, work).await;
             }
         }
     }
@@ -63,14 +94,12 @@ fn record_feature_level(node: &Node) {
     }
 }
 
-async fn sync_stores(node: &Node) {
-    for partition in node.partitions.values() {
-        let store = partition.store().clone();
-        // Not fatal: the log has everything, and the next start detects a store that is behind.
-        let synced = disk::offload(&*node.seams.disk, move || store.sync()).await;
-        if let Err(error) = synced {
-            tracing::error!(partition = %partition.id(), %error, "cannot sync a state store");
-        }
+async fn sync_store(node: &Node, partition: &Partition) {
+    let store = partition.store().clone();
+    // Not fatal: the log has everything, and the next start detects a store that is behind.
+    let synced = disk::offload(&*node.seams.disk, move || store.sync()).await;
+    if let Err(error) = synced {
+        tracing::error!(partition = %partition.id(), %error, "cannot sync a state store");
     }
 }
 
@@ -153,4 +182,29 @@ fn space_for_snapshot(node: &Node, partition: &Partition) -> u64 {
     let all_snapshots: u64 = node.partitions.values().map(snapshot_bytes).sum();
     let above_reserve = node.config.reserve_bytes.saturating_add(snapshot_bytes(partition));
     above_reserve.min(MIN_FREE_BYTES + all_snapshots)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::mpsc;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_partition_misses_its_turns_and_holds_up_no_other() {
+        let mut turns = PartitionTurns::default();
+        let (sender, finished) = mpsc::channel();
+        let work = |name: &'static str, seconds| {
+            let sender = sender.clone();
+            async move {
+                tokio::time::sleep(Duration::from_secs(seconds)).await;
+                sender.send(name).unwrap();
+            }
+        };
+        turns.run(PartitionId(1), work("slow", 60)).await;
+        turns.run(PartitionId(2), work("other", 0)).await;
+        turns.run(PartitionId(1), work("missed", 0)).await;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        turns.run(PartitionId(1), work("next", 0)).await;
+        assert_eq!(Vec::from_iter(finished.try_iter()), ["other", "slow", "next"]);
+    }
 }

@@ -410,6 +410,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 responder.send(replies);
             }
             self.sync_if_needed().await;
+            if let Some(pause) = self.store.take_pause() {
+                tokio::time::sleep(pause).await;
+            }
         }
         Ok(())
     }

@@ -380,6 +380,9 @@ pub fn fill_store(
         if bytes >= 1 << 20 {
             bytes = 0;
             store.write(std::mem::take(&mut batch)).map_err(io::Error::other)?;
+            if let Some(pause) = store.take_pause() {
+                std::thread::sleep(pause);
+            }
         }
         Ok(())
     })?;
