@@ -111,8 +111,9 @@ impl PackerHandle {
                 limits: Arc::clone(&limits),
             };
             let mut tasks = JoinSet::new();
-            tasks.spawn(reencode::serve(converter));
-            tasks.spawn(state.packer_of(handle).serve(state.config.check_interval));
+            ReplicaTasks::spawn_scanning(&mut tasks, Box::pin(reencode::serve(converter)));
+            let packing = state.packer_of(handle).serve(state.config.check_interval);
+            ReplicaTasks::spawn_scanning(&mut tasks, Box::pin(packing));
             tasks
         })
     }

@@ -17,6 +17,7 @@ use super::{
     error_status,
     objects::{archive::writer, quota::quota_account},
 };
+use crate::storage::scan_pool;
 use metrics::{Counter, Histogram};
 use proto::v1::*;
 use std::{sync::OnceLock, time::Duration};
@@ -48,9 +49,20 @@ impl CallMetrics {
     }
 }
 
+/// Awaits a handler, in a scan pool if its call is marked.
+macro_rules! run_handler {
+    ($handler:expr) => {
+        $handler.await
+    };
+    ($handler:expr, scans) => {
+        scan_pool::CALLS.run(Box::pin(async move { $handler.await })).await
+    };
+}
+
 /// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
+/// `#[scans]` must mark each call that reads a range of keys beyond one object.
 macro_rules! calls {
-    ($service:path: $($name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
+    ($service:path: $($(#[$scans:ident])? $name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
         #[tonic::async_trait]
         impl $service for Services {
             $(
@@ -66,7 +78,8 @@ macro_rules! calls {
                     if let Some(legacy_request) = legacy_request {
                         self.check_legacy_request(legacy_request).await.map_err(error_status)?;
                     }
-                    let result = Services::$name(&services, message $($(, $fact)+)?).await;
+                    let handler = services.clone();
+                    let result = run_handler!(Services::$name(&handler, message $($(, $fact)+)?) $(, $scans)?);
                     static METRICS: CallMetrics = CallMetrics::new(stringify!($name));
                     METRICS.record(started.elapsed(), result.is_ok());
                     result.map(Response::new).map_err(|error| services.with_clock(error_status(error)))
@@ -81,22 +94,22 @@ calls! {
     create_account: CreateAccountRequest => CreatedResponse;
     show_account: AccountRequest => Account with right_to_see, ignores_suspensions;
     update_account: UpdateAccountRequest => Empty with highest_right;
-    delete_account: DeleteAccountRequest => Empty;
-    list_accounts: ListAccountsRequest => ListAccountsResponse;
-    list_containers: ListContainersRequest => ListContainersResponse;
-    find_containers: FindContainersRequest => FindContainersResponse;
+    #[scans] delete_account: DeleteAccountRequest => Empty;
+    #[scans] list_accounts: ListAccountsRequest => ListAccountsResponse;
+    #[scans] list_containers: ListContainersRequest => ListContainersResponse;
+    #[scans] find_containers: FindContainersRequest => FindContainersResponse;
     refresh_account: AccountStepRequest => StepResponse;
-    flush_account: AccountStepRequest => StepResponse;
+    #[scans] flush_account: AccountStepRequest => StepResponse;
     create_container: CreateContainerRequest => CreatedResponse with calling_user;
     show_container: ContainerRequest => Container with right_to_see, ignores_suspensions;
     update_container: UpdateContainerRequest => Empty with highest_right, calling_user;
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
     lock_container: LockContainerRequest => CreatedResponse with calling_user;
-    list_objects: ListObjectsRequest => ListObjectsResponse;
-    purge_container: PurgeContainerRequest => PurgeContainerResponse;
+    #[scans] list_objects: ListObjectsRequest => ListObjectsResponse;
+    #[scans] purge_container: PurgeContainerRequest => PurgeContainerResponse;
     flush_container: FlushContainerRequest => FlushResponse;
-    refresh_container: RefreshContainerRequest => RefreshContainerResponse;
+    #[scans] refresh_container: RefreshContainerRequest => RefreshContainerResponse;
     set_frozen: SetFrozenRequest => Empty;
     prepare: PrepareRequest => PrepareResponse with quota_account;
     stage_page: StagePageRequest => Empty;
@@ -123,14 +136,14 @@ calls! {
     show_revision: LocateRequest => Object;
     locate_revision: LocateRequest => LocateResponse with is_daemon;
     create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse with calling_user;
-    list_snapshot: ListSnapshotRequest => ListObjectsResponse;
+    #[scans] list_snapshot: ListSnapshotRequest => ListObjectsResponse;
     import_version: ImportVersionRequest => Empty with quota_account;
     import_small: ImportSmallRequest => SmallResponse with quota_account;
     drop_imported: DropImportedRequest => Empty;
     publish_snapshot: PublishSnapshotRequest => Empty;
     discard_snapshot: DiscardSnapshotRequest => FlushResponse;
     report_damage: ReportDamageRequest => Empty;
-    check_chunks: CheckChunksRequest => CheckChunksResponse;
+    #[scans] check_chunks: CheckChunksRequest => CheckChunksResponse;
 }
 
 calls! {
@@ -139,8 +152,8 @@ calls! {
     store_part: StorePartRequest => Part with quota_account, is_daemon;
     complete_upload: CompleteUploadRequest => CommitResponse with quota_account, writer;
     abort_upload: AbortUploadRequest => Empty;
-    list_parts: ListPartsRequest => ListPartsResponse;
-    list_uploads: ListUploadsRequest => ListUploadsResponse;
+    #[scans] list_parts: ListPartsRequest => ListPartsResponse;
+    #[scans] list_uploads: ListUploadsRequest => ListUploadsResponse;
     locate_parts: LocatePartsRequest => LocatePartsResponse with predates_reencoding;
 }
 
@@ -153,18 +166,18 @@ calls! {
     get_document: GetDocumentRequest => GetDocumentResponse;
     show_jobs: ShowJobsRequest => Jobs;
     record_job: RecordJobRequest => Job;
-    list_events: ListEventsRequest => ListEventsResponse;
+    #[scans] list_events: ListEventsRequest => ListEventsResponse;
     events_done: EventsDoneRequest => Empty;
-    due_jobs: DueJobsRequest => Jobs;
-    list_jobs: ListJobsRequest => Jobs;
+    #[scans] due_jobs: DueJobsRequest => Jobs;
+    #[scans] list_jobs: ListJobsRequest => Jobs;
 }
 
 calls! {
     replication_server::Replication:
     show_replication: ShowReplicationRequest => Replications;
-    list_replications: ListReplicationsRequest => Replications;
+    #[scans] list_replications: ListReplicationsRequest => Replications;
     set_replication: SetReplicationRequest => StepResponse with highest_right;
-    list_changes: ListChangesRequest => ListChangesResponse;
+    #[scans] list_changes: ListChangesRequest => ListChangesResponse;
     record_replication: RecordReplicationRequest => ReplicationStatus;
     show_replication_state: ShowReplicationStateRequest => ShowReplicationStateResponse;
 }
@@ -180,7 +193,7 @@ calls! {
     heal_data: HealDataRequest => Empty;
     record_mirror_hash: RecordMirrorHashRequest => Empty;
     record_data_check: RecordDataCheckRequest => Empty;
-    list_version_details: ListVersionDetailsRequest => DetailsPage;
+    #[scans] list_version_details: ListVersionDetailsRequest => DetailsPage;
     look_up_aliases: LookUpAliasesRequest => LookUpAliasesResponse;
 }
 
@@ -190,9 +203,9 @@ calls! {
     set_remote: SetRemoteRequest => Empty;
     set_account_mirror: SetAccountMirrorRequest => SetAccountMirrorResponse;
     record_account_mirror: SetAccountMirrorRequest => SetAccountMirrorResponse;
-    list_shared: ListSharedRequest => SiteRecord;
-    export_shared: SharedRequest => SiteRecord;
-    import_shared: SharedRequest => SiteRecord;
+    #[scans] list_shared: ListSharedRequest => SiteRecord;
+    #[scans] export_shared: SharedRequest => SiteRecord;
+    #[scans] import_shared: SharedRequest => SiteRecord;
     mark_shared: SharedRequest => Empty;
     show_bucket_site: ShowBucketSiteRequest => SiteRecord;
     set_bucket_site: SetBucketSiteRequest => StepResponse;
@@ -210,10 +223,10 @@ calls! {
     login: LoginRequest => LoginResponse with supervised_call;
     put_user: PutUserRequest => Empty;
     show_user: UserRequest => User with ignores_policies;
-    list_users: ListUsersRequest => ListUsersResponse;
+    #[scans] list_users: ListUsersRequest => ListUsersResponse;
     delete_user: DeleteUserRequest => Empty;
     set_suspended: SetSuspendedRequest => Empty;
-    list_suspended_accounts: ListSuspendedAccountsRequest => ListAccountsResponse;
+    #[scans] list_suspended_accounts: ListSuspendedAccountsRequest => ListAccountsResponse;
     is_account_suspended: IsAccountSuspendedRequest => IsAccountSuspendedResponse;
 }
 
@@ -222,7 +235,7 @@ calls! {
     create_access_key: CreateAccessKeyRequest => AccessKey with restricted_to;
     update_access_key: UpdateAccessKeyRequest => Empty with restricted_to;
     delete_access_key: DeleteAccessKeyRequest => Empty with restricted_to;
-    list_access_keys: ListAccessKeysRequest => ListAccessKeysResponse with restricted_to;
+    #[scans] list_access_keys: ListAccessKeysRequest => ListAccessKeysResponse with restricted_to;
     check_secret_key: CheckSecretKeyRequest => CheckSecretKeyResponse;
     set_secret_key: SetSecretKeyRequest => Empty;
     find_access_key: FindAccessKeyRequest => FindAccessKeyResponse;
@@ -235,17 +248,17 @@ calls! {
     iam_server::Iam:
     check_access: CheckAccessRequest => CheckAccessResponse with asker;
     get_identity: IdentityName => IdentityPage;
-    list_identities: IdentityName => IdentityPage;
-    list_identity_names: IdentityName => IdentityPage;
-    list_holders: IdentityName => IdentityNames;
-    list_name_page: ListNamePageRequest => NamePage;
+    #[scans] list_identities: IdentityName => IdentityPage;
+    #[scans] list_identity_names: IdentityName => IdentityPage;
+    #[scans] list_holders: IdentityName => IdentityNames;
+    #[scans] list_name_page: ListNamePageRequest => NamePage;
     put_identity: PutIdentityRequest => Identity;
     delete_identity: DeleteIdentityRequest => Empty;
     resolve_principal: IdentityName => ResolvePrincipalResponse with ignores_suspensions;
-    list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
+    #[scans] list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
     set_policies_bind: SetPoliciesBindRequest => Empty;
     get_kms_key: GetKmsKeyRequest => KmsKeyPage;
-    list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
+    #[scans] list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
     delete_kms_key: DeleteKmsKeyRequest => Empty;
     put_kms_key: PutKmsKeyRequest => KmsKey;
 }
@@ -260,7 +273,7 @@ calls! {
     set_policy: SetPolicyRequest => Empty;
     set_policy_class: SetPolicyClassRequest => Empty;
     get_status: GetStatusRequest => NodeStatus;
-    list_lost_objects: ListLostObjectsRequest => ListLostObjectsResponse;
+    #[scans] list_lost_objects: ListLostObjectsRequest => ListLostObjectsResponse;
     raise_level: RaiseLevelRequest => Empty;
     release_chunk: ReleaseChunkRequest => Empty;
 }
@@ -280,9 +293,9 @@ calls! {
     set_min_parity: SetMinParityRequest => Empty;
     confirm_clock: ConfirmClockRequest => Empty;
     mark_volume: MarkVolumeRequest => Empty;
-    list_garbage: ListGarbageRequest => ListGarbageResponse;
-    get_usage: GetUsageRequest => UsageReport;
-    get_account_usage: GetAccountUsageRequest => UsageReport;
+    #[scans] list_garbage: ListGarbageRequest => ListGarbageResponse;
+    #[scans] get_usage: GetUsageRequest => UsageReport;
+    #[scans] get_account_usage: GetAccountUsageRequest => UsageReport;
     get_space: Empty => SpaceReport;
     measure_space: Empty => SpaceReport;
 }
@@ -304,6 +317,6 @@ calls! {
     backup: Empty => BackupStream;
     get_recovery: GetRecoveryRequest => GetRecoveryResponse;
     finish_recovery: FinishRecoveryRequest => Empty;
-    claim_recovered: ClaimRecoveredRequest => Empty;
-    list_unclaimed: ListUnclaimedRequest => ListUnclaimedResponse;
+    #[scans] claim_recovered: ClaimRecoveredRequest => Empty;
+    #[scans] list_unclaimed: ListUnclaimedRequest => ListUnclaimedResponse;
 }

@@ -13,4 +13,5 @@ pub(crate) mod identity;
 pub(crate) mod log_time;
 pub(crate) mod pre_upgrade_copy;
 pub(crate) mod replica_record;
+pub(crate) mod scan_pool;
 pub(crate) mod state_stores;

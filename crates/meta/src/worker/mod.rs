@@ -34,7 +34,7 @@ mod suspects;
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::{Node, foreign, packer::PartitionHandle, replicas::tasks::ReplicaTasks, watchdog},
-    storage::fence,
+    storage::{fence, scan_pool},
 };
 use model::{Error, Passes, SetLayout, Worker, WorkerId, level};
 use state::{AdvanceWorker, Command};
@@ -118,11 +118,11 @@ impl Node {
         workers.spawn_loop(members::load::run);
         workers.spawn_loop(gauges::run);
         workers.spawn_loop(foreign::groups::run);
-        workers.spawn_loop(job_gauges::run);
-        workers.spawn_loop(health_gauges::run);
-        workers.spawn_loop(space::gauges::run);
-        workers.spawn_loop(space::history::run);
-        workers.spawn_loop(space::measure::run);
+        workers.spawn_scanning_loop(job_gauges::run);
+        workers.spawn_scanning_loop(health_gauges::run);
+        workers.spawn_scanning_loop(space::gauges::run);
+        workers.spawn_scanning_loop(space::history::run);
+        workers.spawn_scanning_loop(space::measure::run);
         workers.spawn_on_leader(Worker::Liveness, self.directory(), liveness::LivenessWorker::new);
         workers.spawn_on_leader(Worker::Removal, self.directory(), |leader| {
             removal::RemovalWorker { leader }
@@ -226,7 +226,16 @@ impl WorkerTasks {
         );
         let is_active = move || partition.is_leader() && !waits_for_recovery(worker, &partition);
         let work = self.node.clone().run_worker(worker, is_active, move || new(leader.clone()));
-        self.tasks.spawn(work);
+        // These two react to failures, and must not wait behind a scan.
+        if matches!(worker, Worker::Liveness | Worker::Members) {
+            self.tasks.spawn(work);
+        } else {
+            self.spawn_scanning(work);
+        }
+    }
+
+    fn spawn_scanning(&mut self, work: impl Future<Output = ()> + Send + 'static) {
+        scan_pool::WORKERS.spawn(&mut self.tasks, Box::pin(work));
     }
 
     /// The mover starts with the second replica set.
@@ -251,7 +260,7 @@ impl WorkerTasks {
         let is_active =
             move || partition.is_leader() && !waits_for_recovery(Worker::Repair, &partition);
         let new = move || examination::ExaminationWorker::new(leader.clone());
-        self.tasks.spawn(self.node.clone().run_worker(Worker::Comparison, is_active, new));
+        self.spawn_scanning(self.node.clone().run_worker(Worker::Comparison, is_active, new));
     }
 
     /// The check of restarted volumes pauses with the scrub, as it does on the chunk servers.
@@ -263,9 +272,16 @@ impl WorkerTasks {
         let is_active =
             move || partition.is_leader() && !waits_for_recovery(Worker::Comparison, &partition);
         let new = move || restarts::RestartWorker::new(leader.clone());
-        self.tasks.spawn(self.node.clone().run_worker(Worker::Scrub, is_active, new));
+        self.spawn_scanning(self.node.clone().run_worker(Worker::Scrub, is_active, new));
     }
 
+    fn spawn_scanning_loop<F: Future<Output = ()> + Send + 'static>(&mut self, run: fn(Node) -> F) {
+        let node = self.node.clone();
+        let new = move || MaintenanceLoop { node: node.clone(), run };
+        self.spawn_scanning(self.node.clone().run_worker(Worker::Keeper, || true, new));
+    }
+
+    /// For a loop that scans no state store.
     fn spawn_loop<F: Future<Output = ()> + Send + 'static>(&mut self, run: fn(Node) -> F) {
         let node = self.node.clone();
         let new = move || MaintenanceLoop { node: node.clone(), run };

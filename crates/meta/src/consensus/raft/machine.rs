@@ -10,7 +10,9 @@ use super::{
 };
 use crate::{
     LogEvent,
-    storage::{applied_state::AppliedState, replica_record::snapshot_dir},
+    storage::{
+        applied_state::AppliedState, replica_record::snapshot_dir, scan_pool::scan_in_place,
+    },
 };
 use disk::Disk;
 use futures::{Stream, TryStreamExt};
@@ -21,6 +23,7 @@ use openraft::{
     storage::{EntryResponder, RaftStateMachine},
 };
 use parking_lot::Mutex;
+use state::Command;
 use std::{
     io,
     ops::Bound::Unbounded,
@@ -359,9 +362,27 @@ fn apply_all(
     let apply = |(ordinal, encoded): (usize, super::EncodedEntry)| {
         let command =
             state::Entry::decode(sequence(index, ordinal), &encoded.0).map_err(io::Error::other)?;
-        state.apply(&command).map_err(io::Error::other)
+        let reply = if scans_container(&command.command) {
+            scan_in_place(|| state.apply(&command))
+        } else {
+            state.apply(&command)
+        };
+        reply.map_err(io::Error::other)
     };
     commands.0.into_iter().enumerate().map(apply).collect()
+}
+
+/// Whether a command may pass the tombstones of all objects that a container once had.
+fn scans_container(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::DeleteContainer { .. }
+            | Command::DeleteEmptyContainer { .. }
+            | Command::Flush(_)
+            | Command::FlushUnlocked(_)
+            | Command::Purge(_)
+            | Command::DiscardSnapshot(_)
+    )
 }
 
 /// The sequence number up to which a view has applied all commands. `None` while a snapshot is being installed.

@@ -29,6 +29,11 @@ impl ReplicaTasks {
         Self { node, start: Box::new(start), running: Vec::new() }
     }
 
+    /// Adds a task that scans a replica. It runs on the workers' threads, which serve no requests.
+    pub fn spawn_scanning(tasks: &mut JoinSet<()>, work: futures::future::BoxFuture<'static, ()>) {
+        crate::storage::scan_pool::WORKERS.spawn(tasks, work);
+    }
+
     /// Starts and ends tasks as replicas open and close. Ends all tasks once `shutdown` is ready.
     pub async fn run(mut self, shutdown: impl Future<Output = ()>) {
         tokio::select! {

@@ -3,7 +3,10 @@
 use crate::{
     consensus::partition::RequestError,
     service::{Services, read_failed},
-    storage::grant_scan::{self, Accounts, GrantScan},
+    storage::{
+        grant_scan::{self, Accounts, GrantScan},
+        scan_pool,
+    },
 };
 use model::{Error, error_condition};
 use std::time::Duration;
@@ -18,7 +21,9 @@ impl Services {
             let mut running = self.node.grant_scan.lock().await;
             let task = running.get_or_insert_with(|| {
                 let services = self.clone();
-                tokio::spawn(async move { services.scan_and_suspend().await })
+                tokio::spawn(
+                    scan_pool::WORKERS.run(async move { services.scan_and_suspend().await }),
+                )
             });
             let result = task.await;
             *running = None;
