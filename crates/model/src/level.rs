@@ -142,3 +142,6 @@ pub const SITES: u32 = 13;
 
 /// The feature level from which a cluster can have several replica sets, and move partitions between them.
 pub const SETS: u32 = 13;
+
+/// The feature level of the first release whose gateways continue an S3 listing within a folder of deleted names.
+pub const SHORT_PAGES: u32 = 14;

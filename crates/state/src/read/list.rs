@@ -10,7 +10,7 @@ use model::{Error, ListQuery, ListedName, Listing, Version};
 use std::ops::Range;
 
 /// Maximum number of pairs that a page reads. It then ends early, and is empty if all of them were deleted names.
-const MAX_PAGE_STEPS: usize = 100_000;
+const MAX_PAGE_STEPS: usize = if cfg!(test) { 500 } else { 100_000 };
 
 /// The records to list, whose keys contain a name.
 pub(super) trait ListSource {
@@ -124,7 +124,9 @@ impl<R: ListSource> PageBuilder<'_, R> {
 
         let decision = self.source.decide(key, value, prefix.is_some())?;
         let Some(entry) = decision.entry else {
-            if steps > MAX_PAGE_STEPS {
+            // As a marker, the name of a folder would make the next page skip that folder.
+            let is_folder = prefix == Some(name.as_str());
+            if steps > MAX_PAGE_STEPS && !is_folder {
                 self.listing.next = match decision.rest {
                     RemainingRecords::Visit => Some((name, decision.version)),
                     RemainingRecords::Skip => Some((name, None)),

@@ -364,3 +364,28 @@ fn a_page_ends_early_in_a_long_run_of_deleted_names() {
         assert_eq!(second.next, None);
     }
 }
+
+#[test]
+fn a_page_that_ends_among_deleted_names_hides_no_folder() {
+    let (mut partition, container) = TestPartition::with_container(Versioning::Unlimited);
+    partition.put(&container, "folder/kept", 0);
+    let mut has_ended_early = false;
+    // Each further name moves the end of the first page, which so passes the deleted `folder/`.
+    let earlier_names = (0..260).map(|number| format!("deleted/{number}"));
+    for name in ["folder/".to_owned()].into_iter().chain(earlier_names) {
+        partition.put(&container, &name, 0);
+        partition.apply_ok(delete(&container, &name, None));
+        let mut query = ListQuery { delimiter: "/".into(), limit: 10, ..ListQuery::default() };
+        let mut page = read::list_objects(&partition.store, &container, &query).unwrap();
+        if let Some((marker, _)) = page.next {
+            has_ended_early = true;
+            query.marker = marker;
+            page = read::list_objects(&partition.store, &container, &query).unwrap();
+        }
+        assert_eq!(
+            Vec::from_iter(page.items.into_iter().map(item)),
+            [Item::Prefix("folder/".into())]
+        );
+    }
+    assert!(has_ended_early);
+}

@@ -1,7 +1,11 @@
 //! ListObjects and ListObjectsV2.
 
 use crate::s3::{
-    bucket_lookup::S3Bucket, call::S3Call, error::S3Result, listing::page::S3ListPage, response,
+    bucket_lookup::S3Bucket,
+    call::S3Call,
+    error::S3Result,
+    listing::page::{PageRequest, S3ListPage},
+    response,
 };
 use s3::{listing, xml::XmlWriter};
 
@@ -11,7 +15,7 @@ const ROOT: &str = "ListBucketResult";
 pub async fn list_v1(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let access = call.authorize(bucket, call.action(), None, None)?;
     let marker = call.query.get("marker").unwrap_or_default();
-    let page = S3ListPage::read(call, &access, bucket, (marker.to_owned(), None), false).await?;
+    let page = S3ListPage::read(call, &access, bucket, PageRequest::V1(marker.to_owned())).await?;
     let params = page.params;
     let mut xml = page.begin(ROOT, &params.v1_prefix());
     // Without a delimiter, clients continue after the last key.
@@ -25,11 +29,11 @@ pub async fn list_v1(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
 pub async fn list_v2(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let access = call.authorize(bucket, call.action(), None, None)?;
     let (token, after) = (call.query.get("continuation-token"), call.query.get("start-after"));
-    let marker = match token {
-        None | Some("") => after.unwrap_or_default().to_owned(),
-        Some(token) => listing::parse_token(token)?,
+    let request = match token {
+        None | Some("") => PageRequest::V2After(after.unwrap_or_default().to_owned()),
+        Some(token) => PageRequest::V2Continued(listing::parse_token(token)?),
     };
-    let page = S3ListPage::read(call, &access, bucket, (marker, None), false).await?;
+    let page = S3ListPage::read(call, &access, bucket, request).await?;
     let mut xml = page.begin(ROOT, &page.params.encode(page.params.prefix));
     xml.text("KeyCount", page.items.len()).optional("ContinuationToken", token);
     xml.optional("NextContinuationToken", page.next_marker().map(|(name, _)| listing::token(name)));

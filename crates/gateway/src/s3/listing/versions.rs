@@ -5,7 +5,7 @@ use crate::s3::{
     bucket_lookup::S3Bucket,
     call::S3Call,
     error::{Result, S3Result},
-    listing::page::S3ListPage,
+    listing::page::{PageRequest, S3ListPage},
     response,
 };
 use client::{ListedName, ObjectName, Version, VersionId, Which};
@@ -29,7 +29,8 @@ pub async fn list(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
         Which::Null => Some(access.resolve_null_marker(&bucket.container, key).await?),
         which => which.number(),
     };
-    let page = S3ListPage::read(call, &access, bucket, (key.to_owned(), after), true).await?;
+    let request = PageRequest::Versions((key.to_owned(), after));
+    let page = S3ListPage::read(call, &access, bucket, request).await?;
     let aliases = aliases_in(call, bucket, &page).await?;
     let params = page.params;
     let mut xml = page.begin("ListVersionsResult", &params.encode(params.prefix));
