@@ -66,13 +66,13 @@ pub async fn run(
         ready.print(output).context("cannot write to standard output")
     };
     let outcome = process.run(start, failure).await;
-    process
+    let closed = process
         .shutdown(async {
             volumes::join_heartbeats(heartbeats).await;
             server.close().await;
         })
         .await;
-    outcome
+    outcome.and(closed)
 }
 
 fn health(server: &ChunkServer) -> Health {

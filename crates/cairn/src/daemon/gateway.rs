@@ -126,9 +126,9 @@ pub async fn run(
         }
     };
     let outcome = process.run(start, failure).await;
-    process.shutdown(async {}).await;
+    let closed = process.shutdown(async {}).await;
     audit.close(Some(&client)).await;
-    outcome
+    outcome.and(closed)
 }
 
 /// Polls the metadata nodes for the cluster map; never returns.

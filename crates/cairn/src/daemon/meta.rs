@@ -90,7 +90,7 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
         error = wait_for_fatal_error(failures) => return Err(error),
     };
     node.resign().await;
-    process
+    let closed = process
         .shutdown(async {
             packing.shutdown().await;
             let _ = workers.await;
@@ -98,7 +98,7 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
         })
         .await;
     audit.close(None).await;
-    outcome
+    outcome.and(closed)
 }
 
 /// Runs the node's workers and the backups until stopped.

@@ -61,6 +61,7 @@ fn load_settings(
     common: &CommonArgs,
     log: &str,
 ) -> anyhow::Result<(SettingsFile, logging::FlushGuard)> {
+    stop::deadline::watch()?;
     // Install a handler in every daemon, so that SIGUSR1 (reload) does not kill one that has nothing to reload.
     drop(signal(SignalKind::user_defined1()).context("cannot install a signal handler")?);
     let file = SettingsFile::load(common.config.as_deref())?;

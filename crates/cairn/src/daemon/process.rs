@@ -2,7 +2,7 @@
 
 use super::{
     exporter,
-    stop::{CLOSE_TIMEOUT, ShutdownSignals, StopSignal},
+    stop::{CLOSE_TIMEOUT, ShutdownSignals, StopSignal, deadline},
 };
 use crate::config::{ClusterTls, MetricsDetail};
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -95,14 +95,10 @@ impl DaemonProcess {
         let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         transport::limit_connections(descriptors / 4 * 3);
         let signals = ShutdownSignals::new()?;
+        deadline::allow_shutdown(stop.drain);
         let stopped = Box::pin(stop.wait());
         let serving = tokio::spawn(transport::serve_tcp(listener, app, stopped, stop.drain));
         Ok(Self { signals, stop, serving: vec![serving] })
-    }
-
-    /// Takes over handlers that were installed earlier, with the signals that they have received.
-    pub fn with_signals(self, earlier: Option<ShutdownSignals>) -> Self {
-        Self { signals: earlier.unwrap_or(self.signals), ..self }
     }
 
     /// Adds listeners to wait for during shutdown.
@@ -135,8 +131,9 @@ impl DaemonProcess {
         Err(error)
     }
 
-    /// Drains the listeners, then runs `close`, each with a timeout. A second signal aborts the shutdown.
-    pub async fn shutdown(mut self, close: impl Future<Output = ()>) {
+    /// Drains the listeners, then runs `close`, each with a timeout. Fails if `close` times out, or if a second signal
+    /// aborts the shutdown.
+    pub async fn shutdown(mut self, close: impl Future<Output = ()>) -> anyhow::Result<()> {
         self.stop.trigger();
         let graceful_shutdown = async {
             for serving in self.serving {
@@ -144,13 +141,19 @@ impl DaemonProcess {
                     tracing::error!(%error, "a listener task failed");
                 }
             }
-            if tokio::time::timeout(CLOSE_TIMEOUT, close).await.is_err() {
-                tracing::warn!("shutdown timed out: the next start will run crash recovery");
+            tokio::time::timeout(CLOSE_TIMEOUT, close).await.is_ok()
+        };
+        let is_closed = tokio::select! {
+            is_closed = graceful_shutdown => is_closed,
+            signal = self.signals.next() => {
+                anyhow::bail!("a second signal, {signal}, aborted the shutdown: the next start will run crash recovery")
             }
         };
-        tokio::select! {
-            () = graceful_shutdown => tracing::info!("shutdown complete"),
-            signal = self.signals.next() => tracing::warn!(signal, "second signal: exiting immediately"),
-        }
+        anyhow::ensure!(
+            is_closed,
+            "the shutdown timed out: check the disks; the next start will run crash recovery"
+        );
+        tracing::info!("shutdown complete");
+        Ok(())
     }
 }

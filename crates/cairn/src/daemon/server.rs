@@ -15,7 +15,7 @@ use super::{
     reload::VolumeReloader,
     replacement,
     server_files::{apply_declarations, cluster_secret, has_node},
-    stop::{ShutdownSignals, StopSignal},
+    stop::StopSignal,
     volumes,
     welcome::ReadyReport,
 };
@@ -69,14 +69,9 @@ pub async fn run(
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let meta_dir = data.path().join("meta");
     let has_node = !has_peers || all_peers.contains(&address) || has_node(&data);
-    // The wait for the peers has no limit, and process 1 of a container ignores signals for which it has no handler.
-    let mut signals = has_peers.then(ShutdownSignals::new).transpose()?;
-    if let Some(signals) = &mut signals {
+    if has_peers {
         let keys = cluster_secret(&config, &data)?.keys();
-        tokio::select! {
-            joined = Box::pin(peers::join(&mut config, &address, &meta_dir, &keys)) => joined?,
-            _ = signals.next() => return Ok(()),
-        }
+        Box::pin(peers::join(&mut config, &address, &meta_dir, &keys)).await?;
     }
     Box::pin(lost_metadata::rejoin_if_lost(&mut config, data.path())).await?;
     let created = has_node && !meta_dir.exists();
@@ -145,7 +140,7 @@ pub async fn run(
     let (packer_client, worker_client) = (new_client()?, new_client()?);
     let packing = node.map(|node| PackerTask::start(node, packer_client, config.metadata.packer()));
     let stop = StopSignal::draining(config.shutdown_timeout);
-    let mut process = DaemonProcess::start(listener, app, stop.clone())?.with_signals(signals);
+    let mut process = DaemonProcess::start(listener, app, stop.clone())?;
     let stop_roles = StopSignal::new();
     let workers = node.map(|node| meta::spawn_workers(node, worker_client, &stop_roles));
     let directory =
@@ -284,7 +279,7 @@ pub async fn run(
     if !node.is_some_and(Node::is_single) {
         stop_roles.trigger();
     }
-    process
+    let closed = process
         .shutdown(async {
             stop_roles.trigger();
             OptionFuture::from(packing.map(PackerTask::shutdown)).await;
@@ -295,7 +290,7 @@ pub async fn run(
         })
         .await;
     audit.close(None).await;
-    outcome
+    outcome.and(closed)
 }
 
 /// Returns once the metadata node is ready.

@@ -1,5 +1,7 @@
 //! Signals and shutdown.
 
+pub mod deadline;
+
 use crate::failure::{Exit, InterruptedError};
 use anyhow::Context;
 use std::{future::Future, time::Duration};
