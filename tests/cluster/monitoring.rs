@@ -1,7 +1,51 @@
 //! Health checks, metrics and graceful shutdown, as monitoring systems and service managers use them.
 
-use crate::harness::{CHUNKED_BYTES, DaemonId, Scene, TestCluster, eventually, get};
-use std::time::{Duration, Instant};
+use crate::harness::{
+    CHUNKED_BYTES, DaemonId, Scene, TestCluster, eventually, get, program, server_arguments,
+};
+use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
+use std::{
+    fs::File,
+    io::Write,
+    path::Path,
+    time::{Duration, Instant},
+};
+
+#[test]
+fn sigterm_ends_a_daemon_whose_start_hangs() {
+    let scene = Scene::new();
+    for role in ["server", "meta", "chunk", "gateway"] {
+        let settings = scene.path(format!("{role}.toml"));
+        mkfifoat(CWD, &settings, Mode::RWXU).unwrap();
+        let arguments = [role, "--config", settings.to_str().unwrap()].map(String::from);
+        let mut daemon = scene.daemon(role, &arguments);
+        let _silent_writer =
+            eventually("the daemon reads its settings", Duration::from_secs(60), || {
+                open(&settings, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())
+                    .ok()
+            });
+        assert_eq!(daemon.stop().code(), Some(0), "{role}");
+    }
+}
+
+#[test]
+fn sigterm_ends_a_daemon_whose_threads_hang_with_a_failure() {
+    let scene = Scene::new();
+    let log = scene.path("log.pipe");
+    mkfifoat(CWD, &log, Mode::RWXU).unwrap();
+    let flags = OFlags::RDWR | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    let mut pipe = File::from(open(&log, flags, Mode::empty()).unwrap());
+    let mut shell = program(Path::new("sh"));
+    shell.args(["-c", r#"exec "$0" "$@" 2>log.pipe"#, env!("CARGO_BIN_EXE_cairn")]);
+    shell.env("CAIRN_SHUTDOWN_TIMEOUT", "1s").env("CAIRN_LOG", "info");
+    let arguments = server_arguments(&scene, &scene.path("data"));
+    let mut daemon = scene.daemon_with_command(shell, "server", &arguments);
+    daemon.ready();
+
+    // With a full pipe, every thread hangs at its next log line.
+    while pipe.write(b".").is_ok() {}
+    assert_eq!(daemon.stop().code(), Some(1));
+}
 
 #[test]
 fn daemons_serve_health_and_metrics_and_exit_on_sigterm() {

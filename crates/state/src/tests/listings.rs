@@ -376,11 +376,11 @@ fn a_page_that_ends_among_deleted_names_hides_no_folder() {
         partition.put(&container, &name, 0);
         partition.apply_ok(delete(&container, &name, None));
         let mut query = ListQuery { delimiter: "/".into(), limit: 10, ..ListQuery::default() };
-        let mut page = read::list_objects(&partition.store, &container, &query).unwrap();
+        let mut page = read::list_objects(&partition.memory, &container, &query).unwrap();
         if let Some((marker, _)) = page.next {
             has_ended_early = true;
             query.marker = marker;
-            page = read::list_objects(&partition.store, &container, &query).unwrap();
+            page = read::list_objects(&partition.memory, &container, &query).unwrap();
         }
         assert_eq!(
             Vec::from_iter(page.items.into_iter().map(item)),
