@@ -4,7 +4,7 @@ use super::Node;
 use crate::{
     Config, Error,
     consensus::{
-        partition::{Partition, ReplicaParts},
+        partition::{LEASE, Partition, ReplicaParts},
         raft::{
             LogStore, NetworkFactory, Raft, SNAPSHOT_DEADLINE, SnapshotDir, StateMachine, with_seed,
         },
@@ -22,9 +22,6 @@ use model::{NodeId, PartitionId, SetId};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::watch;
 use wal::Wal;
-
-/// How long after a leader's last message its followers reject other candidates.
-pub(crate) const LEASE: Duration = Duration::from_millis(1500);
 
 /// The silence that a follower must observe before openraft may start an election. It is more than one sample below
 /// openraft's shortest timeout, 2.9 s, so it delays no election on a node that keeps running.
@@ -144,6 +141,7 @@ fn consensus_config(id: PartitionId) -> Result<Arc<openraft::Config>, String> {
     let config = openraft::Config {
         // Elections are enabled once the node's peers have admitted it.
         enable_elect: false,
+        enable_leader_restore: Some(false),
         cluster_name: format!("partition-{id}"),
         heartbeat_interval: 300,
         // A silent leader is replaced after the sum of these two timeouts. A leader that is known to have stopped is
@@ -154,7 +152,7 @@ fn consensus_config(id: PartitionId) -> Result<Arc<openraft::Config>, String> {
         enable_pre_vote: Some(true),
         backoff: Some("100ms 300ms 300ms 300ms".to_owned()),
         max_payload_entries: 64,
-        // Followers get an entry after its own sync, not after those of all waiting entries.
+        // Followers get an entry at once, even if the replica then waits for the log.
         broadcast_submitted_on_append: Some(true),
         install_snapshot_timeout: SNAPSHOT_DEADLINE.as_millis() as u64,
         // The maintenance worker triggers snapshots and log purges. It decides by bytes, and keeps all entries not yet

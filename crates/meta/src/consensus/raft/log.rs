@@ -12,7 +12,8 @@ use openraft::{
     EntryPayload, LogState, RaftLogReader,
     storage::{IOFlushed, RaftLogStorage},
 };
-use std::{fmt::Debug, io, ops::Bound, ops::RangeBounds, sync::Arc};
+use std::{collections::VecDeque, fmt::Debug, io, ops::Bound, ops::RangeBounds, sync::Arc};
+use tokio::sync::watch;
 use wal::Wal;
 
 /// The register of the shared log that holds a partition's vote.
@@ -31,6 +32,21 @@ pub struct LogStore {
     incarnation: u64,
     fence: Arc<StorageFence>,
     hooks: TestHooks,
+    unsynced: watch::Sender<UnsyncedAppends>,
+}
+
+/// The appends that readers of the log see already, but that a crash would lose.
+#[derive(Default)]
+struct UnsyncedAppends {
+    /// The first index of each. They ascend, because a truncation waits for all earlier appends.
+    first_indexes: VecDeque<u64>,
+    has_failed: bool,
+}
+
+impl UnsyncedAppends {
+    fn include(&self, index: u64) -> bool {
+        self.first_indexes.front().is_some_and(|first| *first <= index)
+    }
 }
 
 impl LogStore {
@@ -43,6 +59,7 @@ impl LogStore {
             incarnation: 0,
             fence: Arc::default(),
             hooks: TestHooks::default(),
+            unsynced: watch::Sender::default(),
         }
     }
 
@@ -115,6 +132,15 @@ impl LogStore {
         Ok(entries.first().is_some_and(|entry| entry.log_id == id))
     }
 
+    /// Waits until an entry of the log is on this node's disk. The other replicas can commit it before that.
+    pub async fn wait_until_synced(&self, index: u64) -> Result<(), io::Error> {
+        let mut unsynced = self.unsynced.subscribe();
+        match unsynced.wait_for(|appends| appends.has_failed || !appends.include(index)).await {
+            Ok(appends) if !appends.has_failed => Ok(()),
+            _ => Err(io::Error::other(format!("the log failed before it synced entry {index}"))),
+        }
+    }
+
     /// Removes the entries from an index on.
     pub async fn truncate_from(&self, index: u64) -> Result<(), io::Error> {
         self.wal.truncate(self.group, index).await.map_err(io::Error::other)?;
@@ -179,14 +205,6 @@ fn encode(value: &impl serde::Serialize) -> Result<Bytes, io::Error> {
     super::encode(value).map_err(io::Error::other)
 }
 
-/// The vote with which a replica of `node` restarts: a former leader gives up its leadership.
-///
-/// Openraft would start an election at once, before the peers have admitted the node. The change affects no other node.
-fn without_leadership(vote: Vote, node: u64) -> Vote {
-    let was_leader = vote.leader_id.node_id == node;
-    Vote { committed: vote.committed && !was_leader, ..vote }
-}
-
 impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + Send>(
         &mut self,
@@ -196,7 +214,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        Ok(self.vote()?.map(|vote| without_leadership(vote, self.node)))
+        self.vote()
     }
 
     async fn limited_get_log_entries(
@@ -253,6 +271,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         }
     }
 
+    /// Returns before the sync. Until it returns, the replica sends no heartbeat or entry, and confirms no read.
     async fn append<I>(
         &mut self,
         entries: I,
@@ -266,14 +285,22 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .into_iter()
             .map(|entry| Ok(wal::LogEntry { index: entry.log_id.index, payload: encode(&entry)? }))
             .collect::<Result<Vec<_>, io::Error>>()?;
+        let first = entries.first().map(|entry| entry.index);
         let last = entries.last().map(|entry| entry.index);
-        // Openraft may apply an entry as soon as this returns, and the state store must never be ahead of the synced log.
-        self.wal.append_synced(self.group, entries).await.map_err(io::Error::other)?;
-        if let Some(last) = last {
-            self.report(LogEvent::Synced(last));
-        }
-        callback.io_completed(Ok(()));
-        Ok(())
+        self.unsynced.send_modify(|appends| appends.first_indexes.extend(first));
+        let (unsynced, on_log) = (self.unsynced.clone(), self.hooks.on_log.clone());
+        let partition = PartitionId(self.group);
+        let on_sync = move |result: Result<(), wal::Error>| {
+            if let (Ok(()), Some(on_log), Some(last)) = (&result, on_log, last) {
+                on_log(partition, LogEvent::Synced(last));
+            }
+            unsynced.send_modify(|appends| {
+                appends.has_failed |= result.is_err();
+                appends.first_indexes.retain(|index| Some(*index) != first);
+            });
+            callback.io_completed(result.map_err(io::Error::other));
+        };
+        self.wal.append(self.group, entries, Box::new(on_sync)).await.map_err(io::Error::other)
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
@@ -302,12 +329,5 @@ mod tests {
             panic!("the entry has no commands")
         };
         assert!(batch.0.iter().all(|command| bytes.as_ptr_range().contains(&command.0.as_ptr())));
-    }
-
-    #[test]
-    fn a_former_leader_restarts_as_a_follower_and_keeps_its_vote() {
-        let leader_vote = Vote::new_committed(7, 3);
-        assert_eq!(without_leadership(leader_vote, 3), Vote::new(7, 3));
-        assert_eq!(without_leadership(leader_vote, 4), leader_vote);
     }
 }

@@ -418,6 +418,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let log_id = entry.log_id;
+            // After a crash, a store that is ahead of its log could not be told from a log that has lost entries.
+            self.log.wait_until_synced(log_id.index).await?;
             let started = log_id.index.is_multiple_of(TIMED_ENTRIES).then(Instant::now);
             let replies = self.apply_entry(entry).inspect_err(|error| {
                 tracing::error!(partition = %self.partition, %log_id, %error, "cannot apply a log entry");
