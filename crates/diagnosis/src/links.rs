@@ -1,4 +1,4 @@
-//! Faulty links between hosts, from the reports of their daemons.
+//! Faulty links and slow hosts, from the reports of their daemons.
 
 use crate::{Kind, Problem, Warning, stop::strip_port};
 use model::{ClusterMap, Liveness, NodeId};
@@ -76,6 +76,20 @@ pub fn link_warnings(
         }
     }
     warnings
+}
+
+impl Warning {
+    /// The warning about a metadata node that reports slow syncs, if it is a member.
+    #[doc(hidden)]
+    pub fn of_slow_syncs(
+        map: &ClusterMap,
+        node: NodeId,
+        millis: u32,
+        peer_millis: u32,
+    ) -> Option<Self> {
+        let host = host_name(map, &map.node(node)?.address);
+        Some(Self::SyncsSlow { host, millis, peer_millis })
+    }
 }
 
 /// Reads all volumes once for each server.

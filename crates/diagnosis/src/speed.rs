@@ -22,8 +22,12 @@ const SECOND: u64 = 1_000_000;
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum SpeedCause {
+    /// A metadata node does not respond.
+    SilentNode { host: String },
     /// A probe of a host takes `millis`. With `None`, a link of the host is broken.
     SlowLink { host: String, millis: Option<u32> },
+    /// A metadata node syncs its log much more slowly than its peers.
+    SlowSyncs { host: String, millis: u32, peer_millis: u32 },
     /// A volume's reads and syncs take much longer than the median of the other volumes of its class.
     SlowDisk { volume: VolumeName, latency_micros: u64, median_micros: u64 },
     /// A worker competes with requests for disks and the network.
@@ -32,10 +36,12 @@ pub enum SpeedCause {
     RateLimit { user: String, key: String, rejected: u64, waited_micros: u64 },
     /// A caller has `percent` of the store's time or bytes, and other callers wait.
     GreedyCaller { user: String, key: String, percent: u64 },
-    /// The store waits for a client to send or receive.
-    SlowClient { address: String, bytes_per_second: u64 },
-    /// The mean request waits this long for metadata, and no other cause explains that.
+    /// The daemons of these hosts need more processor time than they get.
+    ExhaustedProcessors { hosts: Vec<String> },
+    /// The mean request waits this long for metadata.
     SlowMetadata { mean_micros: u64 },
+    /// The store waits for a client to send or receive. This comes last, because it delays no other client.
+    SlowClient { address: String, bytes_per_second: u64 },
 }
 
 pub(crate) fn is_idle(activity: &Activity) -> bool {
@@ -46,23 +52,25 @@ pub(crate) fn is_idle(activity: &Activity) -> bool {
 pub(crate) fn find_causes(
     activity: &Activity,
     survey: Option<&Survey>,
-    links: &[Warning],
+    warnings: &[Warning],
+    busy_daemons: &[&str],
 ) -> Vec<SpeedCause> {
     let total = &activity.tables.total;
     let callers = clients::across_accounts(&activity.tables.callers);
     let addresses = clients::across_accounts(&activity.tables.addresses);
     let mut causes = Vec::new();
-    causes.extend(links.iter().filter_map(cluster::slow_link).take(MAX_CAUSES_OF_A_KIND));
+    causes.extend(cluster::silent_nodes(activity, survey).into_iter().take(MAX_CAUSES_OF_A_KIND));
+    causes.extend(warnings.iter().filter_map(cluster::slow_link).take(MAX_CAUSES_OF_A_KIND));
+    causes.extend(warnings.iter().filter_map(cluster::slow_syncs).take(MAX_CAUSES_OF_A_KIND));
     if let Some(survey) = survey {
         causes.extend(cluster::slow_disks(total, survey).into_iter().take(MAX_CAUSES_OF_A_KIND));
         causes.extend(cluster::background_work(activity, survey));
     }
     causes.extend(callers.iter().filter_map(clients::rate_limit).take(MAX_CAUSES_OF_A_KIND));
     causes.extend(callers.iter().find_map(|caller| clients::greedy_caller(caller, activity)));
+    causes.extend(cluster::exhausted_processors(total, survey, busy_daemons));
+    causes.extend(cluster::slow_metadata(total));
     causes.extend(addresses.iter().filter_map(clients::slow_client).take(MAX_CAUSES_OF_A_KIND));
-    if causes.is_empty() {
-        causes.extend(cluster::slow_metadata(total));
-    }
     causes
 }
 

@@ -152,6 +152,16 @@ pub enum Warning {
         /// The milliseconds that 16 KiB take to the host and back.
         millis: u32,
     },
+    /// A metadata node syncs its log many times more slowly than most of its peers.
+    #[non_exhaustive]
+    SyncsSlow {
+        /// The node's host, or its address.
+        host: String,
+        /// The milliseconds of a typical sync.
+        millis: u32,
+        /// The same on the peers.
+        peer_millis: u32,
+    },
     /// Volumes are not checked, so that their disks can sleep. Health assumes that they still work.
     #[non_exhaustive]
     DisksAsleep {
@@ -337,6 +347,7 @@ impl Warning {
             Self::GatewayWorkerFailing { .. } => "worker_failing",
             Self::LinkBroken { .. } => "link_broken",
             Self::HostSlow { .. } => "host_slow",
+            Self::SyncsSlow { .. } => "syncs_slow",
             Self::DisksAsleep { .. } => "disks_asleep",
             Self::VaultFailing { .. } => "vault_failing",
             Self::VaultTokenExpiring { .. } => "vault_token_expiring",

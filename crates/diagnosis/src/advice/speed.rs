@@ -25,10 +25,24 @@ pub struct SpeedReport {
 }
 
 impl SpeedReport {
-    /// Judges recent requests. `links` are the [warnings about links](crate::link_warnings).
-    pub fn new(activity: &Activity, survey: Option<&Survey>, links: &[Warning]) -> Self {
+    /// Judges recent requests. `warnings` are those about links and slow hosts.
+    pub fn new(activity: &Activity, survey: Option<&Survey>, warnings: &[Warning]) -> Self {
+        Self::with_busy_daemons(activity, survey, warnings, &[])
+    }
+
+    /// Like [`Self::new`], with the addresses or names of the daemons whose processors are exhausted.
+    pub fn with_busy_daemons(
+        activity: &Activity,
+        survey: Option<&Survey>,
+        warnings: &[Warning],
+        busy_daemons: &[&str],
+    ) -> Self {
         let is_idle = is_idle(activity);
-        let causes = if is_idle { Vec::new() } else { find_causes(activity, survey, links) };
+        let causes = if is_idle {
+            Vec::new()
+        } else {
+            find_causes(activity, survey, warnings, busy_daemons)
+        };
         let advice = speed_advice(activity, survey, &causes);
         Self { is_idle, causes, advice }
     }
@@ -66,6 +80,12 @@ fn speed_advice(activity: &Activity, survey: Option<&Survey>, causes: &[SpeedCau
 
 fn headline(cause: &SpeedCause) -> String {
     match cause {
+        SpeedCause::SilentNode { host } => format!("The metadata node of {host} does not respond."),
+        SpeedCause::SlowSyncs { host, .. } => format!("The metadata disk of {host} is slow."),
+        SpeedCause::ExhaustedProcessors { hosts } => match &hosts[..] {
+            [host] => format!("The processors of {host} are exhausted."),
+            _ => format!("The processors of {} hosts are exhausted.", hosts.len()),
+        },
         SpeedCause::SlowLink { host, millis: Some(_) } => {
             format!("The network link of {host} is slow.")
         }
@@ -111,6 +131,19 @@ fn busiest_caller(tables: &Tables) -> Option<String> {
 
 fn cause_note(cause: &SpeedCause) -> Note {
     match cause {
+        SpeedCause::SilentNode { host } => note(
+            "host",
+            format!("{host} does not respond, and requests may wait for it"),
+            "run `cairn cluster status`, and start or restart that node".to_owned(),
+        ),
+        &SpeedCause::SlowSyncs { ref host, millis, peer_millis } => {
+            Warning::SyncsSlow { host: host.clone(), millis, peer_millis }.note()
+        }
+        SpeedCause::ExhaustedProcessors { hosts } => note(
+            "processors",
+            format!("Cairn needs more processor time than it gets on {}", hosts.join(", ")),
+            "raise its CPU limit, stop other programs there, add processors, or send fewer requests".to_owned(),
+        ),
         SpeedCause::SlowLink { host, millis: Some(millis) } => note(
             "network",
             format!("16 KiB take {millis} ms to {host} and back"),

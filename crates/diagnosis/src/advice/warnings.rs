@@ -131,6 +131,11 @@ impl Warning {
                 format!("{host} is slow: 16 KiB to it and back take {millis} ms, and large uploads wait for it"),
                 format!("check the speed and the load of {host}'s network link"),
             ),
+            Self::SyncsSlow { host, millis, peer_millis } => note(
+                "metadata",
+                format!("{host} is slow: a sync of its metadata takes {millis} ms, and {peer_millis} ms on the other nodes"),
+                format!("check the disk of {host}'s metadata directory, and what else writes to it"),
+            ),
             Self::VaultFailing { vault, gateway, reason } => note(
                 "vault",
                 format!("gateway {gateway}: Vault {vault} {reason}"),

@@ -1,12 +1,44 @@
 //! The causes of slowness that lie within the cluster.
 
 use super::{MIB, MILLISECOND, SECOND, SpeedCause, cost_micros, percent};
-use crate::{Survey, Warning};
+use crate::{Survey, Warning, links::host_name};
 use model::{
     Liveness, Worker,
     activity::{Activity, Counts},
 };
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+fn host_of(survey: Option<&Survey>, address: &str) -> String {
+    survey.map_or_else(|| address.to_owned(), |survey| host_name(&survey.map, address))
+}
+
+/// Only operators learn the names of hosts.
+pub(super) fn silent_nodes(activity: &Activity, survey: Option<&Survey>) -> Vec<SpeedCause> {
+    if !activity.account.is_empty() {
+        return Vec::new();
+    }
+    let hosts = activity.missing_nodes.iter().map(|address| host_of(survey, address));
+    hosts.map(|host| SpeedCause::SilentNode { host }).collect()
+}
+
+pub(super) fn slow_syncs(warning: &Warning) -> Option<SpeedCause> {
+    let Warning::SyncsSlow { host, millis, peer_millis } = warning.clone() else { return None };
+    Some(SpeedCause::SlowSyncs { host, millis, peer_millis })
+}
+
+pub(super) fn exhausted_processors(
+    total: &Counts,
+    survey: Option<&Survey>,
+    busy_daemons: &[&str],
+) -> Option<SpeedCause> {
+    let hosts = BTreeSet::from_iter(busy_daemons.iter().map(|daemon| host_of(survey, daemon)));
+    let requests_wait = cost_micros(total) >= 50 * MILLISECOND;
+    (requests_wait && !hosts.is_empty())
+        .then(|| SpeedCause::ExhaustedProcessors { hosts: Vec::from_iter(hosts) })
+}
 
 pub(super) fn slow_link(warning: &Warning) -> Option<SpeedCause> {
     match warning {
@@ -23,7 +55,10 @@ pub(super) fn slow_link(warning: &Warning) -> Option<SpeedCause> {
 /// The slowest disk comes first.
 pub(super) fn slow_disks(total: &Counts, survey: &Survey) -> Vec<SpeedCause> {
     let waited = total.waits.data_micros;
-    let requests_wait_for_data = waited >= SECOND && percent(waited, total.waits.store()) >= 30;
+    // Long waits for metadata must not hide a disk.
+    let is_noticeable = percent(waited, total.waits.store()) >= 30
+        || waited / total.requests.max(1) >= 100 * MILLISECOND;
+    let requests_wait_for_data = waited >= SECOND && is_noticeable;
     if !requests_wait_for_data {
         return Vec::new();
     }
@@ -75,6 +110,5 @@ pub(super) fn slow_metadata(total: &Counts) -> Option<SpeedCause> {
     let waited = total.waits.metadata_micros;
     let mean_micros = waited / total.requests.max(1);
     let is_slow = total.requests >= 5 && mean_micros >= 500 * MILLISECOND;
-    let is_most_of_the_time = percent(waited, total.waits.store()) >= 70;
-    (is_slow && is_most_of_the_time).then_some(SpeedCause::SlowMetadata { mean_micros })
+    is_slow.then_some(SpeedCause::SlowMetadata { mean_micros })
 }

@@ -128,12 +128,42 @@ fn a_slow_client_is_named_before_its_request_ends() {
 }
 
 #[test]
-fn slow_metadata_is_named_only_without_another_cause() {
+fn no_cause_hides_slow_metadata() {
     let mut counts = uploads(10, 10);
     counts.waits.metadata_micros = 6_000_000;
     assert_eq!(causes(&[counts]), [SpeedCause::SlowMetadata { mean_micros: 600_000 }]);
     counts.limited = 5;
-    assert!(matches!(causes(&[counts])[..], [SpeedCause::RateLimit { .. }]));
+    let mut phone = uploads(1, 1);
+    phone.waits.client_micros = 9_000_000;
+    assert!(matches!(
+        causes(&[counts, phone])[..],
+        [
+            SpeedCause::RateLimit { .. },
+            SpeedCause::SlowMetadata { .. },
+            SpeedCause::SlowClient { .. }
+        ]
+    ));
+}
+
+#[test]
+fn exhausted_processors_are_named_if_requests_wait() {
+    let verdict = |millis| {
+        let activity = activity(&[uploads(20, millis)]);
+        SpeedReport::with_busy_daemons(&activity, None, &[], &["web", "web"]).advice.verdict
+    };
+    assert!(verdict(300).starts_with("The processors of web are exhausted."));
+    assert!(verdict(3).starts_with("No cause"));
+}
+
+#[test]
+fn a_silent_node_and_slow_syncs_are_named() {
+    let mut activity = activity(&[uploads(20, 300)]);
+    activity.missing_nodes.push("10.0.1.1:6000".to_owned());
+    let slow = Warning::SyncsSlow { host: "host3".to_owned(), millis: 500, peer_millis: 2 };
+    let causes = SpeedReport::new(&activity, None, &[slow]).causes;
+    assert!(matches!(causes[..], [SpeedCause::SilentNode { .. }, SpeedCause::SlowSyncs { .. }]));
+    activity.account = "acme".to_owned();
+    assert_eq!(SpeedReport::new(&activity, None, &[]).causes, []);
 }
 
 #[test]

@@ -33,7 +33,7 @@ struct StatusOutput {
     problem_lines: Vec<String>,
     /// The kind of each problem, for programs.
     problem_kinds: Vec<&'static str>,
-    /// The hosts that are slow to reach, a sentence each.
+    /// The hosts with a slow link or a slow metadata disk, a sentence each.
     slow_hosts: Vec<String>,
     epoch: u64,
     /// The feature levels; null while a metadata node does not respond or is older than the others.
@@ -315,7 +315,7 @@ impl StatusOutput {
             self.cluster,
             match (self.healthy, self.slow_hosts.is_empty()) {
                 (true, true) => "healthy",
-                (true, false) => "working, but slow: see the network below",
+                (true, false) => "working, but slow: see the slow hosts below",
                 (false, _) => "DEGRADED: see the problems below",
             },
             self.default_policy,
@@ -349,7 +349,7 @@ impl StatusOutput {
             text.push_str(&format!("problem     {problem}\n"));
         }
         for host in &self.slow_hosts {
-            text.push_str(&format!("network     {host}\n"));
+            text.push_str(&format!("slow        {host}\n"));
         }
         text.push('\n');
         let mut table = Table::new(&["METADATA NODE", "ADDRESS", "VERSION", ">PARTITIONS LED"]);
