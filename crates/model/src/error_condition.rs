@@ -45,6 +45,8 @@ const LEADER_OF: &str = "the leader of partition ";
 
 const NOT_RESPONDED: &str = " has not responded for ";
 
+const OVERLOADED: &str = "the store is overloaded: send fewer requests, and see `cairn top`";
+
 const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
 
 /// The cause of a failed TLS handshake with a daemon whose key is not trusted.
@@ -91,6 +93,9 @@ pub enum ErrorCondition {
     UpgradeContinues,
     /// A daemon has another cluster secret. TLS and gRPC put their own words around the text, so the same limit applies.
     OtherPublicKey,
+    /// A call has waited until its deadline for nodes that work, but are too busy. A write may still be applied if the
+    /// error is *indeterminate*.
+    Overloaded,
 }
 
 impl Error {
@@ -115,6 +120,9 @@ impl Error {
             }
             (Unavailable, _) if message.starts_with(JOIN_CLOCK_SKEW) => {
                 Some(ErrorCondition::JoinClockSkew)
+            }
+            (Unavailable | Indeterminate, Subject::Request) if message.ends_with(OVERLOADED) => {
+                Some(ErrorCondition::Overloaded)
             }
             (Unavailable | Indeterminate, Subject::Request) => {
                 unresponsive_leader(message).or_else(|| wrapped_condition(message))
@@ -256,6 +264,13 @@ pub fn leader_unresponsive(kind: ErrorKind, partition: PartitionId, outage: Dura
     let seconds = outage.as_secs();
     let message =
         format!("{LEADER_OF}{partition}{NOT_RESPONDED}{seconds} s: see `cairn cluster status`");
+    Error::new(kind, Subject::Request, message)
+}
+
+/// Builds [`ErrorCondition::Overloaded`] from the error of a call that has timed out.
+pub fn overloaded(kind: ErrorKind, timeout: &str) -> Error {
+    let is_marked = timeout.ends_with(OVERLOADED);
+    let message = if is_marked { timeout.to_owned() } else { format!("{timeout}; {OVERLOADED}") };
     Error::new(kind, Subject::Request, message)
 }
 

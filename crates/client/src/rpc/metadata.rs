@@ -25,6 +25,7 @@ use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use map_cache::CachedMap;
 use model::{ClusterMap, ErrorKind, PartitionId, Slot, TraceId};
 use parking_lot::Mutex;
+use rejection::explain_timeout;
 use std::{
     any::Any,
     collections::{BTreeMap, BTreeSet},
@@ -400,6 +401,8 @@ impl MetadataRpc {
         };
         let (current_route, send) = (&current_route, &send);
         let is_abandoned = &AtomicBool::new(false);
+        let is_overloaded = &AtomicBool::new(false);
+        let timed_out = |error| explain_timeout(error, is_overloaded.load(Ordering::Relaxed));
         let try_server = |address: String| async move {
             let response = match effect {
                 CallEffect::Read => self.attempt(&address, deadline, send).await,
@@ -420,6 +423,10 @@ impl MetadataRpc {
             }
             let leader = match &response {
                 Ok(_) => Some(address),
+                Err(failure) if failure.is_overload() => {
+                    is_overloaded.store(true, Ordering::Relaxed);
+                    Some(address)
+                }
                 Err(failure) if failure.retryable => {
                     failure.leader.clone().filter(|leader| *leader != address)
                 }
@@ -431,7 +438,7 @@ impl MetadataRpc {
         let outcome = tokio::select! {
             biased;
             outcome = self.call_with_failover(deadline, servers, try_server) => outcome,
-            error = self.until_pointless(route.partition(&initial_map), effect) => return Err(error),
+            error = self.until_pointless(route.partition(&initial_map), effect) => return Err(timed_out(error)),
         };
         let CallFailure { last_error: mut failure, may_be_applied, explanation } = match outcome {
             Ok((_, response)) => return Ok(response),
@@ -442,7 +449,7 @@ impl MetadataRpc {
         if failure.retryable {
             let (map, partition) = current_route();
             add_cause(&mut failure.error.message, explanation, &map, partition);
-            return Err(self.gave_up_error(failure.error, may_be_applied));
+            return Err(timed_out(self.gave_up_error(failure.error, may_be_applied)));
         }
         let is_final = failure.is_partition_verdict() && !is_abandoned.load(Ordering::Relaxed);
         let error = Error::from(failure.error);

@@ -12,6 +12,10 @@ use s3::{
     xml::{XmlWriter, lossy},
 };
 
+/// The message of the only `SlowDown` after which a request may have been applied.
+const OVERLOADED: &str =
+    "Please reduce your request rate: the store is overloaded. A change may still be applied.";
+
 /// The precondition headers of writes and deletes.
 const CONDITIONS: [&str; 5] = [
     "If-Match",
@@ -71,13 +75,14 @@ impl S3Error {
         }
     }
 
+    /// Whether a limit has rejected the request before it changed anything.
+    pub fn is_throttled(&self) -> bool {
+        self.0.code == Code::SlowDown && self.0.message != OVERLOADED
+    }
+
     /// The outcome for the audit log.
     pub fn outcome(&self) -> Outcome {
-        if self.0.code == Code::SlowDown {
-            Outcome::Denied
-        } else {
-            outcome_of(self.0.code.status())
-        }
+        if self.is_throttled() { Outcome::Denied } else { outcome_of(self.0.code.status()) }
     }
 
     /// The XML body of the error response.
@@ -229,6 +234,9 @@ fn capacity_error(error: &Error) -> S3Error {
 /// Maps a server-side failure. Its message is only logged, because it contains addresses.
 fn server_error(error: &Error) -> S3Error {
     tracing::warn!(%error, "a request failed");
+    if error.condition() == Some(model::ErrorCondition::Overloaded) {
+        return S3Error(Code::SlowDown.because(OVERLOADED));
+    }
     S3Error(match error.kind() {
         ErrorKind::Indeterminate => Code::ServiceUnavailable
             .because("It is not known whether the request was applied. Check before you retry."),
@@ -242,6 +250,13 @@ fn server_error(error: &Error) -> S3Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn overload_is_a_slow_down_that_promises_no_outcome() {
+        let timeout = model::error_condition::overloaded(ErrorKind::Indeterminate, "no response");
+        let error = S3Error::from(Error::from(timeout));
+        assert_eq!((error.0.code, error.is_throttled()), (Code::SlowDown, false));
+    }
 
     #[test]
     fn full_store_is_not_reported_as_a_quota() {

@@ -34,6 +34,7 @@ fn examples(name: &str) -> Vec<(Error, ErrorCondition)> {
             ErrorCondition::LeaderUnresponsive(PartitionId(3)),
         ),
         (upgrade_continues(), ErrorCondition::UpgradeContinues),
+        (overloaded(ErrorKind::Indeterminate, "no response"), ErrorCondition::Overloaded),
     ];
     for refusal in ReplicaRefusal::ALL {
         examples.push((refusal.error(&container), ErrorCondition::Replica(refusal)));

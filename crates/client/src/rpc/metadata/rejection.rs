@@ -2,7 +2,11 @@
 
 use crate::Error;
 use model::{ErrorCondition, ErrorKind, Subject, error_condition};
+use std::time::Duration;
 use tonic::Status;
+
+/// With this lag, it is the load of this process that makes its calls time out.
+const OVERLOAD_LAG: Duration = Duration::from_secs(1);
 
 /// A failed attempt, and whether to retry it.
 pub(crate) struct AttemptError {
@@ -39,7 +43,12 @@ impl AttemptError {
 
     /// Whether the error shows that the partition is within reach.
     pub(super) fn is_from_leader(&self) -> bool {
-        !self.retryable || self.error.subject == Subject::Volume
+        !self.retryable || self.error.subject == Subject::Volume || self.is_overload()
+    }
+
+    /// Whether a leader that works has had no time for the call.
+    pub(super) fn is_overload(&self) -> bool {
+        self.error.condition() == Some(ErrorCondition::Overloaded)
     }
 
     /// Whether this is the partition's final verdict. Other errors imply nothing about earlier attempts.
@@ -71,6 +80,17 @@ impl AttemptError {
         let error = model::Error::new(kind, Subject::Request, error.to_string());
         let retryable = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
         Self { error, retryable, may_be_applied: false, leader: None, is_response: false }
+    }
+}
+
+/// Marks the error of a call that has timed out as an overload, if its leader or this process was too busy.
+pub(super) fn explain_timeout(error: Error, is_leader_overloaded: bool) -> Error {
+    let is_overloaded = is_leader_overloaded || transport::load::lag() >= OVERLOAD_LAG;
+    match error {
+        Error::Unavailable(cause) | Error::Indeterminate(cause) if is_overloaded => {
+            error_condition::overloaded(cause.kind, &cause.message).into()
+        }
+        error => error,
     }
 }
 

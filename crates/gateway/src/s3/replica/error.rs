@@ -31,10 +31,12 @@ impl From<replication::Error> for ReplicaError {
 }
 
 impl From<S3Error> for ReplicaError {
-    fn from(S3Error(error): S3Error) -> Self {
+    fn from(error: S3Error) -> Self {
+        let is_throttled = error.is_throttled();
+        let S3Error(error) = error;
         let kind = match error.code {
             Code::QuotaExceeded | Code::InsufficientCapacity => ErrorKind::Full,
-            Code::SlowDown => ErrorKind::Busy,
+            Code::SlowDown if is_throttled => ErrorKind::Busy,
             Code::BadDigest => ErrorKind::Corrupt,
             Code::RequestTimeout | Code::NoSuchBucket => ErrorKind::Unavailable,
             code if code.status().is_server_error() => ErrorKind::Unavailable,
