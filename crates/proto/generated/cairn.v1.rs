@@ -897,6 +897,9 @@ pub struct LinkReport {
     pub daemon: ::prost::alloc::string::String,
     #[prost(message, repeated, tag = "2")]
     pub links: ::prost::alloc::vec::Vec<link_report::Link>,
+    /// Whether the daemon needs more processor time than it gets.
+    #[prost(bool, tag = "3")]
+    pub processors_exhausted: bool,
 }
 /// Nested message and enum types in `LinkReport`.
 pub mod link_report {
@@ -4538,6 +4541,9 @@ pub struct HeartbeatRequest {
     /// The cluster generation of these volumes. A node of another generation ignores the heartbeat.
     #[prost(uint64, tag = "4")]
     pub era: u64,
+    /// The delay that the server's busy processors may add to its next heartbeat.
+    #[prost(uint32, tag = "5")]
+    pub lag_millis: u32,
 }
 /// Nested message and enum types in `HeartbeatRequest`.
 pub mod heartbeat_request {
@@ -4743,9 +4749,20 @@ pub struct NodeStatus {
     /// The volumes that are not checked, so that their disks can sleep.
     #[prost(uint32, repeated, tag = "17")]
     pub asleep: ::prost::alloc::vec::Vec<u32>,
+    /// Present while the node's log syncs many times more slowly than those of its peers.
+    #[prost(message, optional, tag = "18")]
+    pub slow_syncs: ::core::option::Option<node_status::SlowSyncs>,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct SlowSyncs {
+        /// The typical time of a sync on this node, and on its peers.
+        #[prost(uint32, tag = "1")]
+        pub millis: u32,
+        #[prost(uint32, tag = "2")]
+        pub peer_millis: u32,
+    }
     #[derive(Clone, PartialEq, ::prost::Message)]
     pub struct Replica {
         #[prost(uint32, tag = "1")]
@@ -5301,6 +5318,25 @@ pub struct Sender {
     /// directory partition adopt it as the cluster's time. Releases that do not correct it omit it.
     #[prost(fixed64, tag = "5")]
     pub time: u64,
+    /// Release 0.4 omits it.
+    #[prost(message, optional, tag = "6")]
+    pub load: ::core::option::Option<NodeLoad>,
+}
+/// How busy a metadata node's processors and log disk are.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NodeLoad {
+    /// The delay that busy processors may add to a message.
+    #[prost(uint32, tag = "1")]
+    pub lag_millis: u32,
+    /// The typical time of the last syncs of the log.
+    #[prost(uint32, tag = "2")]
+    pub sync_millis: u32,
+    /// The longest wait for the log's disk in the last half minute.
+    #[prost(uint32, tag = "3")]
+    pub peak_sync_millis: u32,
+    /// Whether the log syncs many times more slowly than those of the node's peers.
+    #[prost(bool, tag = "4")]
+    pub has_slow_syncs: bool,
 }
 /// A message of the consensus library, in its own encoding.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

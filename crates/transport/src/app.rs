@@ -88,6 +88,9 @@ pub struct PeerAddress(pub IpAddr);
 /// The header of a liveness check that the server returns, so that packets of full size travel both ways.
 pub(crate) const PADDING: header::HeaderName = header::HeaderName::from_static("x-cairn-padding");
 
+/// The header of a probe's response with the server's [lag](crate::load::lag), in milliseconds.
+pub(crate) const LAG: header::HeaderName = header::HeaderName::from_static("x-cairn-lag");
+
 const TLS_REQUIRED: &str = "this cluster requires TLS: pass `--cluster-tls used` to daemons and commands that use \
  the cluster secret, and add the public key line from `cairn secret status FILE` to credentials \
  files";
@@ -236,6 +239,7 @@ impl App {
                 let mut response = text(StatusCode::OK, "live\n");
                 if let Some(padding) = request.headers_mut().remove(PADDING) {
                     response.headers_mut().insert(PADDING, padding);
+                    response.headers_mut().insert(LAG, crate::load::lag_millis().into());
                 }
                 return response;
             }

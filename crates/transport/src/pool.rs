@@ -2,7 +2,7 @@
 
 use crate::{
     App, Bearer, BoxIo, Connect,
-    app::{self, HEADER_TIMEOUT, PADDING},
+    app::{self, HEADER_TIMEOUT, LAG, PADDING},
     local,
 };
 use boxed::boxed;
@@ -120,24 +120,22 @@ impl HttpPool {
         })
     }
 
-    /// Whether a server responds to a liveness check, which needs no disk. The status does not matter, since a proxy may
-    /// reject the large header of a full-size probe.
+    /// Sends a liveness check, which needs no disk. Returns the server's [lag](crate::load::lag) if it responds. The status
+    /// does not matter, since a proxy may reject the large header of a full-size probe.
     #[boxed]
-    pub async fn probe(&self, address: &str, size: ProbeSize) -> bool {
+    pub async fn probe(&self, address: &str, size: ProbeSize) -> Option<Duration> {
         let padding: &[u8] = match size {
             ProbeSize::Small => &[],
             ProbeSize::Full => &FULL_PADDING,
         };
-        let exchange = async {
-            let padding = HeaderValue::from_maybe_shared(Bytes::from_static(padding)).ok()?;
-            let request = Request::get("/health/live").header(PADDING, padding);
-            let request = request.body(app::full_body("")).ok()?;
-            let body = self.send(address, request).await.ok()?.into_body();
-            // The connection is reused only after its body was read.
-            drop(Limited::new(body, FULL_PADDING.len()).collect().await);
-            Some(())
-        };
-        exchange.await.is_some()
+        let padding = HeaderValue::from_maybe_shared(Bytes::from_static(padding)).ok()?;
+        let request = Request::get("/health/live").header(PADDING, padding);
+        let request = request.body(app::full_body("")).ok()?;
+        let (head, body) = self.send(address, request).await.ok()?.into_parts();
+        // The connection is reused only after its body was read.
+        drop(Limited::new(body, FULL_PADDING.len()).collect().await);
+        let millis = head.headers.get(LAG).and_then(|value| value.to_str().ok()?.parse().ok());
+        Some(crate::load::reported_lag(millis.unwrap_or(0)))
     }
 
     /// Sends a request without a body. An in-process server is called without a connection, and the response then has

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// The write buffer is freed if a rare large batch has grown it beyond this size.
@@ -25,6 +26,9 @@ const LOW_SPACE_SEGMENT_BYTES: u64 = 1 << 20;
 
 /// When a segment last had to be smaller than usual, for lack of space.
 pub(crate) type LastShortage = Arc<Mutex<Option<Instant>>>;
+
+/// The time of the fastest sync since the value was last taken.
+pub(crate) type FastestSync = Arc<Mutex<Option<Duration>>>;
 
 /// The segments, and the state that follows from their frames.
 pub(crate) struct SegmentStore {
@@ -49,6 +53,7 @@ pub(crate) struct SegmentStore {
     /// The sequence of the last frame that recovery found.
     pub recovered_sequence: u64,
     pub last_shortage: LastShortage,
+    pub fastest_sync: FastestSync,
     _lock: Box<dyn Send + Sync>,
 }
 
@@ -139,6 +144,7 @@ impl SegmentStore {
             compacting: None,
             recovered_sequence: recovery.sequence,
             last_shortage: LastShortage::default(),
+            fastest_sync: FastestSync::default(),
             _lock: lock,
         };
         storage.write(&moves, &[], true)?;
@@ -307,7 +313,11 @@ impl SegmentStore {
             .map_err(Error::io("write", path))?;
         let started = Instant::now();
         file.sync_data().map_err(Error::io("sync", path))?;
-        metrics::histogram!("cairn_wal_sync_seconds").record(started.elapsed().as_secs_f64());
+        let time = started.elapsed();
+        let mut fastest = self.fastest_sync.lock();
+        *fastest = Some(fastest.map_or(time, |earlier| earlier.min(time)));
+        drop(fastest);
+        metrics::histogram!("cairn_wal_sync_seconds").record(time.as_secs_f64());
         metrics::counter!("cairn_wal_bytes_total").increment(self.buffer.len() as u64);
         self.durable = self.sequence;
         self.offset += self.buffer.len() as u64;

@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::frame::MAX_PAYLOAD_BYTES;
 use crate::record::LogRecord;
 use crate::shared::{CompletionCallback, CompletionGuard, SharedLog, SyncUrgency, WriteRequest};
-use crate::storage::{LastShortage, SegmentStore};
+use crate::storage::{FastestSync, LastShortage, SegmentStore};
 use crate::view::{LogView, ReadItem};
 use crate::writer::LogWriter;
 use bytes::Bytes;
@@ -72,6 +72,7 @@ pub struct Wal {
     config: Arc<Config>,
     recovered_sequence: u64,
     last_shortage: LastShortage,
+    fastest_sync: FastestSync,
 }
 
 impl Wal {
@@ -91,13 +92,23 @@ impl Wal {
         let view = LogView::new(&storage.image, segments, config.cache_bytes);
         let (recovered_sequence, last_shortage) =
             (storage.recovered_sequence, storage.last_shortage.clone());
+        let fastest_sync = storage.fastest_sync.clone();
         let (files, synced) = (storage.files(), storage.synced());
         let shared = Arc::new(SharedLog::new(view, files, synced, config.queue_bytes));
         let (queue, requests) = mpsc::unbounded_channel();
         let writer = LogWriter::new(disk.clone(), shared.clone(), requests, config.queue_bytes);
         tokio::spawn(writer.run(storage));
         let (dir, config) = (Arc::new(dir), Arc::new(config));
-        Ok(Wal { shared, queue, disk, dir, config, recovered_sequence, last_shortage })
+        Ok(Wal {
+            shared,
+            queue,
+            disk,
+            dir,
+            config,
+            recovered_sequence,
+            last_shortage,
+            fastest_sync,
+        })
     }
 
     /// Appends entries that continue the group's log. A group that has neither entries nor a
@@ -239,6 +250,12 @@ impl Wal {
     /// while the disk hangs.
     pub fn current_operation(&self) -> Option<u64> {
         Some(self.shared.disk_operations.load(Relaxed)).filter(|work| work % 2 == 1)
+    }
+
+    /// The time of the fastest sync since the previous call, if one has finished. A slow disk delays every sync, and a
+    /// busy processor only some.
+    pub fn take_fastest_sync(&self) -> Option<Duration> {
+        self.fastest_sync.lock().take()
     }
 
     /// While set, each call waits a few milliseconds for others to share its sync.

@@ -109,6 +109,36 @@ fn follower_that_resumes_does_not_depose_its_leader() {
     });
 }
 
+/// The daemons stop and go as under a tight CPU quota, and then get no processor for longer than any timeout.
+#[test]
+fn starved_daemons_keep_their_leaders_and_volumes() {
+    let scene = Scene::new();
+    let mut cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
+    let failures = |cluster: &mut TestCluster| {
+        cluster.store.wait_until_healthy();
+        [0, 1, 2].map(DaemonId::Meta).map(|node| {
+            let changes = eventually("the node counts changes of leader", TIMEOUT, || {
+                let metrics = get(cluster.address(node), "/metrics").1;
+                let mut lines = metrics.lines().map(str::to_owned);
+                lines.find(|line| line.starts_with("cairn_leader_changes_total"))
+            });
+            (changes, cluster.daemon(node).log().matches("is marked down").count())
+        })
+    };
+    let before = failures(&mut cluster);
+    for millis in [900, 900, 900, 900, 6000] {
+        for id in cluster.daemon_ids() {
+            cluster.daemon(id).signal(Signal::STOP);
+        }
+        std::thread::sleep(Duration::from_millis(millis));
+        for id in cluster.daemon_ids() {
+            cluster.daemon(id).signal(Signal::CONT);
+            assert_eq!(get(cluster.address(id), "/health/live").0, 200);
+        }
+    }
+    assert_eq!(failures(&mut cluster), before);
+}
+
 #[test]
 fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
     let scene = Scene::new();

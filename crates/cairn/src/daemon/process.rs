@@ -90,6 +90,7 @@ impl DaemonProcess {
     /// Starts serving `app`.
     pub fn start(listener: TcpListener, app: App, stop: StopSignal) -> anyhow::Result<Self> {
         raise_descriptor_limit();
+        transport::load::watch();
         // Connections may use three quarters of the descriptors. The rest is for files, and for connections to other
         // daemons.
         let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);

@@ -22,8 +22,8 @@ const CONFIRMATION_DELAY: Duration = INTERVAL.saturating_add(PROBE_LEAD.saturati
 const MAX_ROUTINE_PROBES: usize = 2;
 
 impl Cluster {
-    /// Probes the other servers in turn, and reports faulty links to every metadata node. `daemon` is this process's
-    /// address in the cluster map, or the name of a gateway.
+    /// Probes the other servers in turn, and reports faulty links and exhausted processors to every metadata node.
+    /// `daemon` is this process's address in the cluster map, or the name of a gateway.
     #[doc(hidden)]
     #[boxed]
     pub async fn watch_links(&self, daemon: &str) -> Infallible {
@@ -36,10 +36,14 @@ impl Cluster {
                 turn = self.probe_in_turn(&map, daemon, turn);
             }
             sleep(PROBE_LEAD).await;
-            let report = v1::LinkReport { daemon: daemon.to_owned(), links: links.faults() };
-            let is_faulty = !report.links.is_empty();
+            let report = v1::LinkReport {
+                daemon: daemon.to_owned(),
+                links: links.faults(),
+                processors_exhausted: transport::load::are_processors_exhausted(),
+            };
+            let has_news = !report.links.is_empty() || report.processors_exhausted;
             let send = async {
-                if is_faulty || has_reported {
+                if has_news || has_reported {
                     let send = |channel| {
                         let report = report.clone();
                         async move { UpkeepClient::new(channel).report_links(report).await }
@@ -50,7 +54,7 @@ impl Cluster {
             let rest = INTERVAL - PROBE_LEAD;
             let _ =
                 tokio::join!(timeout(rest, send), timeout(rest, self.metadata.map()), sleep(rest));
-            has_reported = is_faulty;
+            has_reported = has_news;
         }
     }
 
@@ -113,7 +117,7 @@ impl Cluster {
 
     /// The warnings that follow from these statuses. A server that has just started may still be reported as refusing
     /// connections, so such a warning must be found twice.
-    async fn confirm_link_warnings(
+    pub(super) async fn confirm_link_warnings(
         &self,
         map: &ClusterMap,
         statuses: &[v1::NodeStatus],
@@ -131,7 +135,11 @@ impl Cluster {
     }
 
     /// The statuses of the nodes that respond.
-    async fn reported_links(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<v1::NodeStatus> {
+    pub(super) async fn reported_links(
+        &self,
+        map: &ClusterMap,
+        nodes: &[NodeId],
+    ) -> Vec<v1::NodeStatus> {
         let request = v1::GetStatusRequest::default();
         let nodes = nodes.iter().filter_map(|id| map.node(*id));
         let statuses = join_all(nodes.map(|node| self.request_node_status(node, request))).await;
@@ -162,7 +170,7 @@ impl Cluster {
     }
 }
 
-/// The warnings about links that follow from the statuses of the nodes that responded.
+/// The warnings about links and slow hosts that follow from the statuses of the nodes that responded.
 fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
     let probed = statuses.iter().flat_map(|status| &status.probed_links);
@@ -177,5 +185,10 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
         }
     }
     let responding: Vec<_> = statuses.iter().map(|status| NodeId(status.id)).collect();
-    diagnosis::link_warnings(map, &responding, &links)
+    let mut warnings = diagnosis::link_warnings(map, &responding, &links);
+    warnings.extend(statuses.iter().filter_map(|status| {
+        let syncs = status.slow_syncs?;
+        Warning::of_slow_syncs(map, NodeId(status.id), syncs.millis, syncs.peer_millis)
+    }));
+    warnings
 }

@@ -17,7 +17,11 @@ impl Cluster {
         }
         let Ok(survey) = self.survey().await else { return from_requests };
         let responding: Vec<_> = survey.nodes.iter().map(|node| node.id).collect();
-        let links = self.link_warnings(&survey.map, &responding).await;
-        SpeedReport::new(activity, Some(&survey), &links)
+        let statuses = self.reported_links(&survey.map, &responding).await;
+        let warnings = self.confirm_link_warnings(&survey.map, &statuses).await;
+        let reports = statuses.iter().flat_map(|status| &status.links);
+        let busy = reports.filter(|report| report.processors_exhausted);
+        let busy_daemons = Vec::from_iter(busy.map(|report| report.daemon.as_str()));
+        SpeedReport::with_busy_daemons(activity, Some(&survey), &warnings, &busy_daemons)
     }
 }

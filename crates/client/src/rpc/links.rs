@@ -10,10 +10,14 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use tokio::time::{Instant, timeout};
-use transport::{HttpPool, ProbeSize};
+use tokio::time::Instant;
+use transport::{HttpPool, ProbeSize, load};
 
+/// The lag of busy processors at both ends is added to this.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The most that a server's lag adds to a probe's timeout, since a busy server can die too.
+const MAX_SERVER_LAG: Duration = Duration::from_secs(2);
 
 /// The shortest interval between two probes of a server.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(900);
@@ -22,7 +26,7 @@ const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(900);
 const FAULT_LIFETIME: Duration = Duration::from_secs(10);
 
 /// A link is slow if this many probes in a row took longer than both `MIN_SLOW_ROUND_TRIP` and `SLOW_FACTOR` times
-/// those of the fastest link.
+/// those of the fastest link, and longer than the lag of both ends explains.
 const SAMPLES: usize = 3;
 const MIN_SLOW_ROUND_TRIP: Duration = Duration::from_millis(15);
 const SLOW_FACTOR: u32 = 5;
@@ -69,6 +73,8 @@ struct Link {
     failures: u32,
     /// When the first of them started.
     failing_since: Option<Instant>,
+    /// The lag of the server, as of its last response.
+    server_lag: Duration,
     /// Whether the link was slow at its last probe.
     is_slow: bool,
     probed_at: Option<Instant>,
@@ -145,16 +151,15 @@ impl LinkTracker {
     }
 
     async fn run_probe(self: Arc<Self>, address: String, started: Instant) {
-        let outcome = match self.exchange(&address, ProbeSize::Full).await {
+        let outcome = match self.exchange(&address, ProbeSize::Full, PROBE_TIMEOUT).await {
             Ok(round_trip) => Ok(self.repeat_if_newly_slow(&address, round_trip).await),
             Err(fault) => Err(fault),
         };
         self.record(&address, started, outcome);
         if outcome == Err(LinkFault::Silent) {
-            let small = timeout(PROBE_TIMEOUT / 4, self.exchange(&address, ProbeSize::Small)).await;
-            let fault = match small {
-                Ok(Ok(_)) => LinkFault::LosesLargePackets,
-                _ => LinkFault::Silent,
+            let fault = match self.exchange(&address, ProbeSize::Small, PROBE_TIMEOUT / 4).await {
+                Ok(_) => LinkFault::LosesLargePackets,
+                Err(_) => LinkFault::Silent,
             };
             self.update(&address, |link| link.fault = Some((fault, started)));
         }
@@ -165,6 +170,7 @@ impl LinkTracker {
     async fn repeat_if_newly_slow(&self, address: &str, first: Duration) -> Duration {
         let fastest = self.links.lock().values().filter_map(Link::best_round_trip).min();
         let Some(bound) = fastest.map(slow_bound) else { return first };
+        let bound = bound.max(load::lag() + self.server_lag(address));
         let started = Instant::now();
         let mut shortest = first;
         for _ in 0..MAX_REPEATS {
@@ -172,20 +178,40 @@ impl LinkTracker {
             if shortest <= bound || !has_time || self.is_slow(address) {
                 break;
             }
-            let Ok(round_trip) = self.exchange(address, ProbeSize::Full).await else { break };
+            let Ok(round_trip) = self.exchange(address, ProbeSize::Full, PROBE_TIMEOUT).await
+            else {
+                break;
+            };
             shortest = shortest.min(round_trip);
         }
         shortest
     }
 
     /// Returns the time until the response.
-    async fn exchange(&self, address: &str, size: ProbeSize) -> Result<Duration, LinkFault> {
+    async fn exchange(
+        &self,
+        address: &str,
+        size: ProbeSize,
+        limit: Duration,
+    ) -> Result<Duration, LinkFault> {
         let started = Instant::now();
-        match timeout(PROBE_TIMEOUT, self.pool.probe(address, size)).await {
-            Ok(true) => Ok(started.elapsed()),
-            Ok(false) => Err(LinkFault::Refused),
-            Err(_) => Err(LinkFault::Silent),
+        match load::timeout(limit + self.server_lag(address), self.pool.probe(address, size)).await
+        {
+            Some(Some(lag)) => {
+                self.update(address, |link| link.server_lag = lag);
+                Ok(started.elapsed())
+            }
+            // A later failure is the timeout of the connection.
+            Some(None) if started.elapsed() <= limit => Err(LinkFault::Refused),
+            Some(None) | None => Err(LinkFault::Silent),
         }
+    }
+
+    fn server_lag(&self, address: &str) -> Duration {
+        self.links
+            .lock()
+            .get(address)
+            .map_or(Duration::ZERO, |link| link.server_lag.min(MAX_SERVER_LAG))
     }
 
     fn record(&self, address: &str, started: Instant, outcome: Result<Duration, LinkFault>) {
@@ -213,7 +239,8 @@ impl LinkTracker {
                 link.round_trips.clear();
             }
         }
-        let bound = fastest_other.map(slow_bound);
+        let lag = load::lag() + link.server_lag;
+        let bound = fastest_other.map(|fastest| slow_bound(fastest).max(lag));
         link.is_slow = link.round_trips.len() == SAMPLES
             && bound.is_some_and(|bound| link.best_round_trip() > Some(bound));
     }
@@ -310,5 +337,25 @@ impl LinkTracker {
     /// Whether the link to a server is many times slower than the others.
     pub(crate) fn is_slow(&self, address: &str) -> bool {
         self.links.lock().get(address).is_some_and(Link::is_recently_slow)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use transport::{Secret, TcpConnector};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_link_is_slow_only_if_the_lag_of_its_server_does_not_explain_it() {
+        let keys = Secret::new([7; 32]).keys();
+        let tracker = LinkTracker::new(HttpPool::new(Arc::new(TcpConnector), &keys.daemon));
+        for (address, millis, lag) in [("fast", 1, 0), ("busy", 80, 200), ("slow", 80, 20)] {
+            let link = Link { server_lag: Duration::from_millis(lag), ..Link::default() };
+            tracker.links.lock().insert(address.to_owned(), link);
+            for _ in 0..SAMPLES {
+                tracker.record(address, Instant::now(), Ok(Duration::from_millis(millis)));
+            }
+        }
+        assert_eq!(Vec::from_iter(tracker.faults().into_iter().map(|link| link.address)), ["slow"]);
     }
 }

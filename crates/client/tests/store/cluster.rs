@@ -456,6 +456,7 @@ impl DirectoryApi for DirectoryStub {
             volumes,
             left_out: Vec::new(),
             era: 0,
+            lag_millis: 0,
         };
         let response = self.0.clone().heartbeat(request).await;
         let response = response.map_err(|status| proto::from_status(&status))?.into_inner();

@@ -19,7 +19,7 @@ use crate::{
     },
 };
 use kvstore::Store;
-use model::{Error, PartitionId, Recovery};
+use model::{Error, ErrorKind, PartitionId, Recovery, Subject, error_condition::overloaded};
 use openraft::{RaftMetrics, ServerState, async_runtime::WatchReceiver};
 use std::{
     future::Future,
@@ -36,6 +36,9 @@ use tokio::{
 
 /// Timeout for a command's quorum, and for a read-index round.
 pub const DEADLINE: Duration = Duration::from_secs(10);
+
+/// How long after a leader's last message its followers reject other candidates.
+pub const LEASE: Duration = Duration::from_millis(1500);
 
 /// After this long without a message from the leader, its followers start an election.
 const MAX_LEADER_SILENCE: Duration = Duration::from_secs(3);
@@ -169,7 +172,8 @@ impl Partition {
             peers,
             queue,
         ));
-        let confirming = tokio::spawn(reads::confirm_reads(replica.raft.clone(), requests));
+        let confirming =
+            tokio::spawn(reads::confirm_reads(replica.raft.clone(), admission.clone(), requests));
         let cursors = Mutex::default();
         let [last_leader_message, yields_until] = [Instant::now(); 2].map(parking_lot::Mutex::new);
         Self {
@@ -253,8 +257,40 @@ impl Partition {
     /// keeps its leader's name.
     pub fn has_leader(&self) -> bool {
         self.leader().is_some_and(|leader| {
-            self.is_on_node(leader) || self.leader_silence() < MAX_LEADER_SILENCE
+            self.is_on_node(leader)
+                || self.leader_silence() < MAX_LEADER_SILENCE + self.leader_delay()
         })
+    }
+
+    /// By how much the load of this node and of the leader may delay the leader's messages.
+    pub fn leader_delay(&self) -> Duration {
+        self.leader().map_or(Duration::ZERO, |leader| self.inner.admission.loads.delay_of(leader))
+    }
+
+    /// Whether this replica leads, and a quorum has responded to it within `time` plus the lag of the nodes.
+    pub fn has_quorum_within(&self, time: Duration) -> bool {
+        let time = time + transport::load::lag() + self.inner.admission.loads.lag_of_peers();
+        let metrics = self.metrics();
+        let is_recent =
+            metrics.last_quorum_acked.is_some_and(|at| openraft::Instant::elapsed(&*at) < time);
+        metrics.state == ServerState::Leader && (is_recent || self.voter_count() == 1)
+    }
+
+    /// The error for a request that has reached its [`DEADLINE`]: an overload if the replicas respond, else an outage.
+    fn timeout_error(&self, kind: ErrorKind) -> RequestError {
+        let is_overloaded = self.has_quorum_within(MAX_LEADER_SILENCE);
+        let cause = match is_overloaded {
+            true => "the request waited too long for disks or processors",
+            false => "a quorum of its replicas did not respond in time",
+        };
+        let mut message = format!("partition {}: {cause}", self.id());
+        if kind == ErrorKind::Indeterminate {
+            message += "; the change may or may not have been applied";
+        }
+        if is_overloaded {
+            return overloaded(kind, &message).into();
+        }
+        Error::new(kind, Subject::Request, message).into()
     }
 
     /// Switches Raft's timers on or off. Only a change is passed on, because each call wakes the replica.

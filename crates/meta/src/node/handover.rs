@@ -1,6 +1,9 @@
 //! Passing leadership to another node, which takes a round trip or two instead of an election timeout.
 
-use super::{Node, links::PROBE_TIMEOUT};
+use super::{
+    Node,
+    links::{FAULT_PENALTY, PROBE_TIMEOUT, Penalty},
+};
 use crate::consensus::partition::Partition;
 use futures::future::join_all;
 use model::level;
@@ -72,7 +75,7 @@ impl Node {
             }
         }
         // The reports would make a node with a higher penalty hand the partitions back.
-        candidates.retain(|id| self.link_penalty(*id) <= self.link_penalty(self.id.0));
+        candidates.retain(|id| self.penalty(*id).total() <= self.penalty(self.id.0).total());
         if candidates.is_empty() {
             return;
         }
@@ -114,6 +117,7 @@ impl Node {
     pub(crate) fn offers_to_lead(&self) -> bool {
         self.ready().is_ok()
             && !self.space.is_low()
+            && !self.has_slow_syncs(self.id.0)
             && !self.partitions.values().any(Partition::is_yielding)
     }
 
@@ -122,7 +126,8 @@ impl Node {
         tracing::info!(
             partition = %partition.id(),
             successor,
-            link_penalty = self.link_penalty(self.id.0),
+            link_penalty = self.link_penalty(self.id.0).total(),
+            has_slow_syncs = self.has_slow_syncs(self.id.0),
             is_yielding = partition.is_yielding(),
             "handing over the leadership of a partition"
         );
@@ -133,9 +138,12 @@ impl Node {
             let has_moved = |leader: Option<u64>| leader.is_some_and(|leader| leader != self.id.0);
             raft.metrics().wait_until(|metrics| has_moved(metrics.current_leader)).await.ok()
         };
-        if timeout(HANDOVER_TIMEOUT, handover).await.is_err()
-            && !self.admission.hang_detector().is_hung()
-        {
+        let limit = HANDOVER_TIMEOUT + transport::load::lag() + self.admission.loads.lag_of_peers();
+        let has_timed_out = timeout(limit, handover).await.is_err();
+        // This node learns of its successor only once it has synced its vote.
+        let waits_for_disk =
+            self.admission.hang_detector().is_hung() || self.has_slow_syncs(self.id.0);
+        if has_timed_out && !waits_for_disk {
             self.failed_handovers.lock().insert(successor, tokio::time::Instant::now());
         }
     }
@@ -145,7 +153,7 @@ impl Node {
         self.successors(partition).first().copied()
     }
 
-    /// The voters that could lead instead of this node: first those with the best links, and then with the longest log.
+    /// The voters that could lead instead of this node: first those with the lowest penalty, and then with the longest log.
     /// Empty if this node does not lead, or if nodes of older releases may be members.
     pub(crate) fn successors(&self, partition: &Partition) -> Vec<u64> {
         if partition.feature_level() < level::HANDOVERS {
@@ -165,17 +173,36 @@ impl Node {
             .filter(responds)
             .collect();
         successors.sort_by_cached_key(|id| {
-            (self.link_penalty(*id), std::cmp::Reverse(matched.get(id).copied()))
+            (self.penalty(*id).total(), std::cmp::Reverse(matched.get(id).copied()))
         });
         successors
     }
 
-    /// How poorly other daemons reach a node.
-    pub(crate) fn link_penalty(&self, id: u64) -> usize {
-        if self.links.is_empty() {
-            return 0;
+    /// How poorly a node would lead.
+    pub(crate) fn penalty(&self, id: u64) -> Penalty {
+        let mut penalty = self.link_penalty(id);
+        if self.has_slow_syncs(id) {
+            penalty.for_slowness += FAULT_PENALTY;
         }
-        self.peer_set().nodes.get(&id).map_or(0, |address| self.links.penalty(address))
+        penalty
+    }
+
+    /// How poorly other daemons reach a node.
+    fn link_penalty(&self, id: u64) -> Penalty {
+        if !self.links.has_faults() {
+            return Penalty::default();
+        }
+        self.peer_set()
+            .nodes
+            .get(&id)
+            .map(|address| self.links.penalty(address))
+            .unwrap_or_default()
+    }
+
+    fn has_slow_syncs(&self, id: u64) -> bool {
+        let loads = &self.admission.loads;
+        let load = if id == self.id.0 { loads.own() } else { loads.of_peer(id) };
+        load.has_slow_syncs
     }
 }
 

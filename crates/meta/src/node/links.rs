@@ -13,21 +13,35 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
-use tokio::time::{Instant, timeout};
-use transport::ProbeSize;
+use tokio::time::Instant;
+use transport::{ProbeSize, load};
 
 /// How long a report counts. A daemon repeats it every second or two.
 const LIFETIME: Duration = Duration::from_secs(6);
 
-/// The penalty of a broken link. A slow link has half of it, because a single daemon's view can be wrong.
-pub(crate) const BROKEN_LINK_PENALTY: usize = 2;
+/// The penalty of a broken link, or of a slow log. A slow link has half of it, because a single daemon's view can be wrong.
+pub(crate) const FAULT_PENALTY: usize = 2;
 
-/// How long a probe of this node waits. Clients wait three seconds for the status that contains the result.
+/// How long a probe waits without load. Clients wait three seconds for the status that contains the result.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 const MAX_REPORTS: usize = 256;
 const MAX_LINKS: usize = 64;
 const MAX_ADDRESS_BYTES: usize = 512;
+
+/// How poorly a node would lead.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Penalty {
+    pub(crate) for_broken_links: usize,
+    /// For slow links and a slow log.
+    pub(crate) for_slowness: usize,
+}
+
+impl Penalty {
+    pub(crate) fn total(self) -> usize {
+        self.for_broken_links + self.for_slowness
+    }
+}
 
 impl Node {
     /// Probes every other metadata node, and every chunk server that is up. Returns the links that failed.
@@ -40,23 +54,25 @@ impl Node {
         servers.remove(&self.config.address);
         let probes = Vec::from_iter(servers.into_iter().map(|address| self.probe_link(address)));
         let links = join_all(probes).await.into_iter().flatten().collect();
-        Ok(LinkReport { daemon: self.config.address.clone(), links })
+        Ok(LinkReport { daemon: self.config.address.clone(), links, ..LinkReport::default() })
     }
 
     /// Returns the link to a server if the probe fails.
     async fn probe_link(&self, address: String) -> Option<Link> {
-        let probe = |size| timeout(PROBE_TIMEOUT, self.peers.probes.probe(&address, size));
+        let lag = self.admission.loads.lag_of_peers().max(self.registry.lag_of_chunk_servers());
+        let probe =
+            |size| load::timeout(PROBE_TIMEOUT + lag, self.peers.probes.probe(&address, size));
         let fault = match tokio::join!(probe(ProbeSize::Full), probe(ProbeSize::Small)) {
-            (Ok(true), _) => return None,
-            (Ok(false), _) => Fault::Refused,
-            (Err(_), Ok(true)) => Fault::LosesLargePackets,
-            (Err(_), _) => Fault::Silent,
+            (Some(Some(_)), _) => return None,
+            (Some(None), _) => Fault::Refused,
+            (None, Some(Some(_))) => Fault::LosesLargePackets,
+            (None, _) => Fault::Silent,
         };
         Some(Link { address, fault: fault.into(), millis: 0 })
     }
 }
 
-/// The last report of each daemon that has a faulty link, with the time of its arrival.
+/// The last report of each daemon that has a faulty link or exhausted processors, with the time of its arrival.
 #[derive(Default)]
 pub(crate) struct LinkReports(Mutex<BTreeMap<String, (Instant, LinkReport)>>);
 
@@ -72,14 +88,19 @@ impl LinkReports {
         reports.retain(|daemon, (arrival, _)| {
             *daemon != report.daemon && arrival.elapsed() < LIFETIME
         });
-        if !report.links.is_empty() && reports.len() < MAX_REPORTS {
+        // Busy daemons must leave room for reports of faults.
+        let is_kept = match report.links.is_empty() {
+            true => report.processors_exhausted && reports.len() < MAX_REPORTS / 8,
+            false => reports.len() < MAX_REPORTS,
+        };
+        if is_kept {
             reports.insert(report.daemon.clone(), (Instant::now(), report));
         }
         Ok(())
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.lock().is_empty()
+    pub(crate) fn has_faults(&self) -> bool {
+        self.0.lock().values().any(|(_, report)| !report.links.is_empty())
     }
 
     pub(crate) fn recent(&self) -> Vec<LinkReport> {
@@ -90,11 +111,11 @@ impl LinkReports {
 
     /// How poorly the daemon at `address` is connected. A refused connection does not count, since that server is
     /// probably stopped.
-    pub(crate) fn penalty(&self, address: &str) -> usize {
+    pub(crate) fn penalty(&self, address: &str) -> Penalty {
         let reports = self.recent();
         let mut unreachable = BTreeSet::new();
         let mut slow_links = 0;
-        for LinkReport { daemon, links } in &reports {
+        for LinkReport { daemon, links, .. } in &reports {
             for link in links {
                 match link.fault() {
                     Fault::Refused => {}
@@ -109,13 +130,13 @@ impl LinkReports {
                 }
             }
         }
-        BROKEN_LINK_PENALTY * unreachable.len() + slow_links
+        Penalty { for_broken_links: FAULT_PENALTY * unreachable.len(), for_slowness: slow_links }
     }
 
     /// The links that are more than slow.
     pub(crate) fn broken(&self) -> Vec<FaultyLink> {
         let mut broken = Vec::new();
-        for LinkReport { daemon, links } in self.recent() {
+        for LinkReport { daemon, links, .. } in self.recent() {
             for link in links.into_iter().filter(|link| link.fault() != Fault::Slow) {
                 broken.push(FaultyLink {
                     from: daemon.clone(),

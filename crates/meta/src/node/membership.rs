@@ -3,7 +3,7 @@
 use super::Node;
 use crate::peers::peer_set::PeerSet;
 use model::{ClusterMap, SetId};
-use openraft::{Instant, ServerState};
+use openraft::ServerState;
 use proto::v1;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -60,12 +60,12 @@ impl Node {
     /// Whether this node is part of a majority of the directory's group.
     pub(crate) fn is_in_majority(&self) -> bool {
         let metrics = self.directory().metrics();
+        let max_silence = QUORUM_TIMEOUT + self.directory().leader_delay();
         let hears_leader =
-            || self.admission.is_admitted() && self.directory().leader_silence() < QUORUM_TIMEOUT;
+            || self.admission.is_admitted() && self.directory().leader_silence() < max_silence;
         match metrics.state {
             ServerState::Leader => {
-                self.is_sole_voter()
-                    || metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < QUORUM_TIMEOUT)
+                self.is_sole_voter() || self.directory().has_quorum_within(QUORUM_TIMEOUT)
             }
             ServerState::Follower => hears_leader(),
             // Only the first set votes in the directory.

@@ -30,7 +30,6 @@ pub(crate) mod watchdog;
 pub(crate) mod worker_state;
 
 pub(crate) use open::{open_log, open_stores};
-pub(crate) use replica::LEASE;
 
 use crate::{
     Config, Error,
@@ -185,11 +184,13 @@ impl Node {
     ///
     /// A follower's elections stay off until it has observed its leader's silence. Openraft's timer also runs while the
     /// process is suspended, and followers that resume together would pass each other's pre-votes.
+    /// The silence must also be longer than the load of both nodes explains.
     pub(crate) fn update_leadership(&self) {
         for partition in self.partitions.values() {
             let may_lead = !partition.is_yielding();
-            let has_leader = partition.observed_silence() < replica::MIN_OBSERVED_SILENCE
-                && partition.leader_address().is_some();
+            let max_silence = replica::MIN_OBSERVED_SILENCE + partition.leader_delay();
+            let has_leader =
+                partition.observed_silence() < max_silence && partition.leader_address().is_some();
             let elections =
                 may_lead && !has_leader && self.admission.is_admitted() && partition.may_campaign();
             // An idle node has no peers.

@@ -13,6 +13,7 @@ use model::{
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 use tokio::{sync::watch, time::Instant};
+use transport::load::Stopwatch;
 
 /// A cluster map, and the goals of the same epoch.
 type MapAndGoals = (Arc<ClusterMap>, Arc<Goals>);
@@ -20,8 +21,17 @@ type MapAndGoals = (Arc<ClusterMap>, Arc<Goals>);
 /// A volume's latest heartbeat.
 #[derive(Debug, Clone)]
 struct LastHeartbeat {
-    at: Instant,
+    age: Stopwatch,
+    /// The delay that the sender's busy processors may add to the next heartbeat.
+    lag: Duration,
     report: VolumeReport,
+}
+
+impl LastHeartbeat {
+    /// The time since the heartbeat that neither the sender's load nor this node's explains.
+    fn silence(&self) -> Duration {
+        self.age.elapsed().saturating_sub(self.lag)
+    }
 }
 
 /// The last start of a volume.
@@ -38,7 +48,7 @@ pub struct ClusterRegistry {
     directory: Arc<dyn Store>,
     applied: watch::Receiver<u64>,
     heartbeat_timeout: Duration,
-    started: Instant,
+    started: Stopwatch,
     /// Percentage of each volume that is reserved for repairs.
     repair_reserve_percent: u8,
     slow: Mutex<slow::SlowVolumes>,
@@ -79,7 +89,7 @@ impl ClusterRegistry {
             sleep: Default::default(),
             settings: Mutex::default(),
             layout: Mutex::default(),
-            started: Instant::now(),
+            started: Stopwatch::start(),
             logged_map_cache: Mutex::default(),
             current: Mutex::default(),
             heartbeats: Mutex::default(),
@@ -223,23 +233,25 @@ impl ClusterRegistry {
     fn with_reports(&self, mut map: ClusterMap) -> ClusterMap {
         let heartbeats = self.heartbeats.lock();
         for volume in &mut map.volumes {
-            let Some(LastHeartbeat { at, report }) = heartbeats.get(&volume.id) else {
+            let Some(heartbeat) = heartbeats.get(&volume.id) else {
                 // A node that has just started waits for heartbeats before it marks a volume down.
                 if self.started.elapsed() > self.heartbeat_timeout {
                     volume.liveness = Liveness::Down;
                 }
                 continue;
             };
+            let report = &heartbeat.report;
+            let is_silent = heartbeat.silence() > self.heartbeat_timeout;
             volume.capacity = report.capacity;
             volume.free = report.free;
             volume.score = report.score;
             volume.trouble = report.failed.clone().or_else(|| report.vitals.trouble.clone());
             volume.vitals = report.vitals.clone();
             // If the server runs without the volume, its last report on the volume is out of date.
-            if at.elapsed() > self.heartbeat_timeout && self.has_unserved(&volume.address) {
+            if is_silent && self.has_unserved(&volume.address) {
                 volume.trouble = Some("its chunk server is running without it".to_owned());
             }
-            if at.elapsed() > self.heartbeat_timeout || report.failed.is_some() {
+            if is_silent || report.failed.is_some() {
                 volume.liveness = Liveness::Down;
             }
         }
@@ -247,15 +259,17 @@ impl ClusterRegistry {
         map
     }
 
-    /// Records a volume's heartbeat.
-    pub fn record_heartbeat(&self, report: VolumeReport) {
+    /// Records a volume's heartbeat, and the lag of its server.
+    pub fn record_heartbeat(&self, report: VolumeReport, lag: Duration) {
         let (id, failed, is_full) = (report.id, report.failed.clone(), report.score == 0);
-        let previous =
-            self.heartbeats.lock().insert(id, LastHeartbeat { at: Instant::now(), report });
+        let previous = self
+            .heartbeats
+            .lock()
+            .insert(id, LastHeartbeat { age: Stopwatch::start(), lag, report });
         let is_unchanged = previous.is_some_and(|previous| {
             previous.report.failed == failed
                 && (previous.report.score == 0) == is_full
-                && previous.at.elapsed() <= self.heartbeat_timeout
+                && previous.age.started().elapsed() <= self.heartbeat_timeout
         });
         if !is_unchanged {
             self.current.lock().take();
@@ -274,7 +288,7 @@ impl ClusterRegistry {
     pub fn is_unconfirmed(&self, id: VolumeId) -> bool {
         let failed = self.failed_probes.lock().get(&id).copied();
         failed.is_some_and(|at| {
-            self.heartbeats.lock().get(&id).is_none_or(|heartbeat| heartbeat.at < at)
+            self.heartbeats.lock().get(&id).is_none_or(|heartbeat| heartbeat.age.started() < at)
         })
     }
 
@@ -311,12 +325,19 @@ impl ClusterRegistry {
         self.heartbeats
             .lock()
             .get(&id)
-            .is_some_and(|heartbeat| heartbeat.at.elapsed() <= self.heartbeat_timeout)
+            .is_some_and(|heartbeat| heartbeat.silence() <= self.heartbeat_timeout)
+    }
+
+    /// The highest lag of a chunk server that is up.
+    pub fn lag_of_chunk_servers(&self) -> Duration {
+        let heartbeats = self.heartbeats.lock();
+        let recent = heartbeats.values().filter(|last| last.silence() <= self.heartbeat_timeout);
+        recent.map(|last| last.lag).max().unwrap_or_default()
     }
 
     /// Whether the last heartbeat of some volume has an age within this range.
     pub fn has_heartbeat_aged(&self, ages: &Range<Duration>) -> bool {
-        self.heartbeats.lock().values().any(|heartbeat| ages.contains(&heartbeat.at.elapsed()))
+        self.heartbeats.lock().values().any(|heartbeat| ages.contains(&heartbeat.silence()))
     }
 
     /// Volumes that are not out and whose state in the map is unconfirmed: their last heartbeat is too old, or
@@ -346,15 +367,17 @@ impl ClusterRegistry {
     /// Volumes whose logged liveness contradicts their heartbeats, with the correct liveness.
     pub fn liveness_changes(
         &self,
-        leading_since: Instant,
+        leading_since: Stopwatch,
     ) -> Result<Vec<(VolumeId, Liveness)>, Error> {
         let map = self.logged_map()?;
         let heartbeats = self.heartbeats.lock();
         let state_of = |id| match heartbeats.get(&id) {
             Some(LastHeartbeat { report, .. }) if report.failed.is_some() => Some(Liveness::Down),
-            Some(LastHeartbeat { at, .. }) if at.elapsed() <= self.heartbeat_timeout => {
+            Some(last) if last.age.started().elapsed() <= self.heartbeat_timeout => {
                 Some(Liveness::Up)
             }
+            // Load excuses a late heartbeat, but brings no volume back.
+            Some(last) if last.silence() <= self.heartbeat_timeout => None,
             // A new directory leader gives every volume time to send a heartbeat.
             _ if leading_since.elapsed() > self.heartbeat_timeout => Some(Liveness::Down),
             _ => None,

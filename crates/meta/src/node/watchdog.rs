@@ -1,11 +1,8 @@
 //! Checks the log disk every second, and yields leadership while it hangs or is full. Also notices when the node is idle.
 
 use super::Node;
+use crate::storage::hang::CHECK_INTERVAL;
 use model::{Administrative, Liveness};
-use std::time::Duration;
-
-/// Interval between checks of the log.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Minimum number of voters for an election to succeed without one of them.
 const MIN_VOTERS: usize = 3;
@@ -34,7 +31,9 @@ impl Node {
     pub(crate) fn check_log_disk(&self) {
         let hang = self.admission.hang_detector();
         let others_can_lead = self.peer_set().voters().len() >= MIN_VOTERS;
-        if hang.check(self.wal.current_operation(), others_can_lead) {
+        let loads = &self.admission.loads;
+        let peak_of_peers = others_can_lead.then(|| loads.peak_sync_of_peers());
+        if hang.check(self.wal.current_operation(), peak_of_peers) {
             let dir = self.config.data_dir.display();
             match hang.is_hung() {
                 true => tracing::error!(
@@ -45,6 +44,7 @@ impl Node {
                 false => tracing::info!(%dir, "the metadata disk responds again"),
             }
         }
+        loads.record_check(self.wal.take_fastest_sync(), hang.wait());
         let is_full = others_can_lead && self.space.is_exhausted();
         let leads_any = self.partitions.values().any(|partition| partition.is_leader());
         self.admission.update_disk_full(is_full, leads_any);

@@ -2,6 +2,7 @@
 
 use super::{
     clock_skew::{ClockSkew, PeerClocks},
+    load::NodeLoads,
     peer_set::PeerSet,
 };
 use crate::storage::{
@@ -58,6 +59,7 @@ pub struct AdmissionState {
     yields_for_clock: AtomicBool,
     /// Whether the disk of the log hangs.
     hang: HangDetector,
+    pub loads: NodeLoads,
     /// When this node, as a leader, first found its disk too full for any command.
     full_since: Mutex<Option<Instant>>,
     /// The reason why the peers permanently reject this boot, once a peer has reported it.
@@ -93,6 +95,7 @@ impl AdmissionState {
             leader_time: ClusterTime::default(),
             yields_for_clock: AtomicBool::new(false),
             hang: HangDetector::default(),
+            loads: NodeLoads::default(),
             full_since: Mutex::default(),
             rejection: watch::Sender::default(),
         })
@@ -139,7 +142,7 @@ impl AdmissionState {
         *self.clock_peers.lock() = voters;
     }
 
-    /// This node's identity, clock and synced sequence, for every message to a peer. Call it after
+    /// This node's identity, clock, load and synced sequence, for every message to a peer. Call it after
     /// everything that the message acknowledges is synced.
     pub fn sender(&self) -> v1::Sender {
         v1::Sender {
@@ -148,6 +151,7 @@ impl AdmissionState {
             synced: self.wal.synced(),
             clock: self.now(),
             time: self.time_as_leader(),
+            load: Some(self.loads.own()),
         }
     }
 
@@ -242,7 +246,7 @@ impl AdmissionState {
         Some(yields)
     }
 
-    /// Records the boot, synced sequence and clock of a message's sender.
+    /// Records the boot, synced sequence, clock and load of a message's sender.
     ///
     /// # Errors
     /// This node has not admitted the sender's boot. The message must then be ignored.
@@ -273,7 +277,11 @@ impl AdmissionState {
                 || voters.contains(&sender.node)
                 || self.clock_peers.lock().contains(&sender.node)
         };
-        if let Some(sender) = sender.filter(is_voter) {
+        let voter = sender.filter(is_voter);
+        if let Some(&v1::Sender { node, load: Some(load), .. }) = sender {
+            self.loads.record_peer(node, load, voter.is_some());
+        }
+        if let Some(sender) = voter {
             self.clocks.lock().record(sender.node, sender.clock, self.now(), Instant::now());
         }
         Ok(())

@@ -1,13 +1,20 @@
 //! Detects a hung log disk: one whose writes neither fail nor complete.
 
 use parking_lot::Mutex;
-
+use std::time::Duration;
 use tokio::sync::watch;
 
-/// The disk counts as hung after this many consecutive checks find the same write in flight: 3 to 4
-/// seconds. A leader that waits for its disk sends no heartbeats, and the other nodes start an election
-/// after about 3 seconds. So a shorter hang is tolerated, and a longer one would cost the leadership anyway.
-const HUNG_AFTER_CHECKS: u32 = 4;
+/// Interval between checks of the log.
+pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A node lets others lead once a write has waited for this long, and [`PEER_FACTOR`] times as long as their writes do.
+/// Its clients then wait no longer than for a dead leader.
+const YIELD_AFTER: Duration = Duration::from_secs(3);
+const PEER_FACTOR: u32 = 3;
+
+/// If no other node would do better, commands queue until a write has waited for this long. On a disk that also holds
+/// chunks, one sync can wait for hundreds of megabytes.
+const STUCK_AFTER: Duration = Duration::from_secs(30);
 
 /// The state of the log disk at the last check.
 #[derive(Debug, Default)]
@@ -22,19 +29,33 @@ enum HangState {
     Responsive,
     /// The disk hangs, and other nodes can lead meanwhile.
     Yielding,
-    /// The disk hangs, and there are too few other nodes to elect a leader.
+    /// The disk hangs, and there are too few other nodes with working disks to elect a leader.
     Stuck,
 }
 
 impl HangDetector {
-    /// Checks the write in flight. Returns whether the state changed.
-    pub fn check(&self, write: Option<u64>, others_can_lead: bool) -> bool {
-        let new_state = match (self.checks.lock().check(write), others_can_lead) {
-            (false, _) => HangState::Responsive,
-            (true, true) => HangState::Yielding,
-            (true, false) => HangState::Stuck,
+    /// Checks the write in flight. Returns whether the state changed. `peak_of_peers` is the longest recent wait of the
+    /// other nodes for their disks, if there are enough of them to elect a leader.
+    pub fn check(&self, write: Option<u64>, peak_of_peers: Option<Duration>) -> bool {
+        let mut checks = self.checks.lock();
+        let is_same_write = write.is_some() && write == checks.write;
+        let repeats = if is_same_write { checks.repeats + 1 } else { 0 };
+        *checks = WriteChecks { write, repeats };
+        let wait = CHECK_INTERVAL * repeats;
+        let peers_do_better = peak_of_peers.is_some_and(|peak| wait > peak * PEER_FACTOR);
+        let new_state = if wait >= YIELD_AFTER && (peers_do_better || self.is_yielding()) {
+            HangState::Yielding
+        } else if wait >= STUCK_AFTER {
+            HangState::Stuck
+        } else {
+            HangState::Responsive
         };
         self.state.send_if_modified(|state| std::mem::replace(state, new_state) != new_state)
+    }
+
+    /// For how long the write in flight had waited at the last check, at least.
+    pub fn wait(&self) -> Duration {
+        CHECK_INTERVAL * self.checks.lock().repeats
     }
 
     /// Whether the disk hangs.
@@ -64,39 +85,48 @@ impl HangDetector {
 #[derive(Debug, Default)]
 struct WriteChecks {
     write: Option<u64>,
-    /// The number of consecutive checks that found this write in flight.
-    consecutive: u32,
-}
-
-impl WriteChecks {
-    fn check(&mut self, write: Option<u64>) -> bool {
-        self.consecutive = match write {
-            None => 0,
-            Some(_) if write == self.write => self.consecutive + 1,
-            Some(_) => 1,
-        };
-        self.write = write;
-        self.consecutive >= HUNG_AFTER_CHECKS
-    }
+    /// The number of later checks that found this write still in flight.
+    repeats: u32,
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// The state after a write has waited this long.
+    fn state_after(seconds: u32, peak_of_peers: Option<u64>) -> HangState {
+        let detector = HangDetector::default();
+        for _ in 0..=seconds {
+            detector.check(Some(1), peak_of_peers.map(Duration::from_secs));
+        }
+        *detector.state.borrow()
+    }
+
     #[test]
-    fn a_disk_hangs_when_one_write_stays_in_flight() {
-        let mut checks = WriteChecks::default();
-        let mut hangs = |write, count| (0..count).fold(false, |_, _| checks.check(write));
+    fn a_node_gives_up_early_only_if_its_peers_would_do_better() {
+        assert_eq!(state_after(2, Some(0)), HangState::Responsive);
+        assert_eq!(state_after(3, Some(0)), HangState::Yielding);
+        assert_eq!(state_after(12, Some(4)), HangState::Responsive);
+        assert_eq!(state_after(13, Some(4)), HangState::Yielding);
+        assert_eq!(state_after(30, Some(29)), HangState::Stuck);
+        assert_eq!(state_after(29, None), HangState::Responsive);
+        assert_eq!(state_after(30, None), HangState::Stuck);
+    }
+
+    #[test]
+    fn a_disk_hangs_only_while_one_write_stays_in_flight() {
+        let detector = HangDetector::default();
+        let hangs = |write, checks| {
+            for _ in 0..checks {
+                detector.check(write, Some(Duration::ZERO));
+            }
+            detector.is_hung()
+        };
         assert!(!hangs(None, 100), "no write is in flight");
-        assert!(!hangs(Some(1), HUNG_AFTER_CHECKS - 1));
-        assert!(
-            !hangs(Some(3), HUNG_AFTER_CHECKS - 1),
-            "a busy disk completes one write after another"
-        );
+        assert!(!hangs(Some(1), 3));
+        assert!(!hangs(Some(3), 3), "a busy disk completes one write after another");
         assert!(hangs(Some(3), 1));
         assert!(hangs(Some(3), 100));
         assert!(!hangs(Some(5), 1), "the write has completed");
-        assert!(!hangs(None, 1));
     }
 }

@@ -1,4 +1,4 @@
-//! Metadata nodes whose disks hang.
+//! Metadata nodes whose disks hang, are busy or are slow.
 
 use super::harness::{
     NodeCluster, RunningNode, TEST_TIMEOUT, account_count, allow_elections, close_all,
@@ -6,8 +6,9 @@ use super::harness::{
 };
 use crate::{Node, consensus::partition::RequestError};
 use futures::FutureExt;
-use model::{ErrorKind, Properties};
+use model::{ErrorCondition, ErrorKind, Properties};
 use state::{Command, CommandResponse};
+use std::time::Duration;
 use tokio::{task::JoinHandle, time::timeout};
 
 /// Starts a command. It has passed the leadership and disk checks when this returns, however late its task runs.
@@ -61,7 +62,12 @@ async fn a_leader_with_a_hung_disk_yields_and_later_follows() {
 
     let hang_guard = cluster.gates[index].shut();
     let in_flight = propose(&stuck, "under-way");
+    wait_for("the followers commit the entry without the leader's disk", || {
+        nodes.iter().filter(|node| account_count(node) == 6).count() == 2
+    })
+    .await;
     detect_hang(&stuck).await;
+    assert_eq!(account_count(&stuck), 5, "the store is never ahead of the synced log");
     allow_elections(&nodes);
     let error = result_of(in_flight).await.unwrap_err();
     let is_unknown_outcome =
@@ -85,9 +91,9 @@ async fn a_leader_with_a_hung_disk_yields_and_later_follows() {
 
     drop(hang_guard);
     recover(&stuck).await;
-    wait_for("the former leader catches up", || account_count(&stuck) == 10).await;
+    wait_for("the former leader catches up", || account_count(&stuck) == 11).await;
     create_accounts(&new_leader, 10..15).await;
-    wait_for("the former leader keeps following", || account_count(&stuck) == 15).await;
+    wait_for("the former leader keeps following", || account_count(&stuck) == 16).await;
     drop((stuck, new_leader, others));
     close_all(nodes).await;
 }
@@ -117,5 +123,51 @@ async fn a_single_node_rejects_commands_while_its_disk_hangs_and_then_recovers()
     create_accounts(&node, 5..10).await;
     assert_eq!(account_count(&node), 11);
     drop(node);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn equally_busy_disks_keep_their_leader_and_report_an_overload() {
+    let cluster = NodeCluster::new(3);
+    let nodes = cluster.start().await;
+    let leading = pinned_leader(&nodes).await;
+    create_accounts(&leading, 0..5).await;
+
+    let guards = Vec::from_iter(cluster.gates.iter().map(|gate| gate.shut()));
+    match result_of(propose(&leading, "queued")).await {
+        Err(RequestError::Failed(error)) => {
+            assert_eq!(error.condition(), Some(ErrorCondition::Overloaded), "{error}");
+        }
+        other => panic!("{other:?}"),
+    }
+    for _ in 0..10 {
+        nodes.iter().for_each(|node| node.check_log_disk());
+        // A read needs no disk, and its round exchanges the figures of the nodes.
+        drop(read_view(&leading).await);
+    }
+    assert!(data_partition(&leading).is_leader());
+    assert!(!leading.admission.hang_detector().is_hung());
+
+    drop(guards);
+    wait_for("the queued command is applied", || account_count(&leading) == 6).await;
+    drop(leading);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn peers_learn_that_a_node_syncs_slowly_and_do_not_choose_it() {
+    let cluster = NodeCluster::new(3);
+    let nodes = cluster.start().await;
+    let leading = pinned_leader(&nodes).await;
+    let slow = nodes.iter().find(|node| node.id() != leading.id()).unwrap();
+    for (millis, is_slow) in [(500, true), (1, false)] {
+        wait_for("the penalty follows the syncs", || {
+            slow.admission.loads.record_check(Some(Duration::from_millis(millis)), Duration::ZERO);
+            let has_penalty = leading.penalty(slow.id().0).total() > 0;
+            has_penalty == is_slow && slow.offers_to_lead() != is_slow
+        })
+        .await;
+    }
+    drop(leading);
     close_all(nodes).await;
 }

@@ -5,7 +5,7 @@ use futures::future::join_all;
 use model::Error;
 use state::Command;
 use std::time::Duration;
-use tokio::time::Instant;
+use transport::load::Stopwatch;
 use work::{BackgroundTask, NextStep, WorkMeter};
 
 /// Interval between checks of the heartbeats.
@@ -13,12 +13,12 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) struct LivenessWorker {
     leader: PartitionLeader,
-    leading_since: Instant,
+    leading_since: Stopwatch,
 }
 
 impl LivenessWorker {
     pub(super) fn new(leader: PartitionLeader) -> Self {
-        Self { leader, leading_since: Instant::now() }
+        Self { leader, leading_since: Stopwatch::start() }
     }
 }
 

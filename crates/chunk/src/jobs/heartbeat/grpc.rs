@@ -307,6 +307,7 @@ impl DirectoryApi for DirectoryConnection {
             address: address.to_owned(),
             volumes: heartbeats.into_iter().map(report).collect(),
             left_out: (self.unserved_reasons)(),
+            lag_millis: transport::load::lag_millis(),
             era: self.generation.current().number,
         };
         // One task per node, so that a hung node delays neither this heartbeat nor the next for the others.

@@ -1,17 +1,21 @@
 //! Views of a replica's state, and what each of them is sure to include.
 
-use super::{DEADLINE, MAX_LEADER_SILENCE, Partition, RequestError, stopping_error};
-use crate::consensus::raft::{Raft, TypeConfig, address_of};
+use super::{DEADLINE, LEASE, MAX_LEADER_SILENCE, Partition, RequestError, stopping_error};
+use crate::{
+    consensus::raft::{Raft, TypeConfig, address_of},
+    peers::admission_state::AdmissionState,
+};
 use kvstore::Read;
 use model::{Error, ErrorKind, Subject};
 use openraft::{
-    RaftMetrics, ReadPolicy, ServerState,
+    LinearizerOption, RaftMetrics, ReadPolicy, ServerState,
     async_runtime::WatchReceiver,
     errors::{LinearizableReadError, RaftError},
 };
+use std::sync::Arc;
 use tokio::{
     sync::{mpsc, oneshot},
-    time::timeout,
+    time::{Instant, timeout, timeout_at},
 };
 
 impl Partition {
@@ -56,14 +60,11 @@ impl Partition {
     async fn confirm_leadership(&self) -> Result<(), RequestError> {
         let (reply_to, receiver) = oneshot::channel();
         self.inner.readers.send(reply_to).map_err(|_| stopping_error())?;
-        match timeout(DEADLINE, receiver).await {
+        let deadline = Instant::now() + DEADLINE;
+        match timeout_at(deadline, receiver).await {
             Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(stopping_error()),
-            Err(_) => Err(Error::unavailable(format!(
-                "partition {}: a quorum of its replicas did not respond in time",
-                self.inner.id
-            ))
-            .into()),
+            Ok(Err(_)) if Instant::now() < deadline => Err(stopping_error()),
+            Ok(Err(_)) | Err(_) => Err(self.timeout_error(ErrorKind::Unavailable)),
         }
     }
 
@@ -98,6 +99,7 @@ impl Partition {
 /// Serves all waiting readers with one shared read-index round.
 pub(super) async fn confirm_reads(
     raft: Raft,
+    admission: Arc<AdmissionState>,
     mut requests: mpsc::UnboundedReceiver<oneshot::Sender<Result<(), RequestError>>>,
 ) {
     while let Some(first) = requests.recv().await {
@@ -105,14 +107,14 @@ pub(super) async fn confirm_reads(
         while let Ok(reader) = requests.try_recv() {
             readers.push(reader);
         }
-        // A leader that is deposed before its first entry is committed could wait for that commit forever.
-        let result = match timeout(DEADLINE, raft.ensure_linearizable(ReadPolicy::ReadIndex)).await
-        {
-            Ok(confirmed) => confirmed.map(drop).map_err(read_error),
-            Err(_) => {
-                Err(Error::unavailable("a quorum of the replicas did not respond in time").into())
-            }
+        let quorum_timeout = LEASE + transport::load::lag() + admission.loads.lag_of_peers();
+        let round = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(quorum_timeout);
+        // A leader that is deposed before its first entry is committed could wait for that commit forever. The readers
+        // have then reached their own deadlines.
+        let Ok(confirmed) = timeout(DEADLINE, raft.ensure_linearizable(round)).await else {
+            continue;
         };
+        let result = confirmed.map(drop).map_err(read_error);
         for reader in readers {
             let _ = reader.send(result.clone());
         }

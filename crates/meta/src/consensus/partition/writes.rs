@@ -6,7 +6,7 @@ use crate::consensus::{
     raft::EncodedEntry,
 };
 use bytes::Bytes;
-use model::{Error, PartitionId, RequestId, level};
+use model::{ErrorKind, RequestId, level};
 use tokio::{
     sync::{mpsc::error::SendTimeoutError, oneshot},
     time::{Instant, timeout_at},
@@ -85,35 +85,31 @@ impl Partition {
             parts,
             reply_to,
         };
-        submit(self.inner.id, &self.inner.proposals, pending, receiver).await
+        submit(&self.inner.proposals, pending, receiver, |kind| self.timeout_error(kind)).await
     }
 }
 
 /// Queues a command and waits for its result, both within one [`DEADLINE`]. A command that is still queued at the
 /// deadline never enters the log; the age limit for inline data relies on that.
 async fn submit(
-    id: PartitionId,
     sender: &LaneSender,
     pending: PendingCommand,
     receiver: oneshot::Receiver<Result<state::Reply, RequestError>>,
+    timeout_error: impl FnOnce(ErrorKind) -> RequestError,
 ) -> Result<state::CommandResponse, RequestError> {
     let deadline = Instant::now() + DEADLINE;
     match sender.send(pending, DEADLINE).await {
         Ok(()) => {}
         Err(SendTimeoutError::Closed(_)) => return Err(stopping_error()),
-        Err(SendTimeoutError::Timeout(_)) => {
-            let message = format!(
-                "partition {id}: too many commands are waiting for a quorum of its replicas"
-            );
-            return Err(Error::unavailable(message).into());
-        }
+        Err(SendTimeoutError::Timeout(_)) => return Err(timeout_error(ErrorKind::Unavailable)),
     }
     match timeout_at(deadline, receiver).await {
         Ok(Ok(reply)) => Ok(reply??),
-        Ok(Err(_)) => Err(unknown_outcome("the partition stopped before it responded")),
-        Err(_) => {
-            Err(unknown_outcome("a quorum of the partition's replicas did not respond in time"))
+        // A batch drops its commands at its own deadline, which can be noticed first.
+        Ok(Err(_)) if Instant::now() < deadline => {
+            Err(unknown_outcome("the partition stopped before it responded"))
         }
+        Ok(Err(_)) | Err(_) => Err(timeout_error(ErrorKind::Indeterminate)),
     }
 }
 
@@ -145,7 +141,7 @@ mod tests {
         while sender.send(command().0, DEADLINE).await.is_ok() {}
         let (start, (pending, receiver)) = (Instant::now(), command());
         let (outcome, _) =
-            tokio::join!(submit(PartitionId(1), &sender, pending, receiver), async {
+            tokio::join!(submit(&sender, pending, receiver, |_| stopping_error()), async {
                 tokio::time::sleep(DEADLINE / 2).await;
                 lanes.take(1)
             });

@@ -31,7 +31,7 @@ use std::{
 };
 use tonic::{Code, Status};
 
-/// Timeout for a message, from when it starts sending.
+/// Timeout for a message, from when it starts sending, between nodes without load.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Bytes of a snapshot in one message.
@@ -139,7 +139,7 @@ impl RaftConnection {
     ) -> Result<A, Status> {
         self.check_admitted()?;
         let mut message = tonic::Request::new(self.message(encode(request).map_err(failed)?));
-        message.set_timeout(MESSAGE_TIMEOUT);
+        message.set_timeout(MESSAGE_TIMEOUT + self.admission.loads.delay_of(self.target));
         let peer = self.peer().map_err(failed)?;
         let address = || self.admission.address(self.target, &self.address);
         self.peers.outages.record_send(self.target, address);

@@ -119,7 +119,7 @@ impl Services {
             failed: None,
             vitals: Vitals { trouble: error, ..Vitals::default() },
         };
-        self.node.registry.record_heartbeat(report);
+        self.node.registry.record_heartbeat(report, std::time::Duration::ZERO);
         Ok(v1::RegisterVolumeResponse { id: id.0, cluster: map.cluster.0.to_vec() })
     }
 
@@ -137,6 +137,7 @@ impl Services {
         let mut vitals = message.volumes.iter().filter_map(|report| report.vitals.as_ref());
         let has_shortage = vitals.any(|vitals| vitals.shortage.is_some());
         let mut wake = Vec::new();
+        let lag = transport::load::reported_lag(message.lag_millis);
         for report in message.volumes {
             let id = VolumeId(report.id);
             let is_known = map.volume(id).is_some_and(|v| {
@@ -162,14 +163,15 @@ impl Services {
             vitals.clock_ahead_seconds = Some(ahead / 1_000_000)
                 .filter(|seconds| seconds.abs() > CLOCK_SLACK_SECONDS)
                 .unwrap_or(0);
-            self.node.registry.record_heartbeat(VolumeReport {
+            let heartbeat = VolumeReport {
                 id,
                 capacity: report.capacity,
                 free: report.free,
                 score: report.score.min(100) as u8,
                 failed: (!report.failed.is_empty()).then_some(report.failed),
                 vitals,
-            });
+            };
+            self.node.registry.record_heartbeat(heartbeat, lag);
             if self.node.registry.sleep.record(id, report.may_sleep, report.asleep) {
                 wake.push(id.0);
             }
@@ -388,6 +390,7 @@ impl Services {
         if let Ok(map) = self.node.registry.map() {
             message.asleep = self.node.registry.sleep.asleep(&map).iter().map(|id| id.0).collect();
         }
+        message.slow_syncs = self.node.admission.loads.slow_syncs();
         message.offers_to_lead = self.node.offers_to_lead();
         Ok(message)
     }

@@ -168,7 +168,7 @@ impl InlineFixture {
             failed: None,
             vitals: Default::default(),
         };
-        self.services.node.registry.record_heartbeat(report);
+        self.services.node.registry.record_heartbeat(report, std::time::Duration::ZERO);
     }
 
     pub(crate) async fn stop(self) {

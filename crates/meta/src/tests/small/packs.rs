@@ -70,14 +70,15 @@ async fn a_low_metadata_disk_frees_rewritten_packs_only_if_volumes_are_low_too()
     for (free, is_deleted) in [(1 << 40, false), (100 << 20, true)] {
         wait_for("the heartbeats are in the map", || {
             for id in (1..=6).map(VolumeId) {
-                node.registry.record_heartbeat(VolumeReport {
+                let report = VolumeReport {
                     vitals: Default::default(),
                     id,
                     capacity: free,
                     free,
                     score: 50,
                     failed: None,
-                });
+                };
+                node.registry.record_heartbeat(report, std::time::Duration::ZERO);
             }
             node.registry.map().unwrap().volumes.iter().all(|volume| volume.free == free)
         })

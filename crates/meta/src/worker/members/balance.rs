@@ -5,7 +5,7 @@
 
 use crate::{
     consensus::partition::Partition,
-    node::{Node, links::BROKEN_LINK_PENALTY},
+    node::{Node, links::FAULT_PENALTY},
 };
 use model::{PartitionId, level};
 use std::{collections::BTreeMap, time::Duration};
@@ -46,7 +46,7 @@ pub(in crate::worker) async fn run(node: Node) {
 struct Balancer {
     /// Since when this node leads too many partitions, and watches the others.
     since: Instant,
-    /// When each other voter was last silent, had a faulty link, or declined.
+    /// When each other voter was last silent, had a faulty link or a slow log, or declined.
     unwell_at: BTreeMap<u64, Instant>,
     /// The applied index of each partition at the last check.
     applied: BTreeMap<PartitionId, u64>,
@@ -73,7 +73,7 @@ impl Balancer {
         let Some(idlest) = led.first() else { return };
         let successors = node.successors(idlest);
         for id in idlest.peer_set().voters() {
-            if !successors.contains(&id) || node.link_penalty(id) >= BROKEN_LINK_PENALTY {
+            if !successors.contains(&id) || node.penalty(id).total() >= FAULT_PENALTY {
                 self.unwell_at.insert(id, Instant::now());
             }
         }
@@ -98,7 +98,7 @@ impl Balancer {
             None => is_new || self.since.elapsed() >= WELL_FOR,
         };
         let candidates = node.successors(partition).into_iter().filter(is_well);
-        let candidates = candidates.filter(|id| node.link_penalty(*id) == 0);
+        let candidates = candidates.filter(|id| node.penalty(*id).total() == 0);
         let target = candidates.min_by_key(|id| groups_led_by(node, *id))?;
         (groups_led_by(node, target) + 1 < groups_led_by(node, node.id().0)).then_some(target)
     }

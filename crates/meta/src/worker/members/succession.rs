@@ -3,15 +3,19 @@
 //! A follower without recent heartbeats calls its leader. If the call fails immediately, the leader's process is gone
 //! or no longer leads, and the follower starts an election without waiting for its timeout. A node that is no longer a
 //! voter yields all its groups.
-//! A leader that yields, or that has worse links than another voter, hands its groups over.
+//! A leader that yields, or that has worse links or a much slower log than another voter, hands its groups over.
 
 use crate::{
-    consensus::partition::Partition,
-    node::{LEASE, Node, links::BROKEN_LINK_PENALTY},
+    consensus::partition::{LEASE, Partition},
+    node::{
+        Node,
+        links::{FAULT_PENALTY, Penalty},
+    },
 };
 use futures::future::join_all;
+use model::PartitionId;
 use openraft::ServerState;
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -29,12 +33,18 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a node stays out of the elections of a group that it yields.
 const YIELD_DURATION: Duration = Duration::from_secs(4);
 
-/// How long a leader's links must be worse than another voter's. Reports of one fault arrive up to this far apart.
-const POOR_LINK_DELAY: Duration = Duration::from_secs(3);
+/// How long a leader's penalty must be higher than another voter's. Reports of one fault arrive up to this far apart.
+const PENALTY_DELAY: Duration = Duration::from_secs(3);
+
+/// A node that was slow relieves no slow leader for this long. If it is the work of leading that makes nodes slow,
+/// leadership would otherwise circle.
+const SLOWNESS_MEMORY: Duration = Duration::from_secs(5 * 60);
 
 pub(in crate::worker) async fn run(node: Node) {
     let mut checked_at = Instant::now();
-    let mut well_connected_at = Instant::now();
+    let mut fit_at = Instant::now();
+    let mut slow_nodes = SlowNodes::default();
+    let mut leaders = BTreeMap::new();
     loop {
         let voters = node.directory().peer_set().voters().len();
         let interval = if voters > 1 { CHECK_INTERVAL } else { SOLO_CHECK_INTERVAL };
@@ -48,22 +58,43 @@ pub(in crate::worker) async fn run(node: Node) {
         yield_if_not_voter(&node);
         node.update_leadership();
         node.note_peers();
+        count_leader_changes(&node, &mut leaders);
         let silent = node
             .partitions
             .values()
             .filter(|partition| partition.observed_silence() > LEASE && !partition.is_leader());
         join_all(silent.map(|partition| elect_if_leader_is_gone(&node, partition))).await;
-        let is_poorly_led = |partition: &Partition| has_better_successor(&node, partition);
-        if !node.partitions.values().any(is_poorly_led) {
-            well_connected_at = Instant::now();
+        for id in node.directory().peer_set().nodes.into_keys() {
+            slow_nodes.observe(id, node.penalty(id));
         }
-        let must_move = |partition: &&Partition| {
-            partition.is_yielding()
-                || well_connected_at.elapsed() >= POOR_LINK_DELAY && is_poorly_led(partition)
-        };
-        let moving: Vec<_> = node.partitions.values().filter(must_move).collect();
-        join_all(moving.into_iter().map(|partition| node.hand_over(partition))).await;
+        let better = |partition: &Partition| better_successor(&node, partition, &slow_nodes);
+        if node.partitions.values().all(|partition| better(partition).is_none()) {
+            fit_at = Instant::now();
+        }
+        let mut handovers = Vec::new();
+        for partition in node.partitions.values() {
+            let successor = if partition.is_yielding() {
+                node.successor(partition)
+            } else if fit_at.elapsed() >= PENALTY_DELAY {
+                better(partition)
+            } else {
+                None
+            };
+            handovers.extend(successor.map(|id| node.hand_over_to(partition, id)));
+        }
+        join_all(handovers).await;
     }
+}
+
+/// `leaders` has the last known leader of each partition.
+fn count_leader_changes(node: &Node, leaders: &mut BTreeMap<PartitionId, u64>) {
+    let mut changes = 0;
+    for partition in node.partitions.values() {
+        let Some(leader) = partition.leader() else { continue };
+        let previous = leaders.insert(partition.id(), leader);
+        changes += u64::from(previous.is_some_and(|previous| previous != leader));
+    }
+    metrics::counter!("cairn_leader_changes_total").increment(changes);
 }
 
 /// A loop of its own, because probes take long enough to delay an election.
@@ -75,13 +106,36 @@ pub(in crate::worker) async fn watch_for_broken_links(node: Node) {
     }
 }
 
-fn has_better_successor(node: &Node, partition: &Partition) -> bool {
+fn better_successor(node: &Node, partition: &Partition, slow_nodes: &SlowNodes) -> Option<u64> {
     if !partition.is_leader() {
-        return false;
+        return None;
     }
-    let penalty = node.link_penalty(node.id().0);
-    let is_better = |other| node.link_penalty(other) + BROKEN_LINK_PENALTY <= penalty;
-    penalty > 0 && node.successor(partition).is_some_and(is_better)
+    let own = node.penalty(node.id().0);
+    if own.total() < FAULT_PENALTY {
+        return None;
+    }
+    node.successors(partition)
+        .into_iter()
+        .find(|id| slow_nodes.is_better(*id, node.penalty(*id), own))
+}
+
+/// When each node was last slow.
+#[derive(Default)]
+struct SlowNodes(BTreeMap<u64, Instant>);
+
+impl SlowNodes {
+    fn observe(&mut self, id: u64, penalty: Penalty) {
+        if penalty.for_slowness >= FAULT_PENALTY {
+            self.0.insert(id, Instant::now());
+        }
+    }
+
+    /// Whether a node with this penalty should take over from a leader.
+    fn is_better(&self, id: u64, penalty: Penalty, of_leader: Penalty) -> bool {
+        let was_slow = self.0.get(&id).is_some_and(|at| at.elapsed() < SLOWNESS_MEMORY);
+        let reaches_more = penalty.for_broken_links < of_leader.for_broken_links;
+        penalty.total() + FAULT_PENALTY <= of_leader.total() && (reaches_more || !was_slow)
+    }
 }
 
 /// Yields the partitions in which this node is no longer a voter. Openraft would let it continue to lead as a learner,
@@ -102,12 +156,18 @@ fn yield_if_not_voter(node: &Node) {
 async fn elect_if_leader_is_gone(node: &Node, partition: &Partition) {
     let Some(leader) = overdue_leader(node, partition) else { return };
     let is_removed = !partition.peer_set().nodes.contains_key(&leader);
-    let is_gone = is_removed
-        || matches!(timeout(PROBE_TIMEOUT, node.read_index_of_leader(partition)).await, Ok(Err(_)));
+    let is_gone = is_removed || refuses_at_once(node, partition).await;
     if is_gone && overdue_leader(node, partition) == Some(leader) {
         // This fails only if the replica has stopped.
         let _ = partition.raft().trigger().elect(true).await;
     }
+}
+
+async fn refuses_at_once(node: &Node, partition: &Partition) -> bool {
+    let started = Instant::now();
+    let outcome = timeout(PROBE_TIMEOUT, node.read_index_of_leader(partition)).await;
+    // A starved process can find a late failure before it notices the timeout.
+    matches!(outcome, Ok(Err(_))) && started.elapsed() <= PROBE_TIMEOUT
 }
 
 /// Returns the silent leader, if this replica may lead and it is its turn to start an election.
@@ -125,4 +185,24 @@ fn overdue_leader(node: &Node, partition: &Partition) -> Option<u64> {
     (may_lead
         && partition.leader_silence() > LEASE + CHECK_INTERVAL + ELECTION_STAGGER * turn as u32)
         .then_some(leader)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn leadership_does_not_circle_if_every_leader_becomes_slow() {
+        let well = Penalty::default();
+        let slow = Penalty { for_slowness: FAULT_PENALTY, ..well };
+        let mut nodes = SlowNodes::default();
+        let successors = [1, 2, 3].map(|leader| {
+            nodes.observe(leader, slow);
+            (1..=3).find(|id| nodes.is_better(*id, well, slow))
+        });
+        assert_eq!(successors, [Some(2), Some(3), None]);
+        assert!(nodes.is_better(1, well, Penalty { for_broken_links: FAULT_PENALTY, ..well }));
+        tokio::time::advance(SLOWNESS_MEMORY).await;
+        assert!(nodes.is_better(1, well, slow));
+    }
 }

@@ -32,6 +32,7 @@ pub(crate) fn status_to_proto(
         asleep: Vec::new(),
         links: Vec::new(),
         probed_links: None,
+        slow_syncs: None,
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
         vaults: vaults.into_iter().map(vault_to_proto).collect(),
