@@ -33,11 +33,7 @@ CARGO_TEST = ["cargo", "test", "--workspace", "--locked"]
 TEST_THREADS = {"crates": 4, "cluster": 16}
 
 # Programs that run concurrently, by the kind of their tests.
-PROGRAMS = {"crates": 2, "cluster": 1, "clients": 1, "alone": 1}
-
-# Cluster tests that run after all other programs. On a saturated machine every link looks slow, and leaders are never
-# balanced towards a slow host.
-ALONE = ["membership::changes::three_new_nodes_share_the_leadership_of_the_partitions"]
+PROGRAMS = {"crates": 2, "cluster": 1, "clients": 1}
 
 
 @dataclass(frozen=True)
@@ -105,13 +101,11 @@ def select(built: Build, options: argparse.Namespace) -> list[Job]:
         for part in ("s3", "swift")
     ]
     clients.append(Job("manual", "clients", [sys.executable, "-B", "tests/manual.py", "--binary", built.binary]))
-    alone = replace(built.cluster, name="cluster/alone", kind="alone").with_arguments("--exact", *ALONE)
-    cluster = built.cluster.with_arguments("--exact", *(f"--skip={name}" for name in ALONE))
     if options.all:
-        return [cluster, *clients, *crates, alone]
+        return [built.cluster, *clients, *crates]
     quick = quick_tests(built.cluster)
     if options.rest:
-        return [cluster.with_arguments(*(f"--skip={name}" for name in quick)), *clients, alone]
+        return [built.cluster.with_arguments("--exact", *(f"--skip={name}" for name in quick)), *clients]
     return [built.cluster.with_arguments("--exact", *quick), *crates]
 
 
@@ -214,9 +208,7 @@ def main() -> None:
             signal.signal(interruption, lambda number, _: sys.exit(128 + number))
 
     jobs = select(build(), options)
-    counts = run_all([job for job in jobs if job.kind != "alone"])
-    if alone := [job for job in jobs if job.kind == "alone"]:
-        counts += run_all(alone)
+    counts = run_all(jobs)
     if not counts.total():
         sys.exit(f"no test of {options.crate} has {' or '.join(options.filters)} in its name")
     print(totals(counts))
