@@ -16,6 +16,7 @@ mod harness;
 mod incarnations;
 mod leaders;
 mod pre_upgrade_copy;
+mod recounts;
 mod released;
 mod restarts;
 mod revocation;

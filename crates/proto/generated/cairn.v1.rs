@@ -1446,11 +1446,17 @@ pub struct RefreshContainerRequest {
     /// First recounts the container's objects, and corrects its counters.
     #[prost(bool, tag = "4")]
     pub recount: bool,
+    /// Allows a response with `is_counting`.
+    #[prost(bool, tag = "5")]
+    pub in_steps: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RefreshContainerResponse {
     #[prost(bool, tag = "1")]
     pub exists: bool,
+    /// The recount is unfinished. The same request, with the same id, continues it.
+    #[prost(bool, tag = "2")]
+    pub is_counting: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetFrozenRequest {

@@ -58,11 +58,17 @@ impl Client {
             account: account.to_string(),
             container: container.to_string(),
             recount,
+            in_steps: true,
         };
-        let (metadata, route) = (&handle.metadata, handle.route());
-        let response =
-            call!(metadata, route, Write, MetadataClient::refresh_container, request).await?;
-        Ok(response.exists)
+        let metadata = &handle.metadata;
+        loop {
+            let (route, request) = (handle.route(), request.clone());
+            let response =
+                call!(metadata, route, Write, MetadataClient::refresh_container, request).await?;
+            if !response.is_counting {
+                return Ok(response.exists);
+            }
+        }
     }
 
     /// Updates an account's container listing and usage totals. Every container that the account has or lists reports

@@ -57,6 +57,7 @@ pub async fn run(node: Node) {
             node.admission.set_clock_peers(voters_of_further_set(&layout, node.set));
         }
         node.check_clock_skew();
+        node.workers.recounts.drop_abandoned();
         record_feature_level(&node);
         if let Err(error) = node.admission.save().await {
             tracing::warn!(%error, "cannot save the boot records of the peers");

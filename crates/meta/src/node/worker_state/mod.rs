@@ -9,6 +9,7 @@ pub(crate) mod last_copies;
 pub(crate) mod locks;
 pub(crate) mod losses;
 pub(crate) mod progress;
+pub(crate) mod recounts;
 pub(crate) mod scheduler;
 pub(crate) mod suspects;
 pub(crate) mod target_load;
@@ -45,6 +46,7 @@ pub(crate) struct WorkerState {
     pub(crate) damage_reports: DamageInbox,
     pub(crate) gateways: GatewayReports,
     pub(crate) idle: idle::IdleTracker,
+    pub(crate) recounts: recounts::PausedRecounts,
     pub(crate) suspects: SuspectVolumes,
     /// Held during a step of an examination, which checks a volume that lost a chunk against the metadata.
     pub(crate) examination_lock: tokio::sync::Mutex<()>,

@@ -4,6 +4,7 @@
 use super::purge::{cursor_from_proto, cursor_to_proto};
 use crate::{
     consensus::partition::{Partition, RequestError},
+    node::worker_state::recounts::OpenRecount,
     service::{Services, parse_container, read_failed, unexpected_result},
 };
 use model::{ContainerId, Frozen, JobId, RequestId};
@@ -11,6 +12,11 @@ use proto::v1::{self, set_frozen_request as frozen};
 use state::{
     Command, CommandResponse, Flush, FlushUnlocked, MAX_REMOVED, SetFrozen, read::ContainerRecount,
 };
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long one call of a recount counts. After a second, a client would also ask the other nodes. Tests take one step.
+const RECOUNT_CALL_TIME: Duration = Duration::from_millis(if cfg!(test) { 0 } else { 500 });
 
 impl Services {
     pub(crate) async fn flush_container(
@@ -44,32 +50,55 @@ impl Services {
         let (account, container, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
         if message.recount {
-            self.recount(partition, &message.request_id, &id).await?;
+            let Some(recount) = self.recount(partition, &message, &id).await? else {
+                return Ok(v1::RefreshContainerResponse { exists: true, is_counting: true });
+            };
+            self.correct_counters(partition, &message.request_id, &id, recount).await?;
         }
         let command = Command::RefreshContainer { account, container };
         match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::ContainerRefreshed { exists } => {
                 // Update the account before responding.
                 self.node.deliver_outbox(partition.id()).await;
-                Ok(v1::RefreshContainerResponse { exists })
+                Ok(v1::RefreshContainerResponse { exists, is_counting: false })
             }
             other => Err(unexpected_result(other)),
         }
     }
 
-    /// Recounts a container's objects and bytes, and corrects its counters if they differ.
+    /// Begins or continues to count a container's objects and bytes. Returns the recount if it is complete.
     async fn recount(
+        &self,
+        partition: &Partition,
+        message: &v1::RefreshContainerRequest,
+        id: &ContainerId,
+    ) -> Result<Option<OpenRecount>, RequestError> {
+        let view = partition.linearizable_view().await?;
+        let paused = &self.node.workers.recounts;
+        let key = (*id, RequestId::try_from(&message.request_id[..])?);
+        let mut recount = paused
+            .resume(&key)
+            .unwrap_or(OpenRecount { view, counted: ContainerRecount::default() });
+        let began = Instant::now();
+        while !recount.counted.step(&*recount.view, id).map_err(read_failed)? {
+            if message.in_steps && began.elapsed() >= RECOUNT_CALL_TIME {
+                paused.pause(key, recount);
+                return Ok(None);
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(Some(recount))
+    }
+
+    /// Corrects a container's counters if they differ from a complete recount.
+    async fn correct_counters(
         &self,
         partition: &Partition,
         request_id: &[u8],
         id: &ContainerId,
+        OpenRecount { view, counted }: OpenRecount,
     ) -> Result<(), RequestError> {
-        let view = partition.linearizable_view().await?;
-        let mut recount = ContainerRecount::default();
-        while !recount.step(&*view, id).map_err(read_failed)? {
-            tokio::task::yield_now().await;
-        }
-        let Some(correction) = recount.correction(&*view, id).map_err(read_failed)? else {
+        let Some(correction) = counted.correction(&*view, id).map_err(read_failed)? else {
             return Ok(());
         };
         tracing::warn!(container = %id, ?correction, "correcting the counters of a bucket");
