@@ -47,6 +47,9 @@ const NOT_RESPONDED: &str = " has not responded for ";
 
 const OVERLOADED: &str = "the store is overloaded: send fewer requests, and see `cairn top`";
 
+const DISKS_OVERLOADED: &str =
+    "the disks are overloaded: run fewer transfers at a time, and see `cairn top`";
+
 const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
 
 /// The cause of a failed TLS handshake with a daemon whose key is not trusted.
@@ -93,7 +96,7 @@ pub enum ErrorCondition {
     UpgradeContinues,
     /// A daemon has another cluster secret. TLS and gRPC put their own words around the text, so the same limit applies.
     OtherPublicKey,
-    /// A call has waited until its deadline for nodes that work, but are too busy. A write may still be applied if the
+    /// A call has waited until its deadline for nodes or disks that work, but are too busy. A write may still be applied if the
     /// error is *indeterminate*.
     Overloaded,
 }
@@ -121,7 +124,9 @@ impl Error {
             (Unavailable, _) if message.starts_with(JOIN_CLOCK_SKEW) => {
                 Some(ErrorCondition::JoinClockSkew)
             }
-            (Unavailable | Indeterminate, Subject::Request) if message.ends_with(OVERLOADED) => {
+            (Unavailable | Indeterminate, Subject::Request)
+                if message.ends_with(OVERLOADED) || message.ends_with(DISKS_OVERLOADED) =>
+            {
                 Some(ErrorCondition::Overloaded)
             }
             (Unavailable | Indeterminate, Subject::Request) => {
@@ -272,6 +277,11 @@ pub fn overloaded(kind: ErrorKind, timeout: &str) -> Error {
     let is_marked = timeout.ends_with(OVERLOADED);
     let message = if is_marked { timeout.to_owned() } else { format!("{timeout}; {OVERLOADED}") };
     Error::new(kind, Subject::Request, message)
+}
+
+/// Builds [`ErrorCondition::Overloaded`] for a transfer that the volumes' queues do not serve in time.
+pub fn disks_overloaded() -> Error {
+    Error::unavailable(DISKS_OVERLOADED)
 }
 
 /// Builds [`ErrorCondition::UpgradeContinues`].

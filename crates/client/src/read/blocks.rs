@@ -1,16 +1,26 @@
 //! Streams the blocks of one chunk from its server and verifies each on arrival.
 
-use crate::{Error, VolumeRef, rpc::chunk_servers::ChunkClient};
+use crate::{
+    Error, VolumeRef,
+    rpc::{chunk_servers::ChunkClient, volume_health::MAX_QUEUE_TIME},
+};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use model::{BlobId, ChunkName, Method};
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{ops::Range, pin::pin, sync::Arc, time::Duration};
 use stripe::read::{BlockBuffer, ChunkLoss, Fragment, PositionMask, StripeData, StripeReader};
 use stripe::{BlockSeed, Stripe, StripeRange};
 use tokio::time::{Instant, timeout};
 
 /// Idle timeout of a chunk read.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// If the volume's server responds, the timeout is at least this long for each request in the volume's queue, and this
+/// multiple of the volume's usual latency.
+const TIME_PER_QUEUED_REQUEST: Duration = Duration::from_millis(200);
+const LATENCY_FACTOR: u32 = 4;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A chunk to read from.
 #[derive(Debug, Clone)]
@@ -81,17 +91,12 @@ impl BlockStream {
         result
     }
 
-    fn idle_timeout(&self) -> Duration {
-        let volume = &self.source.volume;
-        volume.timeout(if volume.remote { IDLE_TIMEOUT * 4 } else { IDLE_TIMEOUT })
-    }
-
     async fn read_block(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
         if self.body.is_none() {
             let sent_at = Instant::now();
             let get = self.servers.get(&self.source.volume, &self.source.name, &self.remaining);
             self.body =
-                Some(timeout(self.idle_timeout(), get).await.map_err(|_| ChunkLoss::Slow)??);
+                Some(wait_for_volume(&self.servers, &self.source.volume, pin!(get)).await??);
             self.servers.health.record_latency(self.source.volume.id, sent_at.elapsed());
         }
         while !self.blocks.has_block(stripe) {
@@ -102,9 +107,8 @@ impl BlockStream {
     }
 
     async fn receive(&mut self) -> Result<(), ChunkLoss> {
-        let idle_timeout = self.idle_timeout();
         let Some(body) = &mut self.body else { return Err(ChunkLoss::Slow) };
-        let frame = timeout(idle_timeout, body.frame()).await.map_err(|_| ChunkLoss::Slow)?;
+        let frame = wait_for_volume(&self.servers, &self.source.volume, body.frame()).await?;
         let frame = match frame {
             Some(Ok(frame)) => frame,
             Some(Err(error)) => return Err(ChunkLoss::Interrupted(error.to_string())),
@@ -115,6 +119,37 @@ impl BlockStream {
         self.remaining.start += data.len() as u64;
         self.blocks.push(data);
         Ok(())
+    }
+}
+
+/// Waits for the next step of a read. Counts checks rather than seconds, so that a pause of this process blames no volume.
+async fn wait_for_volume<T>(
+    servers: &ChunkClient,
+    volume: &VolumeRef,
+    mut step: impl Future<Output = T> + Unpin,
+) -> Result<T, ChunkLoss> {
+    let idle_timeout = volume.timeout(if volume.remote { IDLE_TIMEOUT * 4 } else { IDLE_TIMEOUT });
+    let mut waited = Duration::ZERO;
+    let mut queue_time = Duration::ZERO;
+    let mut queued = None;
+    loop {
+        if let Ok(result) = timeout(CHECK_INTERVAL, &mut step).await {
+            return Ok(result);
+        }
+        waited += CHECK_INTERVAL;
+        queued.get_or_insert_with(|| servers.health.enqueue(volume.id));
+        servers.record_wait(volume, waited);
+        queue_time = queue_time
+            .max(TIME_PER_QUEUED_REQUEST * servers.health.queue_length(volume.id))
+            .max(servers.health.latency(volume.id) * LATENCY_FACTOR)
+            .min(MAX_QUEUE_TIME);
+        if queue_time > idle_timeout {
+            servers.links.probe(&volume.address);
+        }
+        let may_be_queued = waited < queue_time && !servers.links.is_poor(&volume.address);
+        if waited >= idle_timeout && !may_be_queued {
+            return Err(ChunkLoss::Slow);
+        }
     }
 }
 

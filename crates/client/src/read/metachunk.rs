@@ -154,6 +154,7 @@ impl<'a> MetachunkReader<'a> {
             .hedge_delay(self.metachunk()?.1.volumes.iter().flatten().copied());
         let (data, slow) =
             reader.read(self, stripe_range.stripe, needed, avoid, move || sleep(delay)).await?;
+        context.servers.health.record_step();
         // The fetches from the `slow` positions were cancelled. Try their volumes last for a while.
         for source in
             (0..self.method.width()).filter(|p| has(slow, *p)).filter_map(|p| self.source(p))
@@ -256,6 +257,15 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
     }
 
     fn unreadable_error(&self, stripe: &Stripe) -> Error {
+        let is_due_to_load = |(position, loss): &(usize, ChunkLoss)| {
+            matches!(loss, ChunkLoss::Slow)
+                && self
+                    .source(*position)
+                    .is_some_and(|s| self.context.servers.is_overloaded(&s.volume))
+        };
+        if self.losses.iter().any(is_due_to_load) {
+            return model::error_condition::disks_overloaded().into();
+        }
         let reasons: Vec<_> = self
             .losses
             .iter()

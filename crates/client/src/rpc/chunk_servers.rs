@@ -272,6 +272,20 @@ impl ChunkClient {
         !volume.up || self.health.failed_recently(volume.id) || self.links.is_poor(&volume.address)
     }
 
+    /// Whether a timeout at this volume is due to load.
+    pub(crate) fn is_overloaded(&self, volume: &VolumeRef) -> bool {
+        self.health.has_long_queue(volume.id) && !self.links.is_poor(&volume.address)
+    }
+
+    /// Records that a request has been waiting for a volume. A provider's upload and a spin-up are work in progress.
+    pub(crate) fn record_wait(&self, volume: &VolumeRef, time: Duration) {
+        if volume.remote || (volume.may_sleep && time < model::SPIN_UP_TIME) {
+            self.health.record_step();
+        } else {
+            self.health.record_wait(volume.id, time);
+        }
+    }
+
     async fn send(
         &self,
         volume: &VolumeRef,

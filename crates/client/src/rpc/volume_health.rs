@@ -1,8 +1,15 @@
-//! Observed latencies and failures of volumes, and the budget for hedged reads.
+//! Observed latencies, queues and failures of volumes, and the budget for hedged reads.
 
 use model::VolumeId;
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 use tokio::time::Instant;
 
 /// How long a failed volume is tried last.
@@ -17,26 +24,95 @@ const HEDGE_LATENCY_FACTOR: u32 = 8;
 const MIN_HEDGE_DELAY: Duration = Duration::from_millis(150);
 const MAX_HEDGE_DELAY: Duration = Duration::from_secs(2);
 
-#[derive(Debug, Default, Clone, Copy)]
+/// The longest wait in the queue of a busy volume. Chunk servers and most SDKs give up after a minute of silence.
+pub(crate) const MAX_QUEUE_TIME: Duration = Duration::from_secs(50);
+
+/// With this many requests of one client at a volume, a long wait is taken for overload.
+const LONG_QUEUE: u32 = 32;
+
+/// While requests wait this long in a long queue, the volume gets no new uploads. They would reach [`MAX_QUEUE_TIME`],
+/// and lose their chunks.
+const BACKLOG_TIME: Duration = Duration::from_secs(20);
+
+/// How long a report of such a wait counts. The request repeats it every second.
+const BACKLOG_LIFETIME: Duration = Duration::from_millis(1500);
+
+/// Counts a request in its volume's queue, until this value is dropped.
+pub(crate) struct QueuedRequest {
+    _count: Arc<()>,
+}
+
+#[derive(Debug, Default)]
 struct VolumeSample {
     /// Exponentially weighted time to the first byte.
     latency: Option<Duration>,
     failed_at: Option<Instant>,
+    /// Shared with each [`QueuedRequest`].
+    queue: Arc<()>,
+    backlog_at: Option<Instant>,
 }
 
 /// Recent latencies and failures of volumes, and the token bucket of hedges.
 pub(crate) struct VolumeTracker {
     samples: Mutex<BTreeMap<VolumeId, VolumeSample>>,
     hedge_tokens: Mutex<f64>,
+    /// The steps that transfers have completed.
+    steps: AtomicU64,
+    /// Whether a transfer has reported a wait since the last [`Self::take_progress`].
+    has_waited: AtomicBool,
 }
 
 impl Default for VolumeTracker {
     fn default() -> Self {
-        Self { samples: Mutex::default(), hedge_tokens: Mutex::new(MAX_HEDGE_BURST) }
+        Self {
+            samples: Mutex::default(),
+            hedge_tokens: Mutex::new(MAX_HEDGE_BURST),
+            steps: AtomicU64::new(0),
+            has_waited: AtomicBool::new(false),
+        }
     }
 }
 
 impl VolumeTracker {
+    /// Counts a write, or a read that has to wait.
+    pub(crate) fn enqueue(&self, volume: VolumeId) -> QueuedRequest {
+        QueuedRequest { _count: self.samples.lock().entry(volume).or_default().queue.clone() }
+    }
+
+    /// The number of this client's requests in a volume's queue.
+    pub(crate) fn queue_length(&self, volume: VolumeId) -> u32 {
+        self.samples.lock().get(&volume).map_or(0, |s| Arc::strong_count(&s.queue) as u32 - 1)
+    }
+
+    /// Whether load explains a timeout at this volume.
+    pub(crate) fn has_long_queue(&self, volume: VolumeId) -> bool {
+        self.queue_length(volume) >= LONG_QUEUE
+    }
+
+    /// Records that a request has been waiting for a disk for some time.
+    pub(crate) fn record_wait(&self, volume: VolumeId, time: Duration) {
+        self.has_waited.store(true, Relaxed);
+        if time >= BACKLOG_TIME && self.has_long_queue(volume) {
+            self.samples.lock().entry(volume).or_default().backlog_at = Some(Instant::now());
+        }
+    }
+
+    /// Whether the volume has more work than it can finish in time.
+    pub(crate) fn has_backlog(&self, volume: VolumeId) -> bool {
+        let reported_at = self.samples.lock().get(&volume).and_then(|s| s.backlog_at);
+        reported_at.is_some_and(|at| at.elapsed() < BACKLOG_LIFETIME)
+    }
+
+    /// Records that a transfer has advanced as a whole, and not only at one of its volumes.
+    pub(crate) fn record_step(&self) {
+        self.steps.fetch_add(1, Relaxed);
+    }
+
+    /// Whether a transfer has waited since the last call, and the number of all steps.
+    pub(crate) fn take_progress(&self) -> (bool, u64) {
+        (self.has_waited.swap(false, Relaxed), self.steps.load(Relaxed))
+    }
+
     /// Records the latency of a response.
     pub(crate) fn record_latency(&self, volume: VolumeId, latency: Duration) {
         let mut samples = self.samples.lock();
@@ -105,5 +181,20 @@ mod tests {
             health.earn_hedge();
         }
         assert_eq!((0..100).filter(|_| health.take_hedge()).count(), 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_long_wait_in_a_long_queue_is_a_backlog() {
+        let health = VolumeTracker::default();
+        let volume = VolumeId(1);
+        health.record_wait(volume, BACKLOG_TIME);
+        let requests = Vec::from_iter((0..LONG_QUEUE).map(|_| health.enqueue(volume)));
+        health.record_wait(volume, BACKLOG_TIME / 2);
+        assert!(!health.has_backlog(volume));
+        health.record_wait(volume, BACKLOG_TIME);
+        assert!(health.has_backlog(volume));
+        drop(requests);
+        tokio::time::advance(BACKLOG_LIFETIME).await;
+        assert_eq!((health.has_backlog(volume), health.queue_length(volume)), (false, 0));
     }
 }

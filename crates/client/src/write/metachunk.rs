@@ -19,7 +19,7 @@ use futures::{
     future::{AbortHandle, Abortable, Aborted, BoxFuture},
     stream::FuturesUnordered,
 };
-use model::{BlobId, ChunkName, VolumeId, WriteId};
+use model::{BlobId, ChunkName, VolumeId, WriteId, error_condition::disks_overloaded};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,6 +38,9 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 /// The interval between progress checks.
 const TICK: Duration = Duration::from_millis(500);
+
+/// How long a new upload waits for volumes that have a backlog.
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The time during which a write was running. It leaves out pauses of the process or its virtual machine, in which no
 /// volume could show progress.
@@ -223,6 +226,10 @@ struct WritePlanDriver {
     connected: BTreeSet<usize>,
     /// Whether the upload has been asked to end this metachunk.
     is_disturbed: bool,
+    /// Whether a position has timed out in a long queue.
+    is_overloaded: bool,
+    /// The value of `bytes_queued` at the last tick.
+    bytes_at_last_tick: Option<u64>,
 }
 
 impl WritePlanDriver {
@@ -252,12 +259,19 @@ impl WritePlanDriver {
             opened_at: Instant::now(),
             connected: BTreeSet::new(),
             is_disturbed: false,
+            is_overloaded: false,
+            bytes_at_last_tick: None,
         }
     }
 
     /// Runs the write to completion. Returns `None` if it failed.
     async fn run(mut self, placement: MetachunkPlacement) -> Option<MetachunkOutcome> {
         let volumes: Vec<_> = placement.volumes.iter().map(|v| v.as_ref().map(|v| v.id)).collect();
+        if self.number == 0 && !self.wait_for_backlogs(&volumes).await {
+            self.fail(disks_overloaded().into());
+            return None;
+        }
+        self.time = RunningTime::start();
         let spares = placement.spares.iter().map(|v| v.id);
         let (mut plan, mut commands) =
             WritePlan::new(self.context.quorum, &volumes, spares, Duration::ZERO);
@@ -281,7 +295,12 @@ impl WritePlanDriver {
                         self.check_servers(&mut plan)
                     }
                 }
-                commands = plan.handle(self.time.read(), event);
+                let is_tick = matches!(event, WriteEvent::Progress { .. });
+                let now = self.time.read();
+                commands = plan.handle(now, event);
+                if is_tick {
+                    self.record_waits(&plan, now);
+                }
                 if plan.alive() < self.context.quorum {
                     self.disturb();
                 }
@@ -289,11 +308,43 @@ impl WritePlanDriver {
         }
     }
 
+    /// Waits until none of the volumes has a backlog. Returns false after a timeout.
+    async fn wait_for_backlogs(&mut self, volumes: &[Option<VolumeId>]) -> bool {
+        let health = &self.context.servers.health;
+        while volumes.iter().flatten().any(|volume| health.has_backlog(*volume)) {
+            if self.opened_at.elapsed() >= BACKLOG_TIMEOUT {
+                return false;
+            }
+            tokio::time::sleep(TICK).await;
+        }
+        true
+    }
+
+    /// Reports whether the write has advanced since the last tick, and for which volumes it waits.
+    fn record_waits(&mut self, plan: &WritePlan, now: Duration) {
+        let servers = &self.context.servers;
+        let bytes = self.bytes_queued.load(Relaxed);
+        if self.bytes_at_last_tick.replace(bytes).is_some_and(|before| before < bytes) {
+            servers.health.record_step();
+        }
+        for (id, time) in plan.waits(now).filter(|(_, time)| *time > TICK) {
+            if let Some(volume) = self.volumes.get(&id) {
+                servers.record_wait(volume, time);
+            }
+        }
+    }
+
+    fn fail(&self, error: Error) {
+        self.queues.iter().for_each(BodyQueue::close);
+        self.context.fail(error.traced(self.context.servers.trace.as_ref()));
+    }
+
     /// Probes the servers of a write that has a failure or takes long, and informs the plan.
     fn check_servers(&mut self, plan: &mut WritePlan) {
         if plan.remote {
             return;
         }
+        plan.record_queues(|volume| self.context.servers.health.queue_length(volume));
         let links = &self.context.servers.links;
         let mut is_losing_server = false;
         for position in 0..self.attempts.len() {
@@ -398,6 +449,9 @@ impl WritePlanDriver {
             }
             WriteCommand::Drop { position, stalled } => {
                 if stalled {
+                    let volume = self.volume_of(position).and_then(|id| self.volumes.get(&id));
+                    self.is_overloaded |=
+                        volume.is_some_and(|v| self.context.servers.is_overloaded(v));
                     self.cancel(position, "the transfer stalled");
                 }
                 if self.is_streaming(position) {
@@ -408,6 +462,7 @@ impl WritePlanDriver {
                 Counters::add(&self.context.counters.positions_dropped, 1);
             }
             WriteCommand::Succeed(volumes) => {
+                self.context.servers.health.record_step();
                 let opened = std::mem::take(&mut self.started_chunks).into_iter();
                 let is_unreferenced = |(volume, chunk): &(VolumeRef, ChunkName)| {
                     volumes.get(usize::from(chunk.position)).copied().flatten() != Some(volume.id)
@@ -416,15 +471,18 @@ impl WritePlanDriver {
                 let failures = std::mem::take(&mut self.failures);
                 return ControlFlow::Break(Some(MetachunkOutcome { volumes, failures }));
             }
+            WriteCommand::Fail if self.is_overloaded => {
+                self.fail(disks_overloaded().into());
+                return ControlFlow::Break(None);
+            }
             WriteCommand::Fail => {
-                self.queues.iter().for_each(BodyQueue::close);
                 let error = Error::BelowQuorum {
                     metachunk: self.number,
                     durable: plan.durable(),
                     needed: self.context.quorum,
                     failures: std::mem::take(&mut self.failures),
                 };
-                self.context.fail(error.traced(self.context.servers.trace.as_ref()));
+                self.fail(error);
                 return ControlFlow::Break(None);
             }
         }
@@ -469,6 +527,7 @@ impl WritePlanDriver {
         };
         let (servers, blob) = (self.context.servers.clone(), self.context.blob);
         let put = async move {
+            let _queued = servers.health.enqueue(volume.id);
             (position, attempt, servers.put(&volume, &chunk, blob, body, on_ready).await)
         };
         self.puts.push(Abortable::new(Box::pin(put), registration));

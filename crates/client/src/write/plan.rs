@@ -3,14 +3,18 @@
 //!
 //! All positions open concurrently. A position that fails before its server requests the body is reopened on a spare;
 //! after that it is dropped. A position counts as failed after five seconds without progress while a quorum advances.
-//! The limit is two seconds if a spare can replace it or a quorum is already durable, unless the others were slow too.
+//! The limit is two seconds if a spare can replace it or a quorum is already durable.
 //! A position that the quorum may need gets 30 seconds: dropping it would fail a write to servers that are only busy.
+//!
+//! These limits grow with the time that the other positions took, and with the queue at the position's volume. So load
+//! costs no chunk, while a disk that is many times slower than the others is still left behind.
 //!
 //! A position whose server is known to be unreachable gets one second, unless the write would fail without it.
 //!
 //! The plan waits for every position. It succeeds if the `minimum` acknowledged, and fails as soon as that is
 //! impossible.
 
+use crate::rpc::volume_health::MAX_QUEUE_TIME;
 use model::VolumeId;
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -20,10 +24,14 @@ use std::{
 /// How long a position may stall while a quorum advances.
 pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The shorter limit for a position that is cheap to drop. It is extended to `SLOWDOWN_FACTOR` times the time that the
-/// slowest other position took: on busy disks, dropping a chunk costs more than waiting.
+/// The shorter limit for a position that is cheap to drop.
 const MIN_STALL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Each request in a volume's queue may take this many times as long as the slowest other position took.
 const SLOWDOWN_FACTOR: u32 = 4;
+
+/// The least time assumed for such a request: a sync on a hard disk. The other positions may not have synced yet.
+const MIN_STEP_TIME: Duration = Duration::from_millis(25);
 
 /// How long a position may stall if the quorum may need it.
 const NEEDED_STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -82,6 +90,8 @@ struct PositionProgress {
     is_sent: bool,
     /// When the position last made progress, or last had nothing to send.
     last_progress: Duration,
+    /// The longest queue that was seen at the volume, this request included.
+    queue_length: u32,
 }
 
 /// The state of one metachunk's write.
@@ -119,6 +129,7 @@ impl WritePlan {
             bytes_sent: 0,
             is_sent: false,
             last_progress: now,
+            queue_length: 1,
         };
         let positions: Vec<_> = volumes.iter().map(position).collect();
         let opens = volumes.iter().enumerate();
@@ -152,6 +163,22 @@ impl WritePlan {
     /// The number of positions that are not dropped.
     pub(crate) fn alive(&self) -> usize {
         self.positions.iter().filter(|p| p.state != PositionState::Dropped).count()
+    }
+
+    /// Records the length of the queue at each position's volume.
+    pub(crate) fn record_queues(&mut self, length_at: impl Fn(VolumeId) -> u32) {
+        for position in &mut self.positions {
+            position.queue_length = position.queue_length.max(length_at(position.volume));
+        }
+    }
+
+    /// The volumes of the unfinished positions, each with the time since its last progress.
+    pub(crate) fn waits(&self, now: Duration) -> impl Iterator<Item = (VolumeId, Duration)> {
+        let is_unfinished = |p: &&PositionProgress| {
+            matches!(p.state, PositionState::Opening | PositionState::Streaming)
+        };
+        let unfinished = self.positions.iter().filter(is_unfinished);
+        unfinished.map(move |p| (p.volume, now.saturating_sub(p.last_progress)))
     }
 
     /// Handles an event, and returns the commands to execute.
@@ -210,6 +237,7 @@ impl WritePlan {
                 Some(volume) => {
                     position.volume = volume;
                     position.bytes_sent = 0;
+                    position.queue_length = 1;
                     position.last_progress = now;
                     commands.push(WriteCommand::Open { position: index, volume });
                 }
@@ -260,6 +288,8 @@ impl WritePlan {
         };
         let replaceable = position.state == PositionState::Opening && !self.spares.is_empty();
         let ahead = self.positions.iter().filter(|other| is_ahead(other)).count();
+        let step_time = self.slowest_step.max(MIN_STEP_TIME) * SLOWDOWN_FACTOR;
+        let queue_time = (step_time * position.queue_length).min(MAX_QUEUE_TIME);
         let timeout = match ahead >= if replaceable { 1 } else { self.quorum } {
             _ if self.remote && position.is_sent && self.durable() < self.quorum => {
                 REMOTE_UPLOAD_TIMEOUT
@@ -270,12 +300,14 @@ impl WritePlan {
             {
                 UNREACHABLE_STALL_TIMEOUT
             }
-            _ if self.may_sleep.contains(&position.volume) => model::SPIN_UP_TIME + STALL_TIMEOUT,
-            false => NEEDED_STALL_TIMEOUT,
-            true if replaceable || self.durable() >= self.quorum => {
-                (self.slowest_step * SLOWDOWN_FACTOR).clamp(MIN_STALL_TIMEOUT, STALL_TIMEOUT)
+            _ if self.may_sleep.contains(&position.volume) => {
+                queue_time.max(model::SPIN_UP_TIME + STALL_TIMEOUT)
             }
-            true => STALL_TIMEOUT,
+            false => queue_time.max(NEEDED_STALL_TIMEOUT),
+            // A move to a spare costs no chunk.
+            true if replaceable => queue_time.clamp(MIN_STALL_TIMEOUT, STALL_TIMEOUT),
+            true if self.durable() >= self.quorum => queue_time.max(MIN_STALL_TIMEOUT),
+            true => queue_time.max(STALL_TIMEOUT),
         };
         now.saturating_sub(position.last_progress) >= timeout
     }

@@ -84,6 +84,28 @@ fn unreachable_positions_are_dropped_early_only_if_the_write_can_go_on() {
     }
 }
 
+#[test]
+fn the_last_position_waits_for_a_busy_disk_but_not_for_a_dead_host() {
+    // The seconds that the others took, the queue, whether the host is dead, and when the position is dropped.
+    for (others, queue, is_dead, expected) in [
+        (0, 1, false, 2),
+        (10, 1, false, 40),
+        (0, 200, false, 20),
+        (1, 200, false, 50),
+        (1, 200, true, 1),
+    ] {
+        let mut plan = plan(2, 3, &[]);
+        plan.record_queues(|_| queue);
+        plan.record_queues(|_| 1);
+        plan.unreachable.extend(is_dead.then_some(VolumeId(3)));
+        let no_progress_at = |at| [(at, progress(9, true, &[9, 9, 9]))];
+        run(&mut plan, (0..3).map(|p| (0, WriteEvent::Connected(p))).chain(no_progress_at(0)));
+        run(&mut plan, (0..2).map(|p| (others, WriteEvent::Acknowledged(p))));
+        let dropped_at = (others..100).find(|at| !run(&mut plan, no_progress_at(*at)).is_empty());
+        assert_eq!(dropped_at, Some(expected), "{others} s, a queue of {queue}");
+    }
+}
+
 /// A description, the quorum, the spares, the events (each with its time in seconds) for three positions, and the
 /// expected commands.
 type PlanCase = (&'static str, usize, &'static [u32], Vec<(u64, WriteEvent)>, Vec<WriteCommand>);
