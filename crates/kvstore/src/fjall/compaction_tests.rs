@@ -153,18 +153,22 @@ fn a_stuck_store_takes_a_small_write_and_comes_free() {
     partition.assert_has_records(count + 1);
     let files = fs::read_dir(partition.keyspace.path().join("tables")).unwrap().count();
     assert!(files < 2 * partition.keyspace.table_count(), "replaced tables remain: {files} files");
+
+    let next_file = partition.keyspace.tree.next_table_id();
+    partition.store.sync().unwrap();
+    partition.wait_for_compactor();
+    assert_eq!(partition.keyspace.tree.next_table_id(), next_file, "an idle store writes nothing");
 }
 
 #[test]
-fn a_failed_compaction_fails_only_its_partition() {
+fn a_failed_compaction_fails_the_next_sync_instead_of_blocking_it() {
     let directory = TempDir::new().unwrap();
     let partition = LargePartition::open_stuck(directory.path());
-    fs::remove_dir_all(partition.keyspace.path().join("tables")).unwrap();
+    for table in fs::read_dir(partition.keyspace.path().join("tables")).unwrap() {
+        fs::remove_file(table.unwrap().path()).unwrap();
+    }
     partition.store.sync().unwrap();
     partition.wait_for_compactor();
-    partition.store.write(records(0..1)).expect_err("the write could never be compacted");
-
-    let other = partition.database.partition("other").unwrap();
-    other.write(records(0..1)).unwrap();
-    other.sync().unwrap();
+    partition.store.write(records(0..1)).unwrap();
+    partition.store.sync().expect_err("the engine's worker has died");
 }

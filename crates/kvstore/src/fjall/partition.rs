@@ -3,7 +3,6 @@
 use super::DatabaseState;
 use super::budget::BudgetShare;
 use super::buffer::{BufferSize, BufferSnapshot, WriteBuffer};
-use super::compactor::StoreFailure;
 use super::flush::BufferFlusher;
 use super::throttle::WriteThrottle;
 use super::view::PartitionSnapshot;
@@ -11,7 +10,7 @@ use crate::{Change, Error, Pairs, Read, Store, SyncNeed, check};
 use ::fjall::{AbstractTree, Keyspace};
 use parking_lot::{Mutex, RwLock};
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// A sync is overdue once the buffer reaches this percentage of its share.
@@ -36,7 +35,8 @@ pub struct PartitionStore {
     record_share: BudgetShare,
     large_value_share: BudgetShare,
     throttle: Mutex<WriteThrottle>,
-    failure: StoreFailure,
+    /// The error of a failed sync, after which all writes are rejected.
+    failure: OnceLock<Arc<::fjall::Error>>,
 }
 
 /// The layers that hold a partition's pairs, newest first.
@@ -94,7 +94,7 @@ impl PartitionStore {
             record_share: shared.record_budget.share(),
             large_value_share: shared.large_value_budget.share(),
             throttle: Mutex::default(),
-            failure: StoreFailure::default(),
+            failure: OnceLock::new(),
             shared,
         })
     }
@@ -126,7 +126,7 @@ impl PartitionStore {
     fn request_compaction(&self) {
         // The lock keeps `clear` from cancelling before this request.
         if let Some(keyspace) = &self.layers.read().keyspace {
-            self.shared.compactor.request(keyspace.clone(), self.failure.clone());
+            self.shared.compactor.request(keyspace);
         }
     }
 
