@@ -4,7 +4,7 @@
     tests/released/fields.py check BINARY FILE    every line of FILE must hold for BINARY; there may be more fields
     tests/released/fields.py record BINARY FILE   writes the fields and metrics of BINARY, with their types
 
-Both start `cairn server` on free ports of 127.0.0.1 and stop it.
+FILE is named COMMIT-fields.txt. Both start `cairn server` on free ports of 127.0.0.1 and stop it.
 """
 
 import contextlib
@@ -13,7 +13,7 @@ import os
 import re
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -106,6 +106,40 @@ replication promote replica --account acme
 account set acme --quota 1GiB
 """
 
+COMMANDS_OF_0_4 = """
+key create acme:ada --access-key TESTENDS --secret-key secret-of-ada --expires 90d
+key set TESTENDS --expires 30d
+key list
+user set acme:ada --disable
+user list
+account set acme --disable
+account set acme --enable
+user set acme:ada --enable
+iam check acme:ada s3:GetObject c/o --protocol swift
+kms create acme:unused --vault main/unused
+kms delete acme:unused
+object put c folder/o large
+bucket du c
+bucket rewind c --to 2020-01-01T00:00:00Z --key TESTENDS
+storage-policy list
+usage --measure
+usage --account default
+top --once
+cluster set --min-parity 1 --plan
+cluster set --min-parity 1 --yes
+cluster set --confirm-clock --yes
+remote add b {s3} --key-file sites.toml --new-key --account shop
+remote list --account shop
+remote remove b --account shop
+"""
+
+# The commands and the server's options for each release.
+RELEASES = {
+    "ba7f173": (COMMANDS, []),
+    "f114170": (COMMANDS + COMMANDS_OF_0_3, []),
+    "2f7a978": (COMMANDS + COMMANDS_OF_0_3 + COMMANDS_OF_0_4, ["--metrics-by-bucket"]),
+}
+
 POLICY = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]}
 
 TYPES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "object"}
@@ -126,9 +160,7 @@ def fields(path: str, value: Any) -> Iterator[str]:
             yield from fields(f"{path}[]", inner)
 
 
-def printed(server: Server, file: Path) -> set[str]:
-    """Runs the commands of the release whose fields the file has."""
-    commands = COMMANDS if file.name.startswith("ba7f173") else COMMANDS + COMMANDS_OF_0_3
+def printed(server: Server, commands: str) -> set[str]:
     Path("policy.json").write_text(json.dumps(POLICY))
     Path("store.toml").write_text("[account.shop.bucket.logs]\n")
     Path("small").write_bytes(b"small")
@@ -139,12 +171,29 @@ def printed(server: Server, file: Path) -> set[str]:
     found = set(fields("server | ", ready))
     for api in ("s3", "swift"):
         Http(ready[api]).ask("GET", "/v1/AUTH_acme")
-    for command in filter(None, commands.splitlines()):
-        done = server.run(*command.split(), "--json")
+    return found | of_commands(server, filter(None, commands.splitlines()))
+
+
+def of_commands(server: Server, commands: Iterable[str]) -> set[str]:
+    found: set[str] = set()
+    for command in commands:
+        done = server.run(*command.format_map(server.daemon.ready()).split(), "--json")
         expect(not done.returncode, f"cairn {command}: {done.stderr.decode()}")
         for line in done.stdout.splitlines():
             found.update(fields(f"{command} | ", json.loads(line)))
     return found
+
+
+def promises(found: set[str]) -> list[str]:
+    """The lines to record: one for each field, with its type if that is known."""
+    typed = {line.rpartition(": ")[0] for line in found}
+    return sorted(line for line in found - typed if not line.endswith("*") and " | : " not in line)
+
+
+def expect_fields(promised: Iterable[str], found: set[str]) -> None:
+    unknown = tuple(line[:-1] + below for line in found if line.endswith("*") for below in (".", "[]", ":"))
+    gone = sorted(line for line in set(promised) - found if not line.startswith(unknown))
+    expect(not gone, "\n".join(["these fields are gone, or have another type:", *gone]))
 
 
 def metrics(server: Server) -> set[str]:
@@ -156,30 +205,27 @@ def metrics(server: Server) -> set[str]:
 
 
 @contextlib.contextmanager
-def new_server(binary: str) -> Iterator[Server]:
+def new_server(binary: str, options: list[str]) -> Iterator[Server]:
     with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
-        with Server(binary, f"{scratch}/data", "--partitions=2") as server:
+        with Server(binary, f"{scratch}/data", "--partitions=2", *options) as server:
             yield server
 
 
 def record(binary: str, file: Path) -> None:
-    with new_server(binary) as server:
-        found = printed(server, file)
+    commands, options = RELEASES[file.name.removesuffix("-fields.txt")]
+    with new_server(binary, options) as server:
+        found = printed(server, commands)
         wait_until("the last gauges are set", lambda: any("cairn_worker" in it for it in metrics(server)), pause=0.5)
         found |= metrics(server)
-    typed = {line.rpartition(": ")[0] for line in found}
-    lines = sorted(line for line in found - typed if not line.endswith("*") and " | : " not in line)
-    file.write_text("".join(f"{line}\n" for line in lines))
+    file.write_text("".join(f"{line}\n" for line in promises(found)))
 
 
 def check(binary: str, file: Path) -> None:
     promised = set(file.read_text().splitlines())
     promised_metrics = {line for line in promised if line.startswith("metric | ")}
-    with new_server(binary) as server:
-        found = printed(server, file)
-        unknown = tuple(line[:-1] + below for line in found if line.endswith("*") for below in (".", "[]", ":"))
-        gone = sorted(line for line in promised - promised_metrics - found if not line.startswith(unknown))
-        expect(not gone, "\n".join(["these fields are gone, or have another type:", *gone]))
+    commands, options = RELEASES[file.name.removesuffix("-fields.txt")]
+    with new_server(binary, options) as server:
+        expect_fields(promised - promised_metrics, printed(server, commands))
         # Workers set their gauges in their own time.
         with contextlib.suppress(Failed):
             wait_until("all metrics are exported", lambda: promised_metrics <= metrics(server), pause=0.5)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import cluster
 import encryption
+import fourth
 import reencoding
 import replication
 import second
@@ -45,6 +46,14 @@ RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
         "archives": third.swift_archives,
         "gateway": third.old_gateway_archives,
         "deleted": third.deleted_accounts,
+    },
+    "2f7a978": {
+        "cluster": fourth.upgrade,
+        "back": fourth.back,
+        "s3": second.s3,
+        "rights": third.rights,
+        "sets": fourth.sets,
+        "mirror": fourth.mirror,
     },
 }
 

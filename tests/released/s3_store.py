@@ -24,10 +24,10 @@ from typing import Any
 import boto3  # type: ignore
 from botocore.config import Config  # type: ignore
 from botocore.exceptions import ClientError  # type: ignore
-from store import Answers, content, missing, pack, unpack
+from store import Answers, content, expect_answers, pack, unpack
 
 from support.server import Server
-from support.waiting import Failed, expect, wait_until
+from support.waiting import Failed, wait_until
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
@@ -47,13 +47,15 @@ def key_pair(user: str) -> tuple[str, str]:
 
 def client(server: Server, user: str, service: str = "s3") -> Any:
     access_key, secret_key = key_pair(user)
+    # A cluster on a busy machine may answer 503 while it elects a leader.
+    retries = 8 if "--peers" in server.daemon.arguments else 0
     return boto3.client(
         service,
         endpoint_url=server.daemon.ready()["s3"],
         region_name="us-east-1",
         aws_access_key_id=access_key,
         aws_secret_access_key=secret_key,
-        config=Config(retries={"max_attempts": 0}),
+        config=Config(retries={"max_attempts": retries}),
     )
 
 
@@ -141,8 +143,8 @@ def ask(call: Callable[..., Any], **arguments: str) -> Any:
     return json.loads(json.dumps(answer, default=str))
 
 
-def look(server: Server) -> Answers:
-    s3, seen = client(server, "acme:admin"), {}
+def look_at_buckets(s3: Any) -> Answers:
+    seen = {}
     for bucket in (entry["Name"] for entry in s3.list_buckets()["Buckets"]):
         for setting in SETTINGS:
             seen[f"{setting} {bucket}"] = ask(getattr(s3, setting), Bucket=bucket)
@@ -160,6 +162,11 @@ def look(server: Server) -> Answers:
             ]
             if bucket == "locked":
                 seen[f"delete {version['Key']}"] = ask(s3.delete_object, **at)
+    return seen
+
+
+def look(server: Server) -> Answers:
+    seen = look_at_buckets(client(server, "acme:admin"))
     for user in ("acme:narrow", "other:admin"):
         get = client(server, user).get_object
         for bucket, key in (("plain", "small/1"), ("plain", "granted"), ("site", "index.html")):
@@ -197,8 +204,7 @@ def check(binary: str, archive: str, look: Callable[[Server], Answers] = look) -
         before = unpack(archive, scratch)
         for attempt in ("opened", "opened again"):
             with Server(binary, f"{scratch}/store") as server:
-                faults = list(missing(before, look(server)))
-            expect(not faults, "\n".join([f"{attempt}: {len(faults)} answers differ", *faults[:20]]))
+                expect_answers(before, look(server), attempt)
     print(f"all {len(before)} answers as before, twice")
 
 

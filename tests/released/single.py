@@ -10,7 +10,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from store import FAR, Answers, compare, look, unpack
+from store import FAR, Answers, compare, expect_highest_level, look, unpack
 
 from support.daemon import ANY_PORT, Daemon
 from support.http import Http
@@ -114,8 +114,7 @@ def change_pointers(store: Store) -> None:
 
 def write(store: Store) -> None:
     """Changes old objects of a raised store, and uses the new features."""
-    levels = store.cli("cluster", "status")["levels"]
-    expect(levels["current"] == levels["known"], f"the store is not raised: {levels}")
+    expect_highest_level(store)
     change_pointers(store)
     for line in (
         "container set all-versions --keep-newest 2 --lock",

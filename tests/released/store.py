@@ -312,9 +312,17 @@ def unpack(archive: str, directory: str) -> Answers:
 
 
 def compare(before: Answers, store: Store, when: str) -> None:
-    faults = list(missing(before, look(store)))
-    heading = f"{when}: {len(faults)} answers differ from those of the release that wrote the store"
-    expect(not faults, "\n".join([heading, *faults[:20]]))
+    expect_answers(before, look(store), when)
+
+
+def expect_answers(before: Answers, now: Answers, when: str) -> None:
+    faults = list(missing(before, now))
+    expect(not faults, "\n".join([f"{when}: {len(faults)} answers differ", *faults[:20]]))
+
+
+def expect_highest_level(store: Store) -> None:
+    levels = store.cli("cluster", "status", "--wait", "2m")["levels"]
+    expect(levels["current"] == levels["known"], f"the store is not raised: {levels}")
 
 
 def check(binary: str, archive: str) -> None:

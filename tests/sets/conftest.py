@@ -10,6 +10,7 @@ def binary() -> str:
     return build.binary()
 
 
-@pytest.fixture(scope="session")
-def old_binary() -> str:
-    return os.path.abspath(os.environ.get("CAIRN_OLD_BIN") or build.released("f114170"))
+# The last release that knows no replica sets, and the last release.
+@pytest.fixture(scope="session", params=["named"] if os.environ.get("CAIRN_OLD_BIN") else ["f114170", "2f7a978"])
+def old_binary(request: pytest.FixtureRequest) -> str:
+    return os.path.abspath(os.environ.get("CAIRN_OLD_BIN") or build.released(request.param))

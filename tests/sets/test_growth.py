@@ -1,4 +1,4 @@
-"""Three metadata nodes grow to nine and shrink again, under the load of this release's and f114170's programs."""
+"""Three metadata nodes grow to nine and shrink again, under the load of this and an earlier release's programs."""
 
 from dataclasses import replace
 from pathlib import Path

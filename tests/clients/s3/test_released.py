@@ -26,5 +26,11 @@ def test_a_store_of_release_0_3_responds_as_before(kind):
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.parametrize("kind", ["s3", "rights", "minio", "mirror", "sets"])
+def test_a_store_of_release_0_4_responds_as_before(kind: str) -> None:
+    run_script(f"{kind}_store.py", "check", binary(), RELEASED / f"2f7a978-{kind}.tar.xz")
+
+
+@pytest.mark.timeout(900)
 def test_metadata_of_release_0_2_is_restored_after_two_conversions():
     run_script("reencoding.py", "restore", binary())

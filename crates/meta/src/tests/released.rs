@@ -17,16 +17,28 @@ const ARCHIVES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/release
 /// While a cluster is upgraded, replicas of both releases apply the same log.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_each_release_makes_the_state_that_it_made_then() {
-    for store in ["9e4b56e", "ba7f173", "ba7f173-s3", "f114170", "f114170-s3", "f114170-rights"] {
-        assert_same_state_after_replay(&format!("{ARCHIVES}/{store}.tar.xz")).await;
+    for (store, server) in [
+        ("9e4b56e", "store"),
+        ("ba7f173", "store"),
+        ("ba7f173-s3", "store"),
+        ("f114170", "store"),
+        ("f114170-s3", "store"),
+        ("f114170-rights", "store"),
+        ("2f7a978", "store"),
+        ("2f7a978-s3", "store"),
+        ("2f7a978-rights", "store"),
+        ("2f7a978-mirror", "store/source"),
+        ("2f7a978-mirror", "store/target"),
+    ] {
+        assert_same_state_after_replay(&format!("{ARCHIVES}/{store}.tar.xz"), server).await;
     }
 }
 
-async fn assert_same_state_after_replay(archive: &str) {
+async fn assert_same_state_after_replay(archive: &str, server: &str) {
     let dir = tempfile::tempdir().unwrap();
     let unpack = ["-m", "tarfile", "-e", archive];
     assert!(Command::new("python3").args(unpack).arg(dir.path()).status().unwrap().success());
-    let meta = dir.path().join("store/meta");
+    let meta = dir.path().join(server).join("meta");
     let seams = test_seams();
     let node = NodeIdentity::read(&*seams.disk, &meta).unwrap().unwrap().id;
     let wal = Wal::open(seams.disk.clone(), meta.join("log"), wal::Config::default());
@@ -50,7 +62,7 @@ async fn assert_same_state_after_replay(archive: &str) {
         }
         let [then, now] =
             [then.snapshot(), store.snapshot()].map(|view| read::state_hash(&*view).unwrap());
-        assert_eq!(now, then, "partition {partition} of {archive}");
+        assert_eq!(now, then, "partition {partition} of {server} in {archive}");
     }
     wal.close().await.unwrap();
 }
