@@ -9,6 +9,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 /// The free bytes that all clones of a disk report: the real ones until a test sets them.
@@ -40,6 +41,7 @@ impl FreeSpaceControl {
 pub(super) struct WriteGate {
     is_shut: Arc<Mutex<bool>>,
     opened: Arc<Condvar>,
+    sync_delay: Arc<Mutex<Duration>>,
 }
 
 impl WriteGate {
@@ -47,6 +49,10 @@ impl WriteGate {
     pub(super) fn shut(&self) -> GateGuard {
         *self.is_shut.lock() = true;
         GateGuard { gate: self.clone() }
+    }
+
+    pub(super) fn delay_syncs(&self, delay: Duration) {
+        *self.sync_delay.lock() = delay;
     }
 
     fn pass(&self) {
@@ -145,6 +151,8 @@ impl File for NodeFile {
     }
     fn sync_data(&self) -> io::Result<()> {
         self.gate.pass();
+        let delay = *self.gate.sync_delay.lock();
+        std::thread::sleep(delay);
         self.file.sync_data()
     }
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {

@@ -2,7 +2,7 @@
 
 use super::harness::{
     NodeCluster, RunningNode, TEST_TIMEOUT, account_count, allow_elections, close_all,
-    create_accounts, data_partition, leader, pinned_leader, read_view, wait_for,
+    create_accounts, data_partition, leader, pinned_leader, read_view, retry, wait_for,
 };
 use crate::{Node, consensus::partition::RequestError};
 use futures::FutureExt;
@@ -155,19 +155,29 @@ async fn equally_busy_disks_keep_their_leader_and_report_an_overload() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn peers_learn_that_a_node_syncs_slowly_and_do_not_choose_it() {
+async fn a_leader_with_slow_syncs_hands_over_until_its_disk_recovers() {
     let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
-    let leading = pinned_leader(&nodes).await;
-    let slow = nodes.iter().find(|node| node.id() != leading.id()).unwrap();
-    for (millis, is_slow) in [(500, true), (1, false)] {
-        wait_for("the penalty follows the syncs", || {
-            slow.admission.loads.record_check(Some(Duration::from_millis(millis)), Duration::ZERO);
-            let has_penalty = leading.penalty(slow.id().0).total() > 0;
-            has_penalty == is_slow && slow.offers_to_lead() != is_slow
-        })
-        .await;
-    }
-    drop(leading);
+    let slow = pinned_leader(&nodes).await;
+    let gate = &cluster.gates[nodes.iter().position(|node| node.id() == slow.id()).unwrap()];
+    let partition = data_partition(&slow);
+    let raise = Command::RaiseFeatureLevel { level: model::level::HANDOVERS };
+    retry(|| partition.propose(slow.now(), None, raise.clone())).await;
+
+    let write_until = async |is_done: &dyn Fn() -> bool| {
+        while !is_done() {
+            create_accounts(&slow, 0..1).await;
+        }
+    };
+    let scenario = async {
+        gate.delay_syncs(Duration::from_millis(700));
+        write_until(&|| slow.admission.loads.slow_syncs().is_some() && !partition.is_leader())
+            .await;
+        assert!(!slow.offers_to_lead());
+        gate.delay_syncs(Duration::ZERO);
+        write_until(&|| slow.offers_to_lead()).await;
+    };
+    let end = timeout(TEST_TIMEOUT, scenario).map(Result::unwrap).shared();
+    futures::future::join_all(nodes.iter().map(|node| node.run(end.clone()))).await;
     close_all(nodes).await;
 }
