@@ -3,7 +3,7 @@
 //! tonic's channel passes every call through a queue and an extra task, which was a third of the sender's cost of a
 //! small call. Here calls go directly to the connection. Calls to a server in the same process need no connection.
 
-use crate::{Connect, local};
+use crate::{Connect, in_own_task, local};
 use futures::future::BoxFuture;
 use http::{
     HeaderMap, Request, Response, Uri,
@@ -37,6 +37,12 @@ const RENEW_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The maximum HTTP/2 frame size.
 const FRAME_BYTES: u32 = 256 * 1024;
+
+/// The unread bytes of one response.
+const STREAM_WINDOW_BYTES: u32 = 1 << 20;
+
+/// The most that HTTP/2 allows. With a smaller window, a few responses that nobody reads would stop all other calls.
+const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -118,7 +124,10 @@ impl Service<Request<Body>> for Channel {
 }
 
 impl ChannelState {
-    async fn dispatch(&self, request: Request<Body>) -> Result<Response<Body>, BoxError> {
+    async fn dispatch(
+        self: &Arc<Self>,
+        request: Request<Body>,
+    ) -> Result<Response<Body>, BoxError> {
         let Some(app) = self.connector.local(self.authority.as_str()) else {
             return Ok(Box::pin(self.send(request)).await?.map(Body::new));
         };
@@ -129,7 +138,10 @@ impl ChannelState {
         }
     }
 
-    async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, BoxError> {
+    async fn send(
+        self: &Arc<Self>,
+        request: Request<Body>,
+    ) -> Result<Response<Incoming>, BoxError> {
         let mut request = self.with_authority(request)?;
         // A connection may close before it sends a call. Such a call is retried on a new connection, a limited
         // number of times.
@@ -165,10 +177,14 @@ impl ChannelState {
         self.connection.lock().as_ref().filter(|connection| !connection.is_closed()).cloned()
     }
 
-    async fn connection(&self) -> Result<SendRequest<Body>, ConnectError> {
+    async fn connection(self: &Arc<Self>) -> Result<SendRequest<Body>, ConnectError> {
         if let Some(connection) = self.open_connection() {
             return Ok(connection);
         }
+        in_own_task(self.clone().connect_unless_open()).await
+    }
+
+    async fn connect_unless_open(self: Arc<Self>) -> Result<SendRequest<Body>, ConnectError> {
         let _connecting = self.connecting.lock().await;
         if let Some(connection) = self.open_connection() {
             return Ok(connection);
@@ -194,8 +210,8 @@ impl ChannelState {
             .timer(TokioTimer::new())
             .keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE)
-            .initial_stream_window_size(1 << 20)
-            .initial_connection_window_size(4 << 20)
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_frame_size(FRAME_BYTES)
             .handshake(TokioIo::new(io))
             .await
@@ -235,9 +251,11 @@ fn requested_timeout(headers: &HeaderMap) -> Option<Duration> {
 mod tests {
     use super::*;
     use crate::BoxIo;
+    use futures::FutureExt;
+    use http_body_util::BodyExt;
     use hyper::{server::conn::http2, service::service_fn};
     use std::io;
-    use tokio::time::sleep;
+    use tokio::time::{sleep, timeout};
 
     /// A name that leads to the server with the given HTTP status, or nowhere. A call takes a second. With the
     /// status 0, the server fails every request.
@@ -275,6 +293,48 @@ mod tests {
                 assert_eq!([status().await, status().await], [201, expected]);
             }
         }
+    }
+
+    /// A server that takes a second to connect to, and whose responses fill their window.
+    struct DistantServer;
+
+    impl Connect for DistantServer {
+        fn connect(&self, _: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
+            Box::pin(async {
+                sleep(Duration::from_secs(1)).await;
+                let (near, far) = tokio::io::duplex(64 * 1024);
+                let respond = service_fn(|_: Request<Incoming>| async {
+                    Response::builder().body("x".repeat(STREAM_WINDOW_BYTES as usize))
+                });
+                let server = http2::Builder::new(TokioExecutor::new());
+                tokio::spawn(server.serve_connection(TokioIo::new(far), respond));
+                Ok(Box::new(near) as BoxIo)
+            })
+        }
+    }
+
+    fn distant_channel() -> Channel {
+        Channel::new(Arc::new(DistantServer), "127.0.0.1:1".parse().unwrap(), RENEW_INTERVAL)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_call_that_is_not_polled_while_it_connects_holds_up_no_other() {
+        let mut channel = distant_channel();
+        let mut paused = channel.call(Request::new(Body::empty()));
+        assert!((&mut paused).now_or_never().is_none());
+        channel.call(Request::new(Body::empty())).await.unwrap();
+        paused.await.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unread_responses_hold_up_no_other() {
+        let mut channel = distant_channel();
+        let mut responses = Vec::new();
+        for _ in 0..16 {
+            responses.push(channel.call(Request::new(Body::empty())).await.unwrap());
+        }
+        let last = responses.pop().unwrap().into_body().collect();
+        timeout(RENEW_INTERVAL, last).await.unwrap().unwrap();
     }
 
     #[test]

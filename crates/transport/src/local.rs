@@ -4,7 +4,7 @@
 //! A handler that has to wait moves to its own task, as it would behind a connection: it may hold locks or permits, so
 //! it must keep running while its caller is busy with something else.
 
-use crate::{App, Body, BoxError};
+use crate::{App, Body, BoxError, task::AbortOnDrop};
 use bytes::Bytes;
 use futures::FutureExt;
 use http::{Request, Response};
@@ -15,10 +15,7 @@ use std::{
     task::{Context, Poll},
     time::Duration,
 };
-use tokio::{
-    task::{self, JoinHandle},
-    time::Instant,
-};
+use tokio::{task, time::Instant};
 
 /// If a handler ran longer than this without waiting, its caller yields to other tasks.
 const YIELD_THRESHOLD: Duration = Duration::from_millis(1);
@@ -72,14 +69,6 @@ impl<F: FnOnce() + Unpin> hyper::body::Body for UploadBody<F> {
             on_continue();
         }
         Pin::new(&mut self.body).poll_frame(cx)
-    }
-}
-
-struct AbortOnDrop(JoinHandle<Response<Body>>);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
     }
 }
 
