@@ -7,9 +7,9 @@ use crate::{Error, rpc::metadata::MetadataRpc};
 use model::{PartitionId, User, UserKey, UserName, iam::Protocol};
 use parking_lot::Mutex;
 use proto::v1::{self, users_client::UsersClient};
-use std::{net::IpAddr, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 use tokio::time::Instant;
-use transport::{AccessKey, Bearer};
+use transport::{AccessKey, Bearer, in_own_task};
 
 /// The user or daemon that a client acts as.
 #[derive(Debug, Clone)]
@@ -87,17 +87,27 @@ impl AuthSession {
 
     /// Logs in if necessary, and returns the number of the valid token, for [`AuthSession::invalidate`].
     pub(crate) async fn ensure_token(
-        &self,
+        self: &Arc<Self>,
         metadata: &MetadataRpc,
         deadline: Instant,
     ) -> Result<u64, Error> {
-        let Some((user, key)) = &self.user else { return Ok(0) };
-        let now = Instant::now();
+        let Some(login) = &self.user else { return Ok(0) };
         let current = *self.token.lock();
-        if let Some(token) = current.filter(|token| now < token.renew_at) {
+        if let Some(token) = current.filter(|token| Instant::now() < token.renew_at) {
             return Ok(token.number);
         }
-        let valid_token = current.filter(|token| now < token.expires);
+        // The application may stop polling this call, while its other calls wait for the login.
+        in_own_task(self.clone().renew_token(login.clone(), metadata.until(deadline), deadline))
+            .await
+    }
+
+    async fn renew_token(
+        self: Arc<Self>,
+        (user, key): (UserName, UserKey),
+        metadata: MetadataRpc,
+        deadline: Instant,
+    ) -> Result<u64, Error> {
+        let valid_token = self.token.lock().filter(|token| Instant::now() < token.expires);
         // While the old token is valid, one caller renews it and the others continue to use it.
         let _guard = match (valid_token, self.login_lock.try_lock()) {
             (_, Ok(guard)) => guard,
@@ -110,7 +120,7 @@ impl AuthSession {
         }
         let number = latest_token.map_or(1, |token| token.number + 1);
         let sent_at = Instant::now();
-        match (Box::pin(log_in(metadata, user, key, None, deadline)).await, valid_token) {
+        match (Box::pin(log_in(&metadata, &user, &key, None, deadline)).await, valid_token) {
             (Ok(response), _) => {
                 self.store_token(response, number, sent_at);
                 Ok(number)

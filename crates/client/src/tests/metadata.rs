@@ -4,6 +4,7 @@ mod caller;
 mod small;
 
 use crate::{Client, Condition, Error, Precondition, Versioning};
+use futures::{FutureExt, future::BoxFuture};
 use model::{ClusterMap, ErrorKind, Policy, Subject};
 use parking_lot::Mutex;
 use proto::v1::{
@@ -111,7 +112,7 @@ macro_rules! never {
         $(fn $method<'a, 'b>(
             &'a self,
             _: Request<v1::$request>,
-        ) -> futures::future::BoxFuture<'b, ScriptedResult<v1::$response>>
+        ) -> BoxFuture<'b, ScriptedResult<v1::$response>>
         where
             'a: 'b,
             Self: 'b,
@@ -325,6 +326,26 @@ fn client_with_timeout(
         .random(even_numbers())
         .deadline(deadline);
     (client.build().unwrap(), script)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_is_not_polled_while_it_logs_in_holds_up_no_other() {
+    struct SilentNetwork;
+
+    impl transport::Connect for SilentNetwork {
+        fn connect(&self, _: &str) -> BoxFuture<'static, std::io::Result<transport::BoxIo>> {
+            Box::pin(std::future::pending())
+        }
+    }
+
+    let (account, deadline) = (account(), Duration::from_secs(5));
+    let builder = Client::builder().seeds(["one:1"]).connector(Arc::new(SilentNetwork));
+    let builder = builder.user("acme:alice".parse().unwrap(), "a key".parse().unwrap());
+    let client = builder.deadline(deadline).build().unwrap();
+    let mut paused = Box::pin(client.show_account(&account));
+    assert!((&mut paused).now_or_never().is_none());
+    let other = tokio::time::timeout(deadline * 2, client.show_account(&account)).await;
+    assert!(matches!(other, Ok(Err(Error::Unavailable(_)))), "{other:?}");
 }
 
 /// A random source that yields distinct even numbers. The client's random choice between two nodes is then always the
