@@ -7,6 +7,7 @@ mod support;
 
 use ::provider::{ProviderBucket, ProviderKey, ProviderSettings};
 use chunk::{ChunkServer, RemoteConfig, VolumeError, engine::StorageEngine};
+use futures::FutureExt;
 use model::{ChunkName, VolumeId};
 use parking_lot::Mutex;
 use provider::{FakeProvider, VersionListing};
@@ -111,6 +112,21 @@ impl RemoteServer {
     async fn stop(self) {
         self.0.close().await;
     }
+}
+
+#[tokio::test]
+async fn a_read_goes_on_while_its_download_is_paused() {
+    let fixture = RemoteFixture::new().await;
+    let server = fixture.start("a").await;
+    server.put([1]).await;
+    let reader = server.engine().get(&name(1)).await.unwrap();
+    // A short response makes the read take a second step.
+    let key = fixture.provider.lock().chunks().remove(0);
+    fixture.provider.lock().put(&key, "ch");
+    let mut paused = reader.read(0, 5);
+    assert!((&mut paused).now_or_never().is_none());
+    eventually("the read is retried", async || fixture.provider.lock().chunk_reads >= 2).await;
+    assert!(paused.await.is_err());
 }
 
 #[tokio::test]

@@ -31,6 +31,8 @@ pub struct FakeProvider {
     /// Deletions of files with this prefix are rejected.
     pub undeletable_prefix: Option<&'static str>,
     pub rejects_listings: bool,
+    /// The number of GET requests for chunks.
+    pub chunk_reads: u64,
     uploads: u64,
 }
 
@@ -90,6 +92,9 @@ impl FakeProvider {
         let Some(name) = request.uri().path().strip_prefix("/cloud/") else {
             return self.list(request);
         };
+        if request.method() == Method::GET && name.starts_with("chunks/") {
+            self.chunk_reads += 1;
+        }
         match *request.method() {
             Method::PUT if self.is_full => return error(403, "QuotaExceeded"),
             Method::PUT => self.put(name, request.body().clone()),

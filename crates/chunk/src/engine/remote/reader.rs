@@ -8,18 +8,24 @@ use model::ChunkName;
 use provider::{DownloadStream, FailureKind};
 use std::{
     ops::Range,
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
 };
 use tokio::sync::Mutex;
+use transport::in_own_task;
 
+/// Clones are the same reader.
+#[derive(Clone)]
 pub(super) struct RemoteReader {
     remote: RemoteEngine,
     name: ChunkName,
     bytes: u64,
     /// The offset up to which a request to the provider reads.
-    end: AtomicU64,
+    end: Arc<AtomicU64>,
     /// The request in flight. The lock is fair, so reads keep their order.
-    open: Mutex<Option<OpenDownload>>,
+    open: Arc<Mutex<Option<OpenDownload>>>,
 }
 
 struct OpenDownload {
@@ -31,7 +37,24 @@ struct OpenDownload {
 
 impl RemoteReader {
     pub(super) fn new(remote: RemoteEngine, name: ChunkName, bytes: u64) -> Self {
-        Self { remote, name, bytes, end: AtomicU64::new(bytes), open: Mutex::default() }
+        Self { remote, name, bytes, end: Arc::new(bytes.into()), open: Arc::default() }
+    }
+
+    async fn next_with_retry(
+        &self,
+        slot: &mut Option<OpenDownload>,
+        offset: u64,
+        bytes: usize,
+    ) -> Result<Bytes, VolumeError> {
+        let mut read = self.next(slot, offset, bytes).await;
+        // The connection may have broken, or been closed while idle.
+        if read.is_err() {
+            read = self.next(slot, offset, bytes).await;
+        }
+        match read {
+            Ok(bytes) => Ok(bytes),
+            Err(error) => Err(self.remote.classify_error(&self.name, error).await),
+        }
     }
 
     async fn next(
@@ -84,16 +107,10 @@ impl ChunkReader for RemoteReader {
         if bytes == 0 {
             return Ok(Bytes::new());
         }
-        let mut slot = self.open.lock().await;
-
-        let mut read = self.next(&mut slot, offset, bytes).await;
-        // The connection may have broken, or been closed while idle.
-        if read.is_err() {
-            read = self.next(&mut slot, offset, bytes).await;
-        }
-        match read {
-            Ok(bytes) => Ok(bytes),
-            Err(error) => Err(self.remote.classify_error(&self.name, error).await),
-        }
+        let mut slot = self.open.clone().lock_owned().await;
+        let reader = self.clone();
+        // A paused download does not poll its read-ahead. The read must neither keep the bucket's login lock meanwhile,
+        // nor time out and blame the provider.
+        in_own_task(async move { reader.next_with_retry(&mut slot, offset, bytes).await }).await
     }
 }
