@@ -19,7 +19,7 @@ use http_body_util::{BodyExt, StreamBody};
 use s3::xml::DECLARATION;
 use std::time::Duration;
 use tokio::time::timeout;
-use transport::BoxError;
+use transport::{BoxError, in_own_task};
 
 /// The interval between keep-alive bytes. SDKs wait at least 30 seconds.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
@@ -67,6 +67,8 @@ async fn keep_alive(
     }
     let request_id = request_id.to_owned();
     let document = work.map_ok_or_else(move |error| error.to_xml(&request_id), |done| done.1);
+    // The body is not polled while the client does not read, and the work may hold shared locks.
+    let document = Box::pin(in_own_task(document));
     let rest = stream::unfold(Some(document), |document| async move {
         let mut document = document?;
         Some(match timeout(KEEP_ALIVE_INTERVAL, &mut document).await {
@@ -102,6 +104,18 @@ mod tests {
             respond_after(35, Ok(document)).await.unwrap(),
             format!("{DECLARATION}  <Done/>")
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn work_goes_on_while_the_client_does_not_read() {
+        let (finish, finished) = tokio::sync::oneshot::channel();
+        let work = async move {
+            tokio::time::sleep(KEEP_ALIVE_INTERVAL * 2).await;
+            finish.send(()).unwrap();
+            Err(S3Error::no_key())
+        };
+        let _unread = keep_alive("id", HeaderMap::new(), Box::pin(work)).await.unwrap();
+        timeout(KEEP_ALIVE_INTERVAL * 2, finished).await.unwrap().unwrap();
     }
 
     #[tokio::test(start_paused = true)]

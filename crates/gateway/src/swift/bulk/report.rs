@@ -14,7 +14,7 @@ use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use serde_json::{Map, Value};
 use std::{collections::BTreeMap, convert::Infallible, fmt::Write, future::Future, time::Duration};
-use transport::{Body, BoxError, full_body};
+use transport::{Body, BoxError, full_body, in_own_task};
 
 /// The interval between keep-alive spaces.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
@@ -142,6 +142,8 @@ pub async fn keep_alive_response(
     if !eager && let Ok(text) = tokio::time::timeout(KEEP_ALIVE_INTERVAL, &mut work).await {
         return response(status, format, text);
     }
+    // The body is not polled while the client does not read, and the work may hold shared locks.
+    let work = Box::pin(in_own_task(work));
     let space = Bytes::from_static(b" ");
     let body_bytes = stream::unfold((Some(work), Some(space.clone())), move |(work, first)| {
         let space = space.clone();
@@ -169,6 +171,17 @@ pub async fn keep_alive_response(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn work_goes_on_while_the_client_does_not_read() {
+        let (finish, finished) = tokio::sync::oneshot::channel();
+        let work = async move {
+            finish.send(()).unwrap();
+            String::new()
+        };
+        let _unread = keep_alive_response(StatusCode::OK, ListingFormat::Json, true, work).await;
+        tokio::time::timeout(KEEP_ALIVE_INTERVAL, finished).await.unwrap().unwrap();
+    }
 
     fn report() -> BulkReport {
         let mut report = BulkReport::default();

@@ -16,6 +16,7 @@ use replication::{
 };
 use std::collections::BTreeSet;
 use tokio::time::Instant;
+use transport::in_own_task;
 
 /// Maximum number of versions of one bucket that are healed concurrently.
 const CONCURRENT_VERSIONS: usize = 4;
@@ -209,7 +210,8 @@ fn download(session: Session, range: DataRange) -> client::Source {
     let length = range.length;
     let read = move |piece| {
         let session = session.clone();
-        async move { session.read(piece).await }
+        // The request ahead may wait in the queue of the rate limit, which all jobs share.
+        in_own_task(async move { session.read(piece).await })
     };
     let pieces = Vec::from_iter(range.split(MAX_READ_BYTES));
     client::Source::stream(stream::iter(pieces).map(read).buffered(2)).sized(length)
