@@ -83,6 +83,7 @@ fn gateway_limits_the_account(gateway: &TestGateway, token: &str) {
         (1..TRANSFERS_PER_ACCOUNT)
             .map(|number| begin_upload(gateway, &number.to_string(), large.len())),
     );
+    let queued_at = Instant::now();
     let mut rejected =
         [get(), RawConnection::connect(&gateway.address), RawConnection::connect(&gateway.address)];
     rejected[1].send(gateway.request_head("PUT", "c/more", "content-length: 1000000\r\n"));
@@ -95,6 +96,7 @@ fn gateway_limits_the_account(gateway: &TestGateway, token: &str) {
     for connection in &mut rejected {
         let response = connection.read_response();
         assert_eq!((response.status, response.header("retry-after")), (503, Some("1")));
+        assert!(queued_at.elapsed() >= Duration::from_secs(20), "the request was not queued");
     }
     // A waiting request gets the memory of the next transfer that finishes.
     let mut waiting = get();

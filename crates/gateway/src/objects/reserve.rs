@@ -11,8 +11,12 @@ use futures::{StreamExt, TryStreamExt, stream};
 use std::{ops::Range, sync::Arc, time::Duration};
 use transport::activity::Wait;
 
-/// How long a request waits for memory. A burst of fast transfers passes within this time, so clients need not retry.
-const RESERVE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a request waits for memory. The transfers of a burst share the disks, so many seconds pass before the first
+/// of them ends. SDKs wait at least 30 seconds for a response.
+const RESERVE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The same for a nested manifest. Its request holds memory already, for which other requests may be waiting.
+const NESTED_RESERVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The memory of a transfer's stripes in flight, plus that of the buffers at both ends of its connection to each
 /// volume.
@@ -91,7 +95,10 @@ impl Gateway {
         // Release the smaller permit first: requests that held theirs while waiting would block each other.
         reservation.permits.lock().remove(&depth);
         let tenant = reservation.tenant(self.sender().user(), owner);
-        let permit = self.config.memory.acquire(tenant, bytes, RESERVE_TIMEOUT).await;
+        let timeout = if depth == 0 { RESERVE_TIMEOUT } else { NESTED_RESERVE_TIMEOUT };
+        // Paused clients may hold the memory, so this wait says nothing about the disks.
+        let _wait = self.scope.as_ref().map(|scope| scope.progress.wait(Wait::Limit));
+        let permit = self.config.memory.acquire(tenant, bytes, timeout).await;
         let permit = permit.ok_or_else(|| {
             metrics::counter!("cairn_transfers_refused_total").increment(1);
             Error::SlowDown
