@@ -50,8 +50,8 @@ def service(name: str) -> Container:
 
 
 @contextlib.contextmanager
-def running(*command: str, descriptors: tuple[int, ...] = ()) -> Iterator[None]:
-    with subprocess.Popen(command, env=environment(), pass_fds=descriptors) as process:
+def running(*command: str) -> Iterator[None]:
+    with subprocess.Popen(command, env=environment()) as process:
         try:
             yield
         finally:

@@ -1,31 +1,17 @@
 """The Compose files, run by Docker Compose on Podman's service."""
 
-import contextlib
 import json
-import re
-import socket
-from collections.abc import Iterator
 from pathlib import Path
 
-from compose import Compose, running, service
+from compose import Compose, service
 from container import BUCKET, Bucket, example, samples
 
+from support.haproxy import load_balancer
 from support.http import Http
 from support.image import ROOT
 from support.waiting import wait_until
 
 HEALTH_PATHS = ["/health/ready", "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read"]
-
-
-@contextlib.contextmanager
-def load_balancer(urls: list[str], file: Path) -> Iterator[str]:
-    """HAProxy with the manual's configuration."""
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        addresses = (url.removeprefix("http://") for url in urls)
-        text = re.sub(r"[\d.]+:9000", lambda _: next(addresses), example("proxies-and-tls.md", "haproxy"))
-        file.write_text(re.sub("bind .*", f"bind fd@{listener.fileno()}", text))
-        with running("haproxy", "-db", "-n", "100", "-f", str(file), descriptors=(listener.fileno(),)):
-            yield f"http://127.0.0.1:{listener.getsockname()[1]}"
 
 
 def test_a_file_for_minio_works_with_the_changes_of_the_manual(compose: Compose) -> None:
@@ -57,7 +43,7 @@ def test_three_servers_behind_a_load_balancer(compose: Compose, tmp_path: Path) 
     compose("exec cairn2 cairn cluster status --wait 120s")
     urls = [service(f"cairn{n}").url() for n in (1, 2, 3)]
     last = Http(urls[2])
-    with load_balancer(urls, tmp_path / "haproxy.cfg") as url:
+    with load_balancer(urls, tmp_path) as url:
         bucket = Bucket(url)
         bucket.put(before := samples("before"))
         compose("stop cairn1")

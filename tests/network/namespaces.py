@@ -35,6 +35,7 @@ class Network:
         self.hosts = list(range(1, count + 1))
         run("mount -t tmpfs none /run")
         stack.callback(run, "umount --lazy /run")
+        run("ip link set lo up")
         run("ip link add hub up type bridge")
         stack.callback(run, "ip link delete hub")
         run(f"ip address add {address(100)}/24 dev hub")
