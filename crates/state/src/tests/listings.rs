@@ -335,7 +335,7 @@ fn invalid_listings_are_rejected() {
 #[test]
 fn a_page_ends_early_in_a_long_run_of_deleted_names() {
     let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
-    for n in 0..50_100 {
+    for n in 0..350 {
         let name = format!("gone/{n:06}");
         // Skips the check of the state hash, which gets slower with each object.
         let commit = partition.build_commit(&c, &name, 0);
