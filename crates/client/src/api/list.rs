@@ -101,7 +101,10 @@ impl ListObjects {
         Ok(list.send(request).await?.irreversible_changes)
     }
 
-    async fn page(&self) -> Result<Listing<ObjectEntry>, Error> {
+    /// Reads one page with one call. Among many deleted names, the page can be empty although more follow. Awaiting
+    /// the builder skips such pages, for however long that takes.
+    #[boxed]
+    pub async fn page(&self) -> Result<Listing<ObjectEntry>, Error> {
         let mut page: Listing<ObjectEntry> = self.send(self.request()).await?.try_into()?;
         for item in &mut page.items {
             if let ListedName::Entry(entry) = item {

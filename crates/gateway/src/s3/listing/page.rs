@@ -95,7 +95,7 @@ impl<'a> S3ListPage<'a> {
             let list = access.client().list_objects(bucket.account(), bucket.name());
             let list = list.prefix(params.prefix).delimiter(params.delimiter).versions(versions);
             let list = list.properties(with_metadata).tags(with_metadata);
-            Ok(list.resume(marker).limit(params.limit - listed).await?)
+            Ok(list.resume(marker).limit(params.limit - listed).page().await?)
         };
         let Listing { mut items, next } = match params.limit {
             0 => Listing { items: Vec::new(), next: None },
