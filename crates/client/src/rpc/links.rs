@@ -328,6 +328,15 @@ impl LinkTracker {
         self.links.lock().iter().filter_map(describe).collect()
     }
 
+    /// The highest lag of the servers that respond to probes.
+    pub(crate) fn highest_lag(&self) -> Duration {
+        let responds = |link: &&Link| {
+            !link.is_unreachable() && link.probed_at.is_some_and(|at| at.elapsed() < FAULT_LIFETIME)
+        };
+        let links = self.links.lock();
+        links.values().filter(responds).map(|link| link.server_lag).max().unwrap_or_default()
+    }
+
     /// Whether reads should prefer other servers.
     pub(crate) fn is_poor(&self, address: &str) -> bool {
         let links = self.links.lock();

@@ -5,7 +5,7 @@ mod lanes;
 pub use lanes::{CommandLanes, LaneSender};
 
 use super::{
-    partition::{DEADLINE, RequestError, unknown_outcome},
+    partition::{DEADLINE, LEASE, RequestError, unknown_outcome},
     raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, TypeConfig, address_of, sequence},
 };
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
 };
 use futures::future::maybe_done;
 use kvstore::Store;
-use model::Error;
+use model::{Error, ErrorKind, error_condition::overloaded};
 use openraft::{
     async_runtime::WatchReceiver,
     errors::{ClientWriteError, ForwardReason},
@@ -125,17 +125,19 @@ pub async fn propose_batches(
         } else {
             permit.split(permit.num_permits().saturating_sub(kept))
         };
-        write_batch(&raft, batch, permit, spare).await;
+        let lag = transport::load::lag() + admission.loads.lag_of_peers();
+        write_batch(&raft, batch, permit, spare, lag).await;
     }
 }
 
 /// Submits a batch to Raft. A task delivers the results, and holds `permit` until then. It holds `spare` for at
-/// most [`SLOW_BATCH`].
+/// most [`SLOW_BATCH`]. `lag` is that of this node and its peers together.
 async fn write_batch(
     raft: &Raft,
     batch: Vec<PendingCommand>,
     permit: OwnedSemaphorePermit,
     spare: Option<OwnedSemaphorePermit>,
+    lag: Duration,
 ) {
     let (entries, senders): (Vec<_>, Vec<_>) =
         batch.into_iter().map(|p| (p.entry, p.reply_to)).unzip();
@@ -154,7 +156,7 @@ async fn write_batch(
                 response.as_mut().await;
                 drop(permit);
                 let Some(Ok(result)) = response.take_output() else { return };
-                send_replies(result.map(|r| r.map(|w| w.data)).ok(), senders);
+                send_replies(result.map(|r| r.map(|w| w.data)).ok(), senders, lag);
             });
         }
         Err(fatal) => {
@@ -200,11 +202,22 @@ type WriteResult = Result<BatchReplies, ClientWriteError<TypeConfig>>;
 fn send_replies(
     result: Option<WriteResult>,
     senders: Vec<oneshot::Sender<Result<state::Reply, RequestError>>>,
+    lag: Duration,
 ) {
     match result {
         Some(Ok(replies)) => {
             for (reply_to, reply) in senders.into_iter().zip(replies.0) {
                 let _ = reply_to.send(Ok(reply));
+            }
+        }
+        // Openraft rejects commands once the responses of the followers are older than the lease, whatever delays them.
+        Some(Err(ClientWriteError::ForwardToLeader(forward)))
+            if forward.reason == ForwardReason::LeaseExpired && lag >= LEASE / 2 =>
+        {
+            let error =
+                overloaded(ErrorKind::Unavailable, "the replicas wait for their processors");
+            for reply_to in senders {
+                let _ = reply_to.send(Err(error.clone().into()));
             }
         }
         Some(Err(error)) => {

@@ -1,7 +1,10 @@
 //! Calls that a gateway makes for a waiting client. They change nothing once that client has gone, and do not keep it
 //! waiting for a partition that is known to be out of reach.
 
-use super::{CallEffect, MetadataRpc};
+use super::{
+    CallEffect, MetadataRpc,
+    rejection::{OVERLOAD_LAG, explain_timeout},
+};
 use crate::Error;
 use futures::future::BoxFuture;
 use model::{ErrorKind, PartitionId, TraceId, error_condition::leader_unresponsive};
@@ -85,7 +88,8 @@ impl MetadataRpc {
             sleep(CHECK_INTERVAL).await;
             let outage = self.extend_outage(partition);
             if self.fails_fast && outage >= MIN_OUTAGE {
-                return leader_unresponsive(kind, partition, outage).into();
+                let error = leader_unresponsive(kind, partition, outage).into();
+                return explain_timeout(error, self.links.highest_lag() >= OVERLOAD_LAG);
             }
             if effect == CallEffect::Write && self.has_caller_gone().await {
                 return Error::indeterminate(CALLER_HAS_GONE);

@@ -5,8 +5,8 @@ use model::{ErrorCondition, ErrorKind, Subject, error_condition};
 use std::time::Duration;
 use tonic::Status;
 
-/// With this lag, it is the load of this process that makes its calls time out.
-const OVERLOAD_LAG: Duration = Duration::from_secs(1);
+/// With this lag, it is the load of a process that makes calls time out.
+pub(super) const OVERLOAD_LAG: Duration = Duration::from_secs(1);
 
 /// A failed attempt, and whether to retry it.
 pub(crate) struct AttemptError {
