@@ -108,7 +108,10 @@ impl Secret {
 fn provider() -> Arc<CryptoProvider> {
     let cipher_suites =
         vec![cipher_suite::TLS13_AES_128_GCM_SHA256, cipher_suite::TLS13_CHACHA20_POLY1305_SHA256];
-    Arc::new(CryptoProvider { cipher_suites, ..crypto::ring::default_provider() })
+    // The provider prefers P-384, whose handshakes took a third of the processor time in a burst of new connections.
+    use crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
+    let kx_groups = vec![X25519, SECP256R1, SECP384R1];
+    Arc::new(CryptoProvider { cipher_suites, kx_groups, ..crypto::ring::default_provider() })
 }
 
 /// Adds TLS to another connector's connections, and accepts only daemons with a trusted key.
