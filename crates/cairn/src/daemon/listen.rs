@@ -2,27 +2,38 @@
 
 use crate::{config::ListenAddress, failure::usage};
 use anyhow::Context;
-use std::{io, net::SocketAddr};
-use tokio::net::TcpListener;
+use std::{io, net::SocketAddr, os::fd::OwnedFd};
+use tokio::net::{TcpListener, TcpSocket};
+
+/// The connections that may wait to be accepted. With the default of 128, the kernel drops a part of a burst, and probes
+/// among it take the server for unreachable.
+const BACKLOG: u32 = 4096;
 
 /// Binds a listener and returns it with its advertised address. `flag` is the flag to mention in errors.
 pub async fn bind(address: &ListenAddress, flag: &str) -> anyhow::Result<(TcpListener, String)> {
     let listen = &address.listen;
     let (_, port) = listen.rsplit_once(':').ok_or_else(|| invalid_address(listen))?;
     port.parse::<u16>().map_err(|_| invalid_address(listen))?;
-    let listener = TcpListener::bind(listen).await.map_err(|error| match error.kind() {
-        io::ErrorKind::AddrInUse => anyhow::anyhow!(
-            "cannot listen on {listen}: the address is in use; stop the other process or \
+    let listener =
+        TcpListener::bind(listen).await.and_then(lengthen_backlog).map_err(|error| match error
+            .kind()
+        {
+            io::ErrorKind::AddrInUse => anyhow::anyhow!(
+                "cannot listen on {listen}: the address is in use; stop the other process or \
              choose another port with {flag} (port 0 picks a free port)"
-        ),
-        _ => anyhow::Error::new(error).context(format!("cannot listen on {listen}")),
-    })?;
+            ),
+            _ => anyhow::Error::new(error).context(format!("cannot listen on {listen}")),
+        })?;
     let bound = listener.local_addr().context("the listener has no address")?;
     if let Some(problem) = hidden_loopback(listen, bound, flag) {
         tracing::warn!("{problem}");
     }
     let advertised = advertised(address, bound)?;
     Ok((listener, advertised))
+}
+
+fn lengthen_backlog(listener: TcpListener) -> io::Result<TcpListener> {
+    TcpSocket::from_std_stream(OwnedFd::from(listener.into_std()?).into()).listen(BACKLOG)
 }
 
 /// Describes a host name that stands for a loopback address although it does not say so. Debian's installer gives a
