@@ -47,14 +47,18 @@ const NOT_RESPONDED: &str = " has not responded for ";
 
 const OVERLOADED: &str = "the store is overloaded: send fewer requests, and see `cairn top`";
 
-const DISKS_OVERLOADED: &str =
-    "the disks are overloaded: run fewer transfers at a time, and see `cairn top`";
+const DISKS_OVERLOADED: &str = "too many concurrent transfers wait for the disks or for the `transfer_memory` of \
+     chunk servers: run fewer at a time, and see `cairn top`";
 
 const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
 
 /// The cause of a failed TLS handshake with a daemon whose key is not trusted.
 pub const OTHER_PUBLIC_KEY: &str = "the daemon presented another public key than expected: its cluster secret \
      differs from the one that this secret file or these credentials belong to";
+
+/// The response of a chunk server whose transfer memory is used up.
+pub const TOO_MANY_TRANSFERS: &str = "this chunk server has too many concurrent transfers: run fewer at a time, or \
+     raise its `transfer_memory`";
 
 /// The failure that a chunk server reports for its volumes in the last heartbeat of a clean shutdown.
 pub const SERVER_STOPPED: &str = "its server was stopped";

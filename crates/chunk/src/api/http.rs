@@ -128,11 +128,7 @@ impl ChunkHandler {
         let result = match parts.method.as_str() {
             "PUT" => {
                 let _upload = volume.admit_upload(AccountTag::of_request(&parts.headers))?;
-                tokio::select! {
-                    biased;
-                    result = put::put(&volume, name, parts, &self.memory, body) => result,
-                    error = volume.health().until_hung() => Err(error.into()),
-                }
+                put::put(&volume, name, parts, &self.memory, body).await
             }
             "GET" => get::get(&volume, name, parts).await.map(|result| {
                 result.map(|body| match permit {

@@ -144,13 +144,7 @@ impl HealthMonitor {
         }
     }
 
-    /// Returns when the disk is found hung. Clients wait long for a busy disk, so their uploads must fail then.
-    pub(crate) async fn until_hung(&self) -> VolumeError {
-        self.found_hung.notified().await;
-        self.hung_error()
-    }
-
-    /// Waits for a read, but fails if the disk's reads hang meanwhile.
+    /// Waits for a read, but fails if the disk's reads hang meanwhile. A client would take the disk for busy, and wait long.
     pub(crate) async fn unless_reads_hang<T>(
         &self,
         read: impl Future<Output = Result<T, VolumeError>>,

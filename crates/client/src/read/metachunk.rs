@@ -257,11 +257,12 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
     }
 
     fn unreadable_error(&self, stripe: &Stripe) -> Error {
-        let is_due_to_load = |(position, loss): &(usize, ChunkLoss)| {
-            matches!(loss, ChunkLoss::Slow)
-                && self
-                    .source(*position)
-                    .is_some_and(|s| self.context.servers.is_overloaded(&s.volume))
+        let is_due_to_load = |(position, loss): &(usize, ChunkLoss)| match loss {
+            ChunkLoss::Slow => self
+                .source(*position)
+                .is_some_and(|s| self.context.servers.is_overloaded(&s.volume)),
+            ChunkLoss::Unreachable(reason) => reason == model::error_condition::TOO_MANY_TRANSFERS,
+            _ => false,
         };
         if self.losses.iter().any(is_due_to_load) {
             return model::error_condition::disks_overloaded().into();

@@ -46,6 +46,10 @@ pub(super) enum VolumeFault {
     RejectGet,
     /// Fails every GET after this many bytes.
     BreakGet(usize),
+    /// Serves each request only after this time, as behind a long queue.
+    Delay(Duration),
+    /// Rejects every request, as a server does whose transfer memory is used up.
+    NoMemory,
 }
 
 #[derive(Clone)]
@@ -106,6 +110,15 @@ impl HttpHandler for FaultyHandler {
                 ("GET", Some(VolumeFault::RejectGet)) => unavailable_response(),
                 ("GET", Some(VolumeFault::BreakGet(limit))) => {
                     self.inner.respond(request).await.map(|b| fail_after(b, limit, false))
+                }
+                (_, Some(VolumeFault::Delay(time))) => {
+                    tokio::time::sleep(time).await;
+                    self.inner.respond(request).await
+                }
+                (_, Some(VolumeFault::NoMemory)) => {
+                    let body =
+                        serde_json::json!({"message": model::error_condition::TOO_MANY_TRANSFERS});
+                    unavailable_response().map(|_| transport::full_body(body.to_string()))
                 }
                 _ => self.inner.respond(request).await,
             }
@@ -269,6 +282,7 @@ impl ChunkFixture {
             blob: BLOB,
             quorum: policy.method.quorum(),
             relocation: self.relocates.then(|| Relocation {
+                is_down: Box::new(|_| false),
                 readable_from: policy.method.data(),
                 volumes: Box::new(move || {
                     candidates.iter().map(|v| (v.id, v.address.clone())).collect()

@@ -4,5 +4,6 @@
 mod cluster;
 mod metadata;
 mod openio_roles;
+mod overload;
 mod read;
 mod write;

@@ -10,7 +10,7 @@ use crate::{
     write::{
         encoder::BlockSlices,
         orphans::OrphanGuard,
-        plan::{WriteCommand, WriteEvent, WritePlan},
+        plan::{STALL_TIMEOUT, WriteCommand, WriteEvent, WritePlan},
     },
 };
 use bytes::Bytes;
@@ -19,7 +19,10 @@ use futures::{
     future::{AbortHandle, Abortable, Aborted, BoxFuture},
     stream::FuturesUnordered,
 };
-use model::{BlobId, ChunkName, VolumeId, WriteId, error_condition::disks_overloaded};
+use model::{
+    BlobId, ChunkName, VolumeId, WriteId,
+    error_condition::{TOO_MANY_TRANSFERS, disks_overloaded},
+};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -103,6 +106,8 @@ pub(crate) struct Relocation {
     pub(crate) readable_from: usize,
     /// Lists the volumes that may accept chunks, with the addresses of their servers.
     pub(crate) volumes: Box<dyn Fn() -> Vec<(VolumeId, String)> + Send + Sync>,
+    /// Whether the cached map lists a volume as down.
+    pub(crate) is_down: Box<dyn Fn(VolumeId) -> bool + Send + Sync>,
 }
 
 impl WriteContext {
@@ -226,7 +231,7 @@ struct WritePlanDriver {
     connected: BTreeSet<usize>,
     /// Whether the upload has been asked to end this metachunk.
     is_disturbed: bool,
-    /// Whether a position has timed out in a long queue.
+    /// Whether a position has timed out in a long queue, or was refused for lack of memory.
     is_overloaded: bool,
     /// The value of `bytes_queued` at the last tick.
     bytes_at_last_tick: Option<u64>,
@@ -345,6 +350,12 @@ impl WritePlanDriver {
             return;
         }
         plan.record_queues(|volume| self.context.servers.health.queue_length(volume));
+        if let Some(relocation) = &self.context.relocation
+            && plan.waits(self.time.total).any(|(_, time)| time >= STALL_TIMEOUT)
+        {
+            plan.down =
+                self.volumes.keys().copied().filter(|id| (relocation.is_down)(*id)).collect();
+        }
         let links = &self.context.servers.links;
         let mut is_losing_server = false;
         for position in 0..self.attempts.len() {
@@ -447,7 +458,15 @@ impl WritePlanDriver {
                 self.cancel(position, "the server did not accept the chunk in time");
                 self.open(position, volume);
             }
+            // The upload has hardly begun, so repeating it costs less than a repair.
+            WriteCommand::Drop { position, .. }
+                if self.number == 0 && self.lacks_memory(position) =>
+            {
+                self.fail(disks_overloaded().into());
+                return ControlFlow::Break(None);
+            }
             WriteCommand::Drop { position, stalled } => {
+                self.is_overloaded |= self.lacks_memory(position);
                 if stalled {
                     let volume = self.volume_of(position).and_then(|id| self.volumes.get(&id));
                     self.is_overloaded |=
@@ -496,6 +515,13 @@ impl WritePlanDriver {
         if !self.failures.iter().any(|f| Some(f.volume) == self.volume_of(position)) {
             self.record_failure(position, ChunkPutError::new(cause));
         }
+    }
+
+    /// Whether a position's server has refused the chunk because its transfer memory is used up.
+    fn lacks_memory(&self, position: usize) -> bool {
+        self.failures.iter().any(|failure| {
+            Some(failure.volume) == self.volume_of(position) && failure.reason == TOO_MANY_TRANSFERS
+        })
     }
 
     fn volume_of(&self, position: usize) -> Option<VolumeId> {

@@ -103,6 +103,8 @@ pub(crate) struct WritePlan {
     pub(crate) minimum: usize,
     /// The volumes whose servers are unreachable.
     pub(crate) unreachable: BTreeSet<VolumeId>,
+    /// The volumes that the cluster has given up since the write began. Their queues excuse no wait.
+    pub(crate) down: BTreeSet<VolumeId>,
     /// The volumes whose disks may have to spin up.
     pub(crate) may_sleep: BTreeSet<VolumeId>,
     positions: Vec<PositionProgress>,
@@ -144,6 +146,7 @@ impl WritePlan {
                 quorum,
                 minimum: quorum,
                 unreachable: BTreeSet::new(),
+                down: BTreeSet::new(),
                 may_sleep: BTreeSet::new(),
                 positions,
                 spares,
@@ -289,7 +292,11 @@ impl WritePlan {
         let replaceable = position.state == PositionState::Opening && !self.spares.is_empty();
         let ahead = self.positions.iter().filter(|other| is_ahead(other)).count();
         let step_time = self.slowest_step.max(MIN_STEP_TIME) * SLOWDOWN_FACTOR;
-        let queue_time = (step_time * position.queue_length).min(MAX_QUEUE_TIME);
+        let queue_time = if self.down.contains(&position.volume) {
+            Duration::ZERO
+        } else {
+            (step_time * position.queue_length).min(MAX_QUEUE_TIME)
+        };
         let timeout = match ahead >= if replaceable { 1 } else { self.quorum } {
             _ if self.remote && position.is_sent && self.durable() < self.quorum => {
                 REMOTE_UPLOAD_TIMEOUT

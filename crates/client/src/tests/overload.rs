@@ -1,0 +1,57 @@
+//! Transfers wait in long queues, and new uploads are turned away from a backlog.
+
+use super::cluster::{ChunkFixture, VolumeFault, policy, test_data};
+use crate::rpc::volume_health::{MAX_QUEUE_TIME, QueuedRequest};
+use model::{ErrorCondition, VolumeId};
+use std::time::Duration;
+
+/// Longer than the timeouts for a volume without a queue.
+const QUEUE_TIME: Duration = Duration::from_secs(7);
+
+fn make_busy(cluster: &ChunkFixture, volume: u32) -> Vec<QueuedRequest> {
+    cluster.inject_fault(volume, VolumeFault::Delay(QUEUE_TIME));
+    (0..500).map(|_| cluster.servers.health.enqueue(VolumeId(volume))).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_long_queue_costs_no_chunk_and_fails_no_read() {
+    let cluster = ChunkFixture::new(3).await;
+    let policy = policy("plain/nb_copy=3", 64);
+    let data = test_data(1000);
+    let _first = make_busy(&cluster, 1);
+    let written = cluster.write(&policy, data.clone()).await.unwrap();
+    assert_eq!(written.metachunks[0].volumes.iter().flatten().count(), 3);
+
+    let _others = [2, 3].map(|volume| make_busy(&cluster, volume));
+    let (read, _) = cluster.read(&cluster.object(&policy, &written), 0..1000).await;
+    assert_eq!(read.unwrap(), data);
+}
+
+#[tokio::test]
+async fn a_lasting_backlog_turns_a_new_upload_away() {
+    let cluster = ChunkFixture::new(3).await;
+    let policy = policy("plain/nb_copy=3", 64);
+    let _queue = make_busy(&cluster, 1);
+    // From here on only timers matter, and no late wake-up may let the backlog expire.
+    tokio::time::pause();
+    let backlog = async {
+        loop {
+            cluster.servers.health.record_wait(VolumeId(1), MAX_QUEUE_TIME);
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    };
+    let written = tokio::select! {
+        biased;
+        never = backlog => never,
+        written = cluster.write(&policy, test_data(1000)) => written,
+    };
+    assert_eq!(written.unwrap_err().condition(), Some(ErrorCondition::Overloaded));
+}
+
+#[tokio::test]
+async fn a_server_without_memory_turns_an_upload_away_and_costs_no_chunk() {
+    let cluster = ChunkFixture::new(3).await;
+    cluster.inject_fault(1, VolumeFault::NoMemory);
+    let written = cluster.write(&policy("plain/nb_copy=3", 64), test_data(1000)).await;
+    assert_eq!(written.unwrap_err().condition(), Some(ErrorCondition::Overloaded));
+}
