@@ -27,7 +27,7 @@ macro_rules! kinds {
 kinds! {
     /// A metadata node does not respond.
     NodeSilent = "node_silent",
-    /// A metadata node is running but cannot serve: its clock is off, or the other nodes have not admitted it.
+    /// A metadata node is running but cannot serve: its work is stalled, its clock is off, or it is not admitted.
     NodeNotReady = "node_not_ready",
     /// The disk of a metadata node is below its reserve: the node accepts only deletes.
     NodeDiskLow = "node_disk_low",

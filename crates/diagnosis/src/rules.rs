@@ -1,8 +1,10 @@
 //! The rules that find problems.
 
+mod nodes;
+pub(crate) mod stall;
+
 use crate::{
-    DiskStatus, Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus,
-    leaders,
+    Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus, leaders,
     voters::has_sets,
     words::{format_count, format_metachunks},
 };
@@ -43,7 +45,6 @@ pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem
         }
     }
     finder.check_nodes();
-    finder.check_node_disks();
     finder.check_leaders();
     finder.check_volumes();
     finder.check_unserved_volumes();
@@ -83,54 +84,8 @@ impl ProblemFinder<'_> {
              you run `cairn recovery finish`: see `cairn recovery show`";
             self.report(Kind::Recovering, text.to_owned());
         }
-        for node in self.nodes.clone() {
-            let Some(why) = &node.trouble else { continue };
-            let address = self.map.node(node.id).map_or("", |n| &n.address);
-            let text = format!("metadata node {} ({address}) is not ready: {why}", node.id);
-            self.report(Kind::NodeNotReady, text);
-        }
-    }
-
-    /// Finds metadata nodes whose disk hangs or is nearly full.
-    fn check_node_disks(&mut self) {
-        for node in self.nodes.clone() {
-            let Some(disk) = node.disk else { continue };
-            let address = self.map.node(node.id).map_or("", |n| &n.address);
-            if disk.hangs {
-                self.report(
-                    Kind::NodeDiskHangs,
-                    format!(
-                        "the disk of metadata node {} ({address}) hangs: a write to the \
-                         node's log has not completed, and the node accepts no changes until \
-                         the disk responds",
-                        node.id
-                    ),
-                );
-            }
-            if !disk.low {
-                continue;
-            }
-            let resume = DiskStatus::resumes_at(disk.reserve);
-            let [free_mib, reserve, resume_mib] =
-                [disk.free, disk.reserve, resume].map(|bytes| bytes >> 20);
-            let why = match disk.free < resume {
-                true => format!(
-                    "{free_mib} MiB are free, the reserve is {reserve} MiB, and the node \
-                     accepts only deletes until {resume_mib} MiB are free"
-                ),
-                false => format!(
-                    "{free_mib} MiB are free, but the disk is low on inodes (`df -i`) or a \
-                     quota is used up, so the node accepts only deletes"
-                ),
-            };
-            self.report(
-                Kind::NodeDiskLow,
-                format!(
-                    "the disk of metadata node {} ({address}) is nearly full: {why}; free \
-                     some space on it",
-                    node.id
-                ),
-            );
+        for node in &self.nodes {
+            self.problems.extend(nodes::problems(self.map, node));
         }
     }
 

@@ -21,7 +21,7 @@ pub struct NodeStatus {
     pub left_out: Vec<String>,
     /// The highest feature level that the node's software supports.
     pub highest_level: u32,
-    /// Why the node cannot serve, apart from problems of its partitions.
+    /// Why the node cannot serve, apart from its disk and from partitions without a leader.
     pub trouble: Option<String>,
     /// Whether the cluster was restored, and no operator has finished the recovery.
     pub recovering: bool,

@@ -136,7 +136,7 @@ impl Survey {
         let stopping = || domains.iter().flat_map(|domain| volumes_in(&self.map, domain));
         let mut objections = Vec::new();
         let servers = stopping().map(|volume| &*volume.address).collect();
-        if let partitions @ 1.. = self.partitions_without_majority(host, servers, sets) {
+        if let partitions @ 1.. = self.partitions_without_majority(host, servers, sets, warnings) {
             objections.push(Objection::Majority { partitions });
         }
         // A census covers the loss of one domain, not of several. For several, assume that each volume costs one
@@ -176,8 +176,8 @@ impl Survey {
         StopVerdict { host: host.to_owned(), objections }
     }
 
-    /// The broken links and the very slow hosts that would remain if a host stopped. If no daemon has reported one, a
-    /// missing heartbeat counts.
+    /// The broken links, very slow hosts and stalled gateways that would remain if a host stopped. If no daemon has
+    /// reported one, a missing heartbeat counts.
     pub fn broken_links_without(&self, host: &str, warnings: &[Warning]) -> Vec<Warning> {
         let stays = |name: &String| {
             let is_in_domain =
@@ -189,6 +189,9 @@ impl Survey {
         let remaining = |warning: &Warning| {
             if let Warning::HostSlow { host, millis } = warning {
                 return (stays(host) && *millis >= MAX_PROBE_MILLIS).then(|| warning.clone());
+            }
+            if let Warning::GatewayStalled { gateway } = warning {
+                return stays(&host_name(&self.map, gateway)).then(|| warning.clone());
             }
             let mut warning = warning.clone();
             let Warning::LinkBroken { host, others, .. } = &mut warning else { return None };
@@ -219,20 +222,32 @@ impl Survey {
 
     /// Whether every partition keeps a majority without a site, rack or host, by its full name.
     pub fn keeps_majority_without(&self, domain: &str) -> bool {
+        self.keeps_majority_despite(domain, &[])
+    }
+
+    /// Like [`Self::keeps_majority_without`], but also with the faults of nodes among `warnings`.
+    #[doc(hidden)]
+    pub fn keeps_majority_despite(&self, domain: &str, warnings: &[Warning]) -> bool {
         self.partitions_without_majority(
             domain,
             volumes_in(&self.map, domain).map(|volume| &*volume.address).collect(),
             &SetsReport::default(),
+            warnings,
         ) == 0
     }
 
     /// Whether every partition keeps a majority without any one host, including hosts that have no volumes.
-    pub(crate) fn keeps_majority_without_any_host(&self) -> bool {
+    pub(crate) fn keeps_majority_without_any_host(&self, warnings: &[Warning]) -> bool {
         let keeps_majority = |node: &Node| {
             let host = strip_port(&node.address);
-            self.partitions_without_majority(host, BTreeSet::new(), &SetsReport::default()) == 0
+            self.partitions_without_majority(
+                host,
+                BTreeSet::new(),
+                &SetsReport::default(),
+                warnings,
+            ) == 0
         };
-        self.hosts().into_iter().all(|host| self.keeps_majority_without(host))
+        self.hosts().into_iter().all(|host| self.keeps_majority_despite(host, warnings))
             && self.map.nodes.iter().all(keeps_majority)
     }
 
@@ -243,6 +258,7 @@ impl Survey {
         host: &str,
         servers: BTreeSet<&str>,
         sets: &SetsReport,
+        warnings: &[Warning],
     ) -> usize {
         // An address that several hosts share, such as a proxy's, does not identify a host.
         let is_host_address = |machine_name: &str| {
@@ -269,16 +285,21 @@ impl Survey {
         };
         let mut possible = certain.clone();
         possible.extend(self.map.nodes.iter().filter(may_be_on_host).map(|node| node.id));
-        let count = self.partitions_that_need(&certain, sets);
+        let count = self.partitions_that_need(&certain, sets, warnings);
         if possible == certain {
             count
         } else {
-            count.max(self.partitions_that_need(&possible, sets))
+            count.max(self.partitions_that_need(&possible, sets, warnings))
         }
     }
 
     /// The number of partitions that would lack a majority without the `stopping` nodes.
-    fn partitions_that_need(&self, stopping: &BTreeSet<NodeId>, sets: &SetsReport) -> usize {
+    fn partitions_that_need(
+        &self,
+        stopping: &BTreeSet<NodeId>,
+        sets: &SetsReport,
+        warnings: &[Warning],
+    ) -> usize {
         // If no node's address matches, the host may still run a node under another name, so assume that one voter
         // of each set stops.
         let is_learner =
@@ -293,16 +314,14 @@ impl Survey {
         let leaders = leaders(&self.nodes);
         let quorums = Quorums::new(self, sets);
         let changing = changing_partitions(sets, stopping);
+        let working = self.working_nodes(warnings);
         let lacks_majority = |id: &PartitionId| {
             let Some((_, leader)) = leaders.get(id) else { return true };
-            let staying = self
-                .nodes
-                .iter()
-                .filter(|node| !stopping.contains(&node.id) && node.trouble.is_none());
+            let staying = working.iter().filter(|node| !stopping.contains(&node.id));
             let caught_up = staying.filter(|node| {
                 node.replicas.iter().any(|replica| {
                     replica.partition == *id
-                        && replica.state != "learner"
+                        && matches!(&*replica.state, "leader" | "follower")
                         && replica.term == leader.term
                         && replica.applied + MAX_LAG >= leader.applied
                 })

@@ -7,6 +7,7 @@ mod links;
 mod sets;
 mod space;
 mod speed;
+mod working_nodes;
 
 use super::*;
 use Kind::*;

@@ -162,6 +162,12 @@ pub enum Warning {
         /// The same on the peers.
         peer_millis: u32,
     },
+    /// Requests wait at a gateway, and none of them makes progress.
+    #[non_exhaustive]
+    GatewayStalled {
+        /// The gateway's host and first port.
+        gateway: String,
+    },
     /// Volumes are not checked, so that their disks can sleep. Health assumes that they still work.
     #[non_exhaustive]
     DisksAsleep {
@@ -322,6 +328,18 @@ impl Warning {
         Some(Self::AccountMirrorFailed { account: mirror.account, problem })
     }
 
+    /// The warning about a gateway that reports a stall.
+    #[doc(hidden)]
+    pub fn of_stalled_gateway(gateway: String) -> Self {
+        Self::GatewayStalled { gateway }
+    }
+
+    /// Whether `cairn cluster status` lists this warning about links or gateways as a problem.
+    #[doc(hidden)]
+    pub fn is_problem(&self) -> bool {
+        matches!(self, Self::LinkBroken { .. } | Self::GatewayStalled { .. })
+    }
+
     /// Whether the warning is about a broken link, which makes the cluster unhealthy.
     pub fn is_broken_link(&self) -> bool {
         matches!(self, Self::LinkBroken { .. })
@@ -346,6 +364,7 @@ impl Warning {
             Self::GatewayWorkerPaused { .. } => "worker_paused",
             Self::GatewayWorkerFailing { .. } => "worker_failing",
             Self::LinkBroken { .. } => "link_broken",
+            Self::GatewayStalled { .. } => "gateway_stalled",
             Self::HostSlow { .. } => "host_slow",
             Self::SyncsSlow { .. } => "syncs_slow",
             Self::DisksAsleep { .. } => "disks_asleep",

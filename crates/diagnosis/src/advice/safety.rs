@@ -4,6 +4,7 @@
 use super::{Advice, DownHost, Note, health_advice, tolerance_text, warnings::hardware_to_add};
 use crate::{
     Finding, Health, Kind, PolicyHealth, Survey, Verdict, Warning,
+    rules::stall::has_stall,
     words::{format_count, format_metachunks, format_method, format_number},
 };
 use model::ReplicationStatus;
@@ -67,7 +68,7 @@ impl SafetyReport {
             });
         }
         let warnings = [survey.warnings(&health), further].concat();
-        let hosts = match host_loss(survey, &health) {
+        let hosts = match host_loss(survey, &health, &warnings) {
             HostLoss::Survived if warnings.iter().any(Warning::is_broken_link) => {
                 HostLoss::MetadataAtRisk
             }
@@ -92,10 +93,11 @@ impl SafetyReport {
         self.health.proved().map(|row| PolicyRow::new(row, self.health.exact)).collect()
     }
 
-    /// Whether objects are unreadable, or would be after one more failure of a volume.
+    /// Whether work is stalled, or objects are unreadable or would be after one more failure of a volume.
     pub fn is_critical(&self) -> bool {
         matches!(self.health.verdict, Verdict::Lost { .. } | Verdict::Reduced { survives: 0 })
             || has_problem(&self.health, Kind::ObjectsLost)
+            || has_stall(&self.health, &self.warnings)
     }
 
     /// Whether a note only describes how the cluster is set up, and reports no failure.
@@ -172,7 +174,7 @@ impl PolicyRow {
     }
 }
 
-fn host_loss(survey: &Survey, health: &Health) -> HostLoss {
+fn host_loss(survey: &Survey, health: &Health, warnings: &[Warning]) -> HostLoss {
     let hosts: BTreeSet<_> = survey.volumes().map(|volume| volume.location.host()).collect();
     let loses_objects = health.policies.iter().any(|row| row.without_host.losses < 0);
     match loses_objects {
@@ -180,7 +182,9 @@ fn host_loss(survey: &Survey, health: &Health) -> HostLoss {
         true if health.exact => HostLoss::ObjectsLost,
         // A remote volume has a location of its own, but stops with the host that serves it.
         false if survey.volumes().any(|volume| volume.is_remote()) => HostLoss::Unknown,
-        false if health.counted && survey.keeps_majority_without_any_host() => HostLoss::Survived,
+        false if health.counted && survey.keeps_majority_without_any_host(warnings) => {
+            HostLoss::Survived
+        }
         false if health.counted => HostLoss::MetadataAtRisk,
         _ => HostLoss::Unknown,
     }
@@ -201,6 +205,11 @@ pub(super) fn verdict(
     down_hosts: &[DownHost<'_>],
 ) -> String {
     let mut state = state(health, warnings, hosts);
+    if has_stall(health, warnings) {
+        // The census shows only that the chunks exist.
+        let data = state.replace("All objects are readable", "All objects are stored");
+        state = format!("A part of the store is stalled, so requests may fail. {data}");
+    }
     if health.waiting > 0
         && matches!(health.verdict, Verdict::Whole { .. } | Verdict::Reduced { .. })
     {
@@ -313,6 +322,7 @@ fn next_step(health: &Health, warnings: &[Warning], down_hosts: &[DownHost<'_>])
     let lacks_copy = warnings.iter().any(|warning| warning.kind().starts_with("replication_"));
     down.chain(findings())
         .find_map(short_step)
+        .or_else(|| has_stall(health, warnings).then(|| "check the stalled gateway".to_owned()))
         .or_else(|| warnings.iter().find_map(hardware_to_add))
         .or_else(|| repairing.then(|| "wait for the repairs".to_owned()))
         .or_else(|| misses_goal.then(|| "check the goal with `cairn redundancy show`".to_owned()))

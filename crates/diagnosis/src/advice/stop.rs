@@ -24,6 +24,14 @@ impl Survey {
                 rendered.notes.splice(index..=index, causes);
             }
         }
+        if verdict
+            .objections
+            .iter()
+            .any(|objection| matches!(objection, Objection::Majority { .. }))
+        {
+            let faults = self.nodes.iter().flat_map(|node| self.faults_of(node, warnings));
+            rendered.notes.extend(faults.map(|fault| note("metadata", fault, None)));
+        }
         rendered
     }
 

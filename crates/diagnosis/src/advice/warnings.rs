@@ -2,7 +2,7 @@
 
 use super::{Note, goals::goal_text, note, replication::Route, volume_list};
 use crate::{
-    Warning,
+    STALL_SECONDS, Warning,
     goal::goal_flags,
     words::{format_bytes, format_count, format_duration, format_method},
 };
@@ -125,6 +125,11 @@ impl Warning {
                 "network",
                 format!("{host} cannot reach {} with large packets", others.join(" or ")),
                 "check the MTU of their interfaces and of the switches between them".to_owned(),
+            ),
+            Self::GatewayStalled { gateway } => note(
+                "problem",
+                format!("gateway {gateway} is stalled: requests wait, and none of them has advanced for over {STALL_SECONDS} s"),
+                "`cairn top` shows what they wait for; restart the gateway if no other problem explains the stall".to_owned(),
             ),
             Self::HostSlow { host, millis } => note(
                 "network",

@@ -68,7 +68,7 @@ impl FailureImpact {
         let impact_if_needed =
             || if is_degraded(survey, safety) { Self::Critical } else { Self::Required };
         match health.tolerates_without(domain, 0) {
-            _ if !survey.keeps_majority_without(domain) => impact_if_needed(),
+            _ if !survey.keeps_majority_despite(domain, &safety.warnings) => impact_if_needed(),
             true if is_needed_for_access(survey, &safety.warnings, domain) => impact_if_needed(),
             true => Self::Harmless,
             false if health.counted && health.exact => impact_if_needed(),
@@ -101,8 +101,8 @@ fn is_needed_for_access(survey: &Survey, warnings: &[Warning], domain: &str) -> 
 /// Whether chunks, metadata nodes or links are missing, or chunks are not spread over the hosts as they should be.
 fn is_degraded(survey: &Survey, SafetyReport { health, warnings, .. }: &SafetyReport) -> bool {
     matches!(health.verdict, Verdict::Reduced { .. } | Verdict::Lost { .. })
-        || survey.nodes.len() < survey.map.nodes.len()
-        || warnings.iter().any(Warning::is_broken_link)
+        || survey.working_nodes(warnings).len() < survey.map.nodes.len()
+        || warnings.iter().any(Warning::is_problem)
         || health.findings.iter().any(|finding| matches!(finding, Finding::Crowded { .. }))
         || warnings.iter().any(|warning| matches!(warning, Warning::HostNeeded { .. }))
 }

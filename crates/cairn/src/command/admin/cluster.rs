@@ -245,7 +245,7 @@ impl StatusOutput {
     fn new(map: &ClusterMap, reports: &[NodeReport], links: &[Warning]) -> Self {
         let mut problems = client::problems(map, reports);
         diagnosis::remove_link_symptoms(&mut problems, links);
-        let (broken, slow): (Vec<_>, Vec<_>) = links.iter().partition(|link| link.is_broken_link());
+        let (broken, slow): (Vec<_>, Vec<_>) = links.iter().partition(|link| link.is_problem());
         let describe = |link: &&Warning| {
             let note = link.note();
             format!("{}; {}", note.text, note.step.unwrap_or_default())

@@ -1,0 +1,60 @@
+//! Status, the verdict and "may stop" agree on which nodes work.
+
+use super::{links::servers, nodes, reports};
+use crate::{NodeStatus, Objection, SafetyReport, Survey, Warning, problems, stall_trouble};
+use model::{NodeId, PartitionId};
+use std::sync::Arc;
+
+/// A survey of three servers, after a change to the second.
+fn survey_with(fault: fn(&mut NodeStatus)) -> Survey {
+    let mut survey = Survey::new(Arc::new(servers()), Vec::new());
+    survey.nodes = nodes();
+    fault(&mut survey.nodes[1]);
+    survey.problems = problems(&survey.map, &reports(&survey.nodes));
+    survey
+}
+
+fn stall(node: &mut NodeStatus) {
+    node.trouble = stall_trouble(&[PartitionId(1)]);
+}
+
+fn assert_only_node2_may_stop(survey: &Survey, warnings: &[Warning], fault: &str) {
+    let verdict = survey.may_stop_with("node3", warnings);
+    assert!(verdict.objections.contains(&Objection::Majority { partitions: 3 }), "{fault}");
+    let notes = survey.stop_advice_with(&verdict, warnings).notes;
+    assert!(notes.iter().any(|note| note.text == fault), "{notes:?}");
+    assert!(!survey.keeps_majority_without_any_host(warnings), "{fault}");
+    assert!(survey.keeps_majority_despite("node2", warnings), "{fault}");
+}
+
+#[test]
+fn no_stop_counts_on_a_node_with_a_fault() {
+    let healthy = survey_with(|_| ());
+    assert!(healthy.keeps_majority_without_any_host(&[]));
+    let slow = [Warning::of_slow_syncs(&healthy.map, NodeId(2), 500, 5).unwrap()];
+    assert_only_node2_may_stop(&healthy, &slow, &slow[0].note().text);
+
+    let faults: [fn(&mut NodeStatus); 3] = [
+        stall,
+        |node| node.disk.as_mut().unwrap().low = true,
+        |node| node.disk.as_mut().unwrap().hangs = true,
+    ];
+    for survey in faults.map(survey_with) {
+        assert_only_node2_may_stop(&survey, &[], &survey.problems[0].text);
+    }
+}
+
+#[test]
+fn a_stall_leads_the_verdict() {
+    let healthy = survey_with(|_| ());
+    let gateway = vec![Warning::of_stalled_gateway("node2:9000".to_owned())];
+    assert_eq!(healthy.broken_links_without("node3", &gateway), gateway);
+    assert_eq!(healthy.broken_links_without("node2", &gateway), []);
+    assert!(!SafetyReport::new(&healthy).is_critical());
+    for report in
+        [SafetyReport::new(&survey_with(stall)), SafetyReport::with_warnings(&healthy, gateway)]
+    {
+        assert!(report.advice.verdict.starts_with("A part of the store is stalled"));
+        assert!(report.is_critical());
+    }
+}
