@@ -22,3 +22,4 @@ mod restarts;
 mod revocation;
 mod small;
 mod snapshots;
+mod stalls;

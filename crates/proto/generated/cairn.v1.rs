@@ -961,6 +961,19 @@ pub mod link_report {
         }
     }
 }
+/// Whether a gateway can serve.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GatewayStatus {
+    /// The gateway's host and first port.
+    #[prost(string, tag = "1")]
+    pub gateway: ::prost::alloc::string::String,
+    /// Whether requests wait, and none of them makes progress.
+    #[prost(bool, tag = "2")]
+    pub stalled: bool,
+    /// Whether the gateway cannot reach a majority of some partition's nodes.
+    #[prost(bool, tag = "3")]
+    pub cut_off: bool,
+}
 /// A kind of bucket configuration. Only gateways parse the configurations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -4758,6 +4771,9 @@ pub struct NodeStatus {
     /// Present while the node's log syncs many times more slowly than those of its peers.
     #[prost(message, optional, tag = "18")]
     pub slow_syncs: ::core::option::Option<node_status::SlowSyncs>,
+    /// The recent reports of gateways about themselves.
+    #[prost(message, repeated, tag = "19")]
+    pub gateways: ::prost::alloc::vec::Vec<GatewayStatus>,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {
@@ -4805,6 +4821,9 @@ pub mod node_status {
         /// Absent if the partition has no inline data.
         #[prost(message, optional, tag = "14")]
         pub waiting: ::core::option::Option<Waiting>,
+        /// Whether work waits for the replica, and none of it completes.
+        #[prost(bool, tag = "15")]
+        pub stalled: bool,
     }
     /// Small objects whose data is inline in the metadata and not packed yet.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -8427,6 +8446,18 @@ pub mod upkeep_client {
                 request.into_request(),
             )
         }
+        /// Reports whether a gateway can serve. The gateway calls every node, which keeps the report in
+        /// memory.
+        pub fn report_gateway(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GatewayStatus>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportGateway",
+                request.into_request(),
+            )
+        }
         /// Reports the remotes in a gateway's settings. The gateway calls every node, which keeps the
         /// report in memory.
         pub fn report_remotes(
@@ -8631,6 +8662,12 @@ pub mod upkeep_server {
             &self,
             request: tonic::Request<super::VaultStatus>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Reports whether a gateway can serve. The gateway calls every node, which keeps the report in
+        /// memory.
+        async fn report_gateway(
+            &self,
+            request: tonic::Request<super::GatewayStatus>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
         /// Reports the remotes in a gateway's settings. The gateway calls every node, which keeps the
         /// report in memory.
         async fn report_remotes(
@@ -8765,6 +8802,9 @@ pub mod upkeep_server {
                 }
                 "/cairn.v1.Upkeep/ReportVault" => {
                     call.unary(|service, request| service.report_vault(request))
+                }
+                "/cairn.v1.Upkeep/ReportGateway" => {
+                    call.unary(|service, request| service.report_gateway(request))
                 }
                 "/cairn.v1.Upkeep/ReportRemotes" => {
                     call.unary(|service, request| service.report_remotes(request))
@@ -12131,6 +12171,7 @@ crate::rpc::impl_payload!(FindContainersResponse);
 crate::rpc::impl_payload!(FinishRecoveryRequest);
 crate::rpc::impl_payload!(FlushContainerRequest);
 crate::rpc::impl_payload!(FlushResponse);
+crate::rpc::impl_payload!(GatewayStatus);
 crate::rpc::impl_payload!(GenerateDataKeyRequest);
 crate::rpc::impl_payload!(GetAccountUsageRequest);
 crate::rpc::impl_payload!(GetActivityRequest);

@@ -948,6 +948,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::VaultStatus>,
             },
             Rpc {
+                name: "ReportGateway",
+                right: Right::Daemon,
+                action: "cairn:ReportGateway",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::GatewayStatus>,
+            },
+            Rpc {
                 name: "ReportRemotes",
                 right: Right::Daemon,
                 action: "cairn:ReportRemotes",
@@ -1753,6 +1760,7 @@ impl ResourceNames for crate::v1::FlushContainerRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::GatewayStatus {}
 impl ResourceNames for crate::v1::GenerateDataKeyRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -2249,8 +2257,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         {} impl $name for $crate::v1::FindAccessKeyRequest {} impl $name for
         $crate::v1::FindContainersRequest {} impl $name for
         $crate::v1::FinishRecoveryRequest {} impl $name for
-        $crate::v1::FlushContainerRequest {} impl $name for
-        $crate::v1::GenerateDataKeyRequest {} impl $name for
+        $crate::v1::FlushContainerRequest {} impl $name for $crate::v1::GatewayStatus {}
+        impl $name for $crate::v1::GenerateDataKeyRequest {} impl $name for
         $crate::v1::GetAccountUsageRequest {} impl $name for
         $crate::v1::GetDocumentRequest {} impl $name for $crate::v1::GetKmsKeyRequest {}
         impl $name for $crate::v1::GetMapRequest {} impl $name for

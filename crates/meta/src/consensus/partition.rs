@@ -1,6 +1,7 @@
 //! A replica of one partition: how the rest of the crate proposes commands and reads state.
 
 mod incarnation;
+mod progress;
 mod reads;
 mod writes;
 
@@ -138,6 +139,7 @@ struct PartitionInner {
     timers: parking_lot::Mutex<Option<Timers>>,
     is_closed: Arc<AtomicBool>,
     received_bytes: AtomicU64,
+    progress: progress::ReplicaProgress,
     /// The tasks behind `proposals` and `readers`.
     tasks: [tokio::task::JoinHandle<()>; 2],
 }
@@ -193,6 +195,7 @@ impl Partition {
                 timers: Default::default(),
                 is_closed: Arc::default(),
                 received_bytes: AtomicU64::new(0),
+                progress: Default::default(),
                 tasks: [proposing, confirming],
             }),
         }

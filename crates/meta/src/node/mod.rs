@@ -9,6 +9,7 @@ pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
 pub(crate) mod downloads;
 pub(crate) mod foreign;
+mod gateways;
 mod handover;
 pub(crate) mod key_checker;
 pub(crate) mod links;
@@ -116,6 +117,7 @@ pub struct NodeState {
     pub(crate) ledgers: QuotaLedgers,
     pub(crate) usage: usage::UsageState,
     foreign: foreign::ForeignPartitions,
+    pub(crate) gateways: gateways::GatewayStatuses,
     pub(crate) vaults: vaults::VaultReports,
     pub(crate) links: links::LinkReports,
     activity: activity::NodeActivity,
@@ -304,6 +306,12 @@ impl Node {
         }
         if self.admission.hang_detector().is_hung() {
             return Err("its disk hangs: a write to the log does not complete".to_owned());
+        }
+        // Replicas apply the same commands and may stall together, which must not empty a load balancer.
+        if let Some(stall) = self.stall()
+            && self.is_single()
+        {
+            return Err(stall);
         }
         self.registry.logged_map().map_err(|e| e.message)?;
         // A Raft leader keeps its role until it learns of another leader.

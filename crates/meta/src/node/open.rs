@@ -118,6 +118,7 @@ impl Node {
                 ledgers: Default::default(),
                 usage: Default::default(),
                 foreign: Default::default(),
+                gateways: Default::default(),
                 vaults: Default::default(),
                 links: Default::default(),
                 activity: Default::default(),

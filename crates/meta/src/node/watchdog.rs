@@ -1,4 +1,5 @@
-//! Checks the log disk every second, and yields leadership while it hangs or is full. Also notices when the node is idle.
+//! Checks the log disk and the progress of the replicas every second, and yields leadership while they do not work. Also
+//! notices when the node is idle.
 
 use super::Node;
 use crate::storage::hang::CHECK_INTERVAL;
@@ -11,6 +12,12 @@ impl Node {
     /// A number that changes with every new log entry.
     pub(crate) fn log_index_sum(&self) -> u64 {
         self.partitions.values().filter_map(|partition| partition.last_log_index()).sum()
+    }
+
+    /// Describes the stalled replicas, if there are any.
+    pub(crate) fn stall(&self) -> Option<String> {
+        let stalled = self.partitions.values().filter(|partition| partition.is_stalled());
+        diagnosis::stall_trouble(&Vec::from_iter(stalled.map(|partition| partition.id())))
     }
 
     /// Whether the node has no peer and no fault that its workers must watch.
@@ -57,6 +64,7 @@ pub async fn run(node: Node) {
     let mut previous_sum = 0;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
+        node.partitions.values().for_each(|partition| partition.check_progress());
         node.check_log_disk();
         let sum = node.log_index_sum();
         if sum == previous_sum && node.may_idle() {

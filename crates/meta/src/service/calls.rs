@@ -282,6 +282,7 @@ calls! {
     upkeep_server::Upkeep:
     get_upkeep: GetUpkeepRequest => UpkeepReport;
     report_vault: VaultStatus => Empty;
+    report_gateway: GatewayStatus => Empty;
     report_remotes: ReportRemotesRequest => Empty;
     report_links: LinkReport => Empty;
     report_workers: ReportWorkersRequest => ReportWorkersResponse;

@@ -99,5 +99,7 @@ fn publish(node: &Node) -> Result<(), Error> {
     let links = diagnosis::link_warnings(&map, &[node.id()], &node.links.broken());
     let broken = links.iter().filter(|warning| warning.is_broken_link()).count();
     gauge!("cairn_problems", "kind" => "link_broken").set(broken as f64);
+    let stalled = node.gateways.recent().iter().filter(|gateway| gateway.stalled).count();
+    gauge!("cairn_problems", "kind" => "gateway_stalled").set(stalled as f64);
     Ok(())
 }

@@ -38,7 +38,7 @@ impl Node {
             disk,
             left_out: self.registry.unserved(),
             highest_level: level::HIGHEST,
-            trouble: self.unavailable_reason(),
+            trouble: self.unavailable_reason().or_else(|| self.stall()),
             recovering: self.directory().recovery().is_some(),
         })
     }

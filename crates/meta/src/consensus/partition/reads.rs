@@ -13,6 +13,7 @@ use openraft::{
     errors::{LinearizableReadError, RaftError},
 };
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::{
     sync::{mpsc, oneshot},
     time::{Instant, timeout, timeout_at},
@@ -31,7 +32,9 @@ impl Partition {
             return Ok(self.inner.replica.store.snapshot());
         }
         self.check_is_leader()?;
+        let _waiting = self.inner.progress.reads.clone();
         self.await_unless_disk_hangs(false, self.confirm_leadership()).await?;
+        self.inner.progress.confirmed_reads.fetch_add(1, Ordering::Relaxed);
         let view = self.inner.replica.store.snapshot();
         if self.is_closed() {
             return Err(RequestError::NotLeader { leader: None, proposed: false });

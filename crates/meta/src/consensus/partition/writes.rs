@@ -35,6 +35,7 @@ impl Partition {
     ) -> Result<state::CommandResponse, RequestError> {
         self.check_is_leader()?;
         self.inner.admission.check_log()?;
+        let _waiting = self.inner.progress.commands.clone();
         self.await_unless_disk_hangs(true, self.append(clock, lifetime, writer, request, command))
             .await
     }

@@ -386,6 +386,11 @@ impl Services {
         );
         message.log_time_ahead = self.node.log_time_ahead();
         message.links = self.node.links.recent();
+        message.gateways = self.node.gateways.recent();
+        for replica in &mut message.replicas {
+            let partition = self.node.partition(model::PartitionId(replica.partition));
+            replica.stalled = partition.is_ok_and(|partition| partition.is_stalled());
+        }
         message.probed_links = probed_links;
         if let Ok(map) = self.node.registry.map() {
             message.asleep = self.node.registry.sleep.asleep(&map).iter().map(|id| id.0).collect();

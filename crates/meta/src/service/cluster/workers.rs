@@ -32,6 +32,14 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    pub(crate) async fn report_gateway(
+        &self,
+        message: v1::GatewayStatus,
+    ) -> Result<v1::Empty, RequestError> {
+        self.node.gateways.record(message)?;
+        Ok(v1::Empty {})
+    }
+
     pub(crate) async fn report_remotes(
         &self,
         message: v1::ReportRemotesRequest,

@@ -135,6 +135,9 @@ impl Node {
         if !status.trouble.is_empty() {
             return Some(status.trouble.clone());
         }
+        if status.disk.is_some_and(|disk| disk.hangs) {
+            return Some("its disk hangs".to_owned());
+        }
         // A learner that lacks heartbeats is not ready: if it became the leader, it would mark those volumes down.
         let lacks_heartbeats =
             !votes && status.unheard.iter().any(|id| self.registry.has_heartbeat(VolumeId(*id)));

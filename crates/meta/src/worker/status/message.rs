@@ -29,6 +29,7 @@ pub(crate) fn status_to_proto(
         recovering: status.recovering,
         log_time_ahead: 0,
         offers_to_lead: false,
+        gateways: Vec::new(),
         asleep: Vec::new(),
         links: Vec::new(),
         probed_links: None,
@@ -64,6 +65,7 @@ fn replica_to_proto(replica: ReplicaStatus) -> node_status::Replica {
         repairs: replica.repairs.map(repairs_to_proto),
         searches: replica.searches.into_iter().map(search_to_proto).collect(),
         level: replica.level,
+        stalled: false,
         policies: replica.policies.iter().map(ToString::to_string).collect(),
         waiting: replica.waiting.map(unpacked_to_proto),
     }

@@ -1,0 +1,108 @@
+//! Watches whether the work that waits for a replica completes.
+
+use super::Partition;
+use crate::consensus::raft::applied_sequence;
+use diagnosis::StallDetector;
+use parking_lot::Mutex;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+use tokio::task::JoinHandle;
+
+/// How long a stalled replica yields leadership. Each check renews this time.
+const YIELD_TIME: Duration = Duration::from_secs(3);
+
+/// With fewer voters, no other replica can be elected without this one.
+const MIN_VOTERS: usize = 3;
+
+/// The work that waits for a replica.
+#[derive(Default)]
+pub(super) struct ReplicaProgress {
+    /// Each command that waits for its result holds a clone.
+    pub(super) commands: Arc<()>,
+    /// Each read that waits for a quorum holds a clone.
+    pub(super) reads: Arc<()>,
+    pub(super) confirmed_reads: AtomicU64,
+    detectors: Mutex<Detectors>,
+    is_stalled: AtomicBool,
+}
+
+#[derive(Default)]
+struct Detectors {
+    /// For committed entries that are not applied yet.
+    entries: StallDetector,
+    commands: StallDetector,
+    reads: StallDetector,
+    /// For an empty call to Raft. If Raft itself is stuck, its metrics show no waiting entries.
+    pings: StallDetector,
+    ping: Option<JoinHandle<()>>,
+    answered_pings: u64,
+}
+
+impl Partition {
+    /// Whether work waits for this replica, and none of it completes.
+    pub fn is_stalled(&self) -> bool {
+        self.inner.progress.is_stalled.load(Relaxed)
+    }
+
+    /// Checks for a stall; called once a second. If the cause is in this replica, it lets another one lead.
+    pub fn check_progress(&self) {
+        let progress = &self.inner.progress;
+        let mut detectors = progress.detectors.lock();
+        let are_entries_stalled = self.check_entries(&mut detectors);
+        let is_raft_stalled = self.check_ping(&mut detectors);
+        let are_callers_stalled = self.check_callers(&mut detectors);
+        let has_own_stall = are_entries_stalled || is_raft_stalled;
+        if has_own_stall && self.voter_count() >= MIN_VOTERS {
+            self.yield_for(YIELD_TIME);
+        }
+        let is_stalled = has_own_stall || are_callers_stalled;
+        match (progress.is_stalled.swap(is_stalled, Relaxed), is_stalled) {
+            (false, true) => tracing::error!(
+                partition = %self.id(), are_entries_stalled, is_raft_stalled, are_callers_stalled,
+                "the partition is stalled: work waits, and none completes"
+            ),
+            (true, false) => {
+                tracing::info!(partition = %self.id(), "the partition is no longer stalled")
+            }
+            _ => {}
+        }
+    }
+
+    fn check_entries(&self, detectors: &mut Detectors) -> bool {
+        let applied = *self.inner.replica.applied.borrow();
+        let is_behind = self.metrics().local_committed.is_some_and(|id| id.index > applied);
+        // A snapshot changes the applied index only once it is installed whole.
+        let is_installing =
+            is_behind && !self.is_leader() && applied_sequence(&*self.local_view()).is_none();
+        let progress = if is_installing { self.store().size() } else { applied };
+        detectors.entries.check(is_behind, progress)
+    }
+
+    fn check_ping(&self, detectors: &mut Detectors) -> bool {
+        if detectors.ping.take_if(|ping| ping.is_finished()).is_some() {
+            detectors.answered_pings += 1;
+        }
+        // On a leader, the callers reveal the same.
+        if detectors.ping.is_none() && !self.is_leader() {
+            let raft = self.raft().clone();
+            detectors.ping =
+                Some(tokio::spawn(async move { drop(raft.with_raft_state(|_| ()).await) }));
+        }
+        detectors.pings.check(detectors.ping.is_some(), detectors.answered_pings)
+    }
+
+    fn check_callers(&self, detectors: &mut Detectors) -> bool {
+        let ReplicaProgress { commands, reads, confirmed_reads, .. } = &self.inner.progress;
+        let applied = *self.inner.replica.applied.borrow();
+        let are_commands_stalled =
+            detectors.commands.check(Arc::strong_count(commands) > 1, applied);
+        let are_reads_stalled =
+            detectors.reads.check(Arc::strong_count(reads) > 1, confirmed_reads.load(Relaxed));
+        self.is_leader() && (are_commands_stalled || are_reads_stalled)
+    }
+}

@@ -1,0 +1,80 @@
+//! Replicas that stop applying their log, for a cause that no other check knows.
+
+use super::harness::{
+    NodeCluster, account_count, close_all, create_accounts, data_partition, leader, pinned_leader,
+    wait_for,
+};
+use crate::Node;
+use diagnosis::STALL_SECONDS;
+use state::Command;
+use tokio::sync::oneshot;
+
+/// Blocks the state machine until the result is dropped, and waits until the node reports that. The only caller has left
+/// by then.
+async fn stall(node: &Node) -> oneshot::Sender<()> {
+    let partition = data_partition(node);
+    let (release, released) = oneshot::channel();
+    let raft = partition.raft();
+    raft.external_state_machine_request(|_| Box::pin(async { drop(released.await) }))
+        .await
+        .unwrap();
+    let command = Command::CreateAccount {
+        account: "waits".parse().unwrap(),
+        properties: Default::default(),
+    };
+    let is_committed = || {
+        partition
+            .metrics()
+            .local_committed
+            .is_some_and(|id| id.index > *partition.watch_applied().borrow())
+    };
+    tokio::select! {
+        result = partition.propose(node.now(), None, command) => panic!("{result:?}"),
+        () = wait_for("the command is committed", is_committed) => {}
+    }
+    (0..=STALL_SECONDS).for_each(|_| partition.check_progress());
+    let problems = node.problems();
+    assert!(problems.concat().contains("stalled in partition 1"), "{problems:?}");
+    release
+}
+
+async fn assert_recovers(node: &Node) {
+    wait_for("the stall ends", || {
+        data_partition(node).check_progress();
+        account_count(node) == 2 && node.stall().is_none()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_node_reports_a_stall_but_not_idleness() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    create_accounts(&node, 0..1).await;
+    (0..2 * STALL_SECONDS).for_each(|_| data_partition(&node).check_progress());
+    assert_eq!(node.stall(), None);
+
+    let release = stall(&node).await;
+    assert!(node.ready().unwrap_err().contains("stalled"));
+    drop(release);
+    assert_recovers(&node).await;
+    drop(node);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stalled_leader_yields() {
+    let cluster = NodeCluster::new(3);
+    let nodes = cluster.start().await;
+    let node = pinned_leader(&nodes).await;
+    create_accounts(&node, 0..1).await;
+
+    let release = stall(&node).await;
+    data_partition(&node).check_progress();
+    assert!(data_partition(&node).is_yielding());
+    drop(release);
+    assert_recovers(&node).await;
+    drop(node);
+    close_all(nodes).await;
+}
