@@ -180,6 +180,8 @@ mod rpc;
 mod timings;
 mod write;
 
+#[doc(hidden)]
+pub use admin::availability::{Availability, GatewayFault};
 pub use admin::{
     access_check::{AccessAnswer, AccessQuestion},
     access_key::AccessKeys,

@@ -19,6 +19,7 @@ const PERIODIC_CALLS: &[&str] = &[
     "list_replications",
     "list_sites",
     "report_activity",
+    "report_gateway",
     "report_key_uses",
     "report_links",
     "report_remotes",

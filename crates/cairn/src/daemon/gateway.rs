@@ -69,6 +69,7 @@ pub async fn run(
         Arc::new(move || match &*latest_map.lock() {
             Some(_) => {
                 gateway.ready().map_err(|reason| reason.to_string())?;
+                gateway.check_own_faults()?;
                 started.get().copied().ok_or_else(|| "the gateway is starting".to_owned())
             }
             None => Err("the metadata nodes are not responding".to_owned()),

@@ -115,8 +115,15 @@ pub async fn run(
     let handler = server.http_handler(keys.capabilities.clone()).with_memory(memory);
     let handler = Arc::new(transport::Relay { handler, pool });
     let started = Arc::new(OnceLock::new());
+    let served_gateway = Arc::new(OnceLock::new());
     let latest_map = Arc::new(LatestMap::default());
-    let health = health(node.cloned(), latest_map.clone(), server.clone(), started.clone());
+    let health = health(
+        node.cloned(),
+        latest_map.clone(),
+        server.clone(),
+        Arc::downgrade(&served_gateway),
+        started.clone(),
+    );
     let app = match node {
         Some(node) => {
             let app = App::new(node.gate(), routes, Some(handler), health, Some(metrics))
@@ -231,6 +238,7 @@ pub async fn run(
         if !gateway_tasks.is_disabled() {
             let gateway = gateway_tasks.gateway(client.clone(), &keys, seams);
             gateway.wait_for_level().await;
+            served_gateway.get_or_init(|| gateway.clone());
             *gateway_handle.lock() = Some(gateway_tasks.start(&gateway, &stop));
         }
         let mut ready = ReadyReport::new("server", address.clone(), data.path().to_path_buf());
@@ -345,6 +353,7 @@ fn health(
     node: Option<Node>,
     latest_map: Arc<LatestMap>,
     server: ChunkServer,
+    gateway: std::sync::Weak<OnceLock<gateway::Gateway>>,
     started: Arc<OnceLock<()>>,
 ) -> Health {
     Arc::new(move || {
@@ -354,6 +363,9 @@ fn health(
             None => return Err("the metadata nodes are not responding".to_owned()),
         }
         server.health()?;
+        if let Some(gateway) = gateway.upgrade().as_deref().and_then(OnceLock::get) {
+            gateway.check_own_faults()?;
+        }
         started.get().copied().ok_or_else(|| "the server is starting; see its log".to_owned())
     })
 }

@@ -73,7 +73,7 @@ impl Cluster {
         (turn + count) % servers.len().max(1)
     }
 
-    /// The broken links and slow hosts that daemons have reported to those of these metadata nodes that respond.
+    /// The broken links, slow hosts and stalled gateways that are known to those of these metadata nodes that respond.
     #[boxed]
     pub async fn link_warnings(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
         let statuses = self.reported_links(map, nodes).await;
@@ -170,7 +170,7 @@ impl Cluster {
     }
 }
 
-/// The warnings about links and slow hosts that follow from the statuses of the nodes that responded.
+/// The warnings about links, slow hosts and gateways that follow from the statuses of the nodes that responded.
 fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
     let probed = statuses.iter().flat_map(|status| &status.probed_links);
@@ -190,5 +190,9 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
         let syncs = status.slow_syncs?;
         Warning::of_slow_syncs(map, NodeId(status.id), syncs.millis, syncs.peer_millis)
     }));
+    let gateways = statuses.iter().flat_map(|status| &status.gateways);
+    let stalled =
+        BTreeSet::from_iter(gateways.filter(|it| it.stalled).map(|it| it.gateway.clone()));
+    warnings.extend(stalled.into_iter().map(Warning::of_stalled_gateway));
     warnings
 }

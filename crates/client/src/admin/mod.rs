@@ -4,6 +4,7 @@ pub(crate) mod access_check;
 pub(crate) mod access_key;
 pub(crate) mod activity;
 pub(crate) mod activity_reporter;
+pub(crate) mod availability;
 mod clock;
 pub(crate) mod cluster;
 pub(crate) mod gateway_workers;

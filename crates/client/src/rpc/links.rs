@@ -26,7 +26,7 @@ const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(900);
 const FAULT_LIFETIME: Duration = Duration::from_secs(10);
 
 /// A link is slow if this many probes in a row took longer than both `MIN_SLOW_ROUND_TRIP` and `SLOW_FACTOR` times
-/// those of the fastest link, and longer than the lag of both ends explains.
+/// those of the fastest link.
 const SAMPLES: usize = 3;
 const MIN_SLOW_ROUND_TRIP: Duration = Duration::from_millis(15);
 const SLOW_FACTOR: u32 = 5;
@@ -77,6 +77,9 @@ struct Link {
     server_lag: Duration,
     /// Whether the link was slow at its last probe.
     is_slow: bool,
+    /// Whether it was also slower than the lag of both ends explains. Reads avoid a slow server whatever the cause, but
+    /// only this is reported.
+    is_network_slow: bool,
     probed_at: Option<Instant>,
     is_probing: bool,
     /// Whether the server may be asked to relay a read.
@@ -170,12 +173,16 @@ impl LinkTracker {
     async fn repeat_if_newly_slow(&self, address: &str, first: Duration) -> Duration {
         let fastest = self.links.lock().values().filter_map(Link::best_round_trip).min();
         let Some(bound) = fastest.map(slow_bound) else { return first };
-        let bound = bound.max(load::lag() + self.server_lag(address));
+        let bound = match self.links.lock().get(address) {
+            Some(link) if link.is_network_slow => return first,
+            Some(link) if link.is_slow => bound.max(load::lag() + link.server_lag),
+            _ => bound,
+        };
         let started = Instant::now();
         let mut shortest = first;
         for _ in 0..MAX_REPEATS {
             let has_time = started.elapsed() + shortest < MAX_REPEAT_TIME;
-            if shortest <= bound || !has_time || self.is_slow(address) {
+            if shortest <= bound || !has_time {
                 break;
             }
             let Ok(round_trip) = self.exchange(address, ProbeSize::Full, PROBE_TIMEOUT).await
@@ -240,9 +247,10 @@ impl LinkTracker {
             }
         }
         let lag = load::lag() + link.server_lag;
-        let bound = fastest_other.map(|fastest| slow_bound(fastest).max(lag));
+        let bound = fastest_other.map(slow_bound);
         link.is_slow = link.round_trips.len() == SAMPLES
             && bound.is_some_and(|bound| link.best_round_trip() > Some(bound));
+        link.is_network_slow = link.is_slow && link.best_round_trip() > Some(lag);
     }
 
     fn update(&self, address: &str, change: impl FnOnce(&mut Link)) {
@@ -319,7 +327,7 @@ impl LinkTracker {
         let describe = |(address, link): (&String, &Link)| {
             let (fault, time) = match link.confirmed_fault() {
                 Some(fault) => (fault.into(), link.failing_since?.elapsed()),
-                None if link.is_slow => (link_report::Fault::Slow, link.best_round_trip()?),
+                None if link.is_network_slow => (link_report::Fault::Slow, link.best_round_trip()?),
                 None => return None,
             };
             let millis = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
@@ -355,7 +363,7 @@ mod tests {
     use transport::{Secret, TcpConnector};
 
     #[tokio::test(start_paused = true)]
-    async fn a_link_is_slow_only_if_the_lag_of_its_server_does_not_explain_it() {
+    async fn a_slow_link_is_reported_only_if_lag_does_not_explain_it() {
         let keys = Secret::new([7; 32]).keys();
         let tracker = LinkTracker::new(HttpPool::new(Arc::new(TcpConnector), &keys.daemon));
         for (address, millis, lag) in [("fast", 1, 0), ("busy", 80, 200), ("slow", 80, 20)] {
@@ -366,5 +374,6 @@ mod tests {
             }
         }
         assert_eq!(Vec::from_iter(tracker.faults().into_iter().map(|link| link.address)), ["slow"]);
+        assert!(tracker.links.lock()["busy"].is_slow, "reads avoid the busy server too");
     }
 }

@@ -441,7 +441,12 @@ impl MetadataRpc {
             error = self.until_pointless(route.partition(&initial_map), effect) => return Err(timed_out(error)),
         };
         let CallFailure { last_error: mut failure, may_be_applied, explanation } = match outcome {
-            Ok((_, response)) => return Ok(response),
+            Ok((_, response)) => {
+                if let Some(progress) = &self.progress {
+                    progress.add_answered_call();
+                }
+                return Ok(response);
+            }
             Err(call_failure) => call_failure,
         };
         // A write that was sent without a response may still be applied, even if other servers reject it.

@@ -15,6 +15,7 @@ use crate::{
         reservation::MemoryReservation,
         session_tokens::SessionTokenCache,
         vault::Vaults,
+        watchdog::Watchdog,
         workers::GatewayWorkers,
     },
 };
@@ -71,6 +72,7 @@ pub struct GatewayState {
     pub(crate) session_tokens: SessionTokenCache,
     /// The requests since the last report.
     pub(crate) activity: Arc<Recorder>,
+    pub(crate) watchdog: Watchdog,
     iam_level: FeatureLevelCheck,
     swift_level: FeatureLevelCheck,
     s3_level: FeatureLevelCheck,
@@ -96,6 +98,7 @@ impl Gateway {
             rate_limiter: WriteRateLimiter::default(),
             meters: UsageMeters::default(),
             activity: Arc::default(),
+            watchdog: Watchdog::default(),
             iam_level: FeatureLevelCheck::new(model::level::IAM),
             swift_level: FeatureLevelCheck::new(level::SWIFT),
             s3_level: FeatureLevelCheck::new(level::S3),
@@ -119,6 +122,14 @@ impl Gateway {
     /// The reason, for the operator.
     pub fn ready(&self) -> Result<(), NotReadyError> {
         self.swift_level.last_result()
+    }
+
+    /// Fails if this gateway cannot serve, while another one can.
+    ///
+    /// # Errors
+    /// The reason, for the operator.
+    pub fn check_own_faults(&self) -> Result<(), String> {
+        self.watchdog.own_fault().map_or(Ok(()), |fault| Err(format!("this gateway {fault}")))
     }
 
     /// Waits until the gateway is [ready](Self::ready). Without this call, the first request checks the feature level.
@@ -145,10 +156,15 @@ impl Gateway {
         self.key_uses.flush(&self.client).await;
     }
 
-    /// Reports the requests to the cluster under the gateway's `name`. Returns within a second after `stop` completes.
+    /// Reports the requests, and any stall of them, to the cluster under the gateway's `name`. Returns within a second
+    /// after `stop` completes.
     #[boxed::boxed]
     pub async fn report_activity(&self, name: &str, stop: BoxFuture<'static, ()>) {
-        activity_reports::run(&self.activity, &self.client, &self.env, name, stop).await;
+        tokio::select! {
+            biased;
+            () = activity_reports::run(&self.activity, &self.client, &self.env, name, stop) => {}
+            () = self.watchdog.run(&self.activity, &self.client, name) => {}
+        }
     }
 
     /// Checks that the cluster's feature level suffices for Swift.

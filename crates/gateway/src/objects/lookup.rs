@@ -177,6 +177,17 @@ impl Gateway {
         map
     }
 
+    /// What all partitions have recently served to this gateway. Callers share one round of requests.
+    pub(crate) async fn availability(&self, map: &ClusterMap) -> client::Availability {
+        let mut last = self.caches.availability.lock().await;
+        if let Some((_, availability)) = last.filter(|(at, _)| at.elapsed() < PROBE_INTERVAL) {
+            return availability;
+        }
+        let availability = self.client.cluster().availability(map).await;
+        *last = Some((Instant::now(), availability));
+        availability
+    }
+
     /// Looks up a user through the cache.
     pub async fn user(&self, user: &UserName) -> Result<Option<Arc<User>>, Error> {
         if let Some(value) = self.caches.users.get(user) {

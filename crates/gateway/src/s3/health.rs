@@ -5,7 +5,7 @@ use crate::{
     objects::gateway::Gateway,
     s3::error::{Result, S3Result},
 };
-use client::{Administrative, ClusterMap, Liveness, Volume};
+use client::{Administrative, Availability, ClusterMap, Liveness, Volume};
 use http::Response;
 use s3::{Code, route::HealthProbe};
 
@@ -24,17 +24,39 @@ pub async fn check(gateway: &Gateway, probe: HealthProbe) -> Result<()> {
     if probe == HealthProbe::Live {
         return Ok(());
     }
-    let reason = match gateway.probe().await {
-        None => "No metadata node is responding",
-        Some(map) if probe != HealthProbe::Ready && !has_read_quorum(&map) => {
-            "Too few volumes are up to read objects of the default policy"
-        }
-        Some(map) if probe == HealthProbe::Write && !diagnosis::write_problems(&map).is_empty() => {
-            "Too few volumes accept chunks to write objects of the default policy"
-        }
-        Some(_) => return Ok(gateway.check_s3_level().await?),
+    let failure = |reason: &str| {
+        Err(Code::ServiceUnavailable
+            .because(format!("{reason}. See `cairn cluster status`."))
+            .into())
     };
-    Err(Code::ServiceUnavailable.because(format!("{reason}. See `cairn cluster status`.")).into())
+    if let Some(fault) = gateway.watchdog.own_fault() {
+        return failure(&format!("This gateway {fault}"));
+    }
+    let Some(map) = gateway.probe().await else { return failure("No metadata node is responding") };
+    if probe != HealthProbe::Ready
+        && let Some(reason) = outage(gateway, &map, probe == HealthProbe::Write).await
+    {
+        return failure(reason);
+    }
+    Ok(gateway.check_s3_level().await?)
+}
+
+/// Why requests fail, perhaps at every gateway.
+async fn outage(gateway: &Gateway, map: &ClusterMap, needs_writes: bool) -> Option<&'static str> {
+    if !has_read_quorum(map) {
+        return Some("Too few volumes are up to read objects of the default policy");
+    }
+    if needs_writes && !diagnosis::write_problems(map).is_empty() {
+        return Some("Too few volumes accept chunks to write objects of the default policy");
+    }
+    if gateway.watchdog.is_stalled() {
+        return Some("Requests are stalled");
+    }
+    match gateway.availability(map).await {
+        Availability::Down => Some("A part of the metadata is unavailable"),
+        Availability::ReadOnly if needs_writes => Some("A part of the metadata accepts no uploads"),
+        _ => None,
+    }
 }
 
 fn has_read_quorum(map: &ClusterMap) -> bool {

@@ -6,11 +6,24 @@ use model::{
     activity::{Counts, LATENCY_BOUNDS_MICROS, RequestRecord, Waits},
 };
 use parking_lot::Mutex;
-use std::{mem, net::IpAddr, sync::Arc};
+use std::{mem, net::IpAddr, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// An unfinished request is counted from this age on. By then its caller and its bucket are usually known.
 const MIN_UNFINISHED_MICROS: u64 = 1_000_000;
+
+/// The steps of a younger request are no sign of progress: in a stall, each new request takes some before it waits too.
+const MIN_ADVANCING_AGE: Duration = Duration::from_secs(3);
+
+/// What a request has done since the last check for a stall.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RecentProgress {
+    Advanced,
+    /// The request has waited for the store.
+    Waited,
+    /// The request is new, or waits for its client or for a limit.
+    Neither,
+}
 
 /// What a request waits for. While several waits are open, the time counts for the first variant among them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +64,9 @@ struct ProgressState {
     /// The number of guards, by [`Wait`].
     open_waits: [u32; 3],
     used: BytesAndTime,
+    answered_calls: u64,
+    /// The sum of the bytes and the answered calls at the last check for a stall.
+    checked_steps: Option<u64>,
     /// The part of `used` that has been added to the sums.
     reported: BytesAndTime,
 }
@@ -130,6 +146,27 @@ impl RequestProgress {
     pub fn add_sent(&self, bytes: u64) {
         let mut state = self.state.lock();
         state.used.sent = state.used.sent.saturating_add(bytes);
+    }
+
+    /// Notes a successful call to a metadata node.
+    pub fn add_answered_call(&self) {
+        self.state.lock().answered_calls += 1;
+    }
+
+    pub(super) fn take_recent_progress(&self) -> RecentProgress {
+        let mut state = self.state.lock();
+        let steps =
+            state.answered_calls.wrapping_add(state.used.received).wrapping_add(state.used.sent);
+        let has_advanced = state.checked_steps.replace(steps) != Some(steps);
+        let is_held_back =
+            [Wait::Limit, Wait::Client].iter().any(|wait| state.open_waits[*wait as usize] > 0);
+        if has_advanced && self.started.elapsed() >= MIN_ADVANCING_AGE {
+            RecentProgress::Advanced
+        } else if has_advanced || is_held_back {
+            RecentProgress::Neither
+        } else {
+            RecentProgress::Waited
+        }
     }
 
     /// Opens a wait, which ends with the guard or with the request.

@@ -1,7 +1,10 @@
 //! Collects a server's requests into reports.
 
 use super::{
-    progress::RequestProgress, series::ActivityMetrics, sums::RequestSums, watches::Watches,
+    progress::{RecentProgress, RequestProgress},
+    series::ActivityMetrics,
+    sums::RequestSums,
+    watches::Watches,
 };
 use model::activity::{Report, Watch, keep_longest};
 use parking_lot::Mutex;
@@ -39,6 +42,8 @@ struct RecorderState {
     watches: Watches,
     /// Whether `due` waits for a request. Requests to a busy server wake no task.
     needs_wake: bool,
+    /// Grows whenever a request succeeds, or a long request advances.
+    progress: u64,
 }
 
 impl RecorderState {
@@ -89,6 +94,15 @@ impl Recorder {
         let interval =
             if state.watches.is_watched() { WATCHED_REPORT_INTERVAL } else { REPORT_INTERVAL };
         (!is_idle).then_some(interval)
+    }
+
+    /// Whether a request has waited for the store since the last call, and a number that grows while requests advance.
+    pub fn take_progress(&self) -> (bool, u64) {
+        let mut state = self.state.lock();
+        let recent =
+            Vec::from_iter(state.counted_in_flight().map(|request| request.take_recent_progress()));
+        state.progress += u64::from(recent.contains(&RecentProgress::Advanced));
+        (recent.contains(&RecentProgress::Waited), state.progress)
     }
 
     /// Whether a report would contain nothing.
@@ -164,6 +178,8 @@ impl Drop for ActiveRequest {
         let Some(micros) = progress.finish(self.status, self.error, &mut state.sums) else {
             return;
         };
+        // Other errors can be given without the store.
+        state.progress += u64::from(matches!(self.status, ..400 | 404 | 409 | 412));
         if micros >= MIN_SLOW_MICROS {
             state.sums.add_slow(progress.record(epoch));
         }

@@ -157,3 +157,24 @@ fn a_trace_gets_each_request_once_or_counts_it_as_dropped() {
     }
     assert!(recorder.is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_wait_for_the_store_counts_towards_a_stall() {
+    let recorder = Arc::new(Recorder::default());
+    let mut request = begin(&recorder);
+    request.progress.add_answered_call();
+    assert_eq!(recorder.take_progress(), (false, 0), "the request is new");
+    assert_eq!(recorder.take_progress(), (true, 0));
+    for wait in [Wait::Client, Wait::Limit] {
+        let _wait = request.progress.wait(wait);
+        assert_eq!(recorder.take_progress(), (false, 0));
+    }
+    advance(5 * SECOND).await;
+    request.progress.add_answered_call();
+    assert_eq!(recorder.take_progress(), (false, 1), "a long request advances");
+    request.status = 503;
+    drop(request);
+    assert_eq!(recorder.take_progress(), (false, 1), "a timeout is no progress");
+    drop(begin(&recorder));
+    assert_eq!(recorder.take_progress(), (false, 2));
+}

@@ -165,6 +165,8 @@ pub struct LookupCaches {
     pub map: Mutex<Option<(Instant, Arc<StorageClasses>)>>,
     /// The map from the last health check, if it succeeded. The lock is held during the query.
     pub probe: tokio::sync::Mutex<Option<(Instant, Option<Arc<ClusterMap>>)>>,
+    /// The same for the state of the partitions.
+    pub availability: tokio::sync::Mutex<Option<(Instant, client::Availability)>>,
 }
 
 impl Default for LookupCaches {
@@ -224,6 +226,7 @@ impl Default for LookupCaches {
             master_key: OnceCell::new(),
             map: Mutex::default(),
             probe: None.into(),
+            availability: None.into(),
         }
     }
 }

@@ -13,4 +13,5 @@ pub mod request_scope;
 pub mod reservation;
 pub mod session_tokens;
 pub mod vault;
+pub mod watchdog;
 pub mod workers;

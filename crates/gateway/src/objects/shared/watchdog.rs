@@ -1,0 +1,107 @@
+//! Finds out whether this gateway can serve, and reports that to the metadata nodes.
+
+use client::{Client, GatewayFault};
+use diagnosis::StallDetector;
+use parking_lot::Mutex;
+use std::time::Duration;
+use tokio::{
+    sync::Notify,
+    time::{sleep, timeout},
+};
+use transport::activity::Recorder;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The interval between reports without a fault, and with one.
+const REPORT_INTERVAL: Duration = Duration::from_secs(8);
+const FAULT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The fault of a gateway, if it has one.
+#[derive(Default)]
+pub struct Watchdog {
+    state: Mutex<FaultState>,
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct FaultState {
+    fault: Option<GatewayFault>,
+    /// Whether the cluster and another gateway work meanwhile.
+    is_own: bool,
+}
+
+impl Watchdog {
+    pub fn is_stalled(&self) -> bool {
+        self.state.lock().fault == Some(GatewayFault::Stalled)
+    }
+
+    /// Why a load balancer should send its clients to another gateway. Completes "this gateway".
+    pub fn own_fault(&self) -> Option<&'static str> {
+        let state = self.state.lock();
+        match state.fault? {
+            _ if !state.is_own => None,
+            GatewayFault::Stalled => Some("is stalled"),
+            _ => Some("cannot reach a part of the metadata"),
+        }
+    }
+
+    /// Runs until it is dropped.
+    pub async fn run(&self, requests: &Recorder, client: &Client, name: &str) {
+        futures::future::join(self.check(requests, client), self.report(client, name)).await;
+    }
+
+    async fn check(&self, requests: &Recorder, client: &Client) {
+        // Transfers have their own detector, because listings and HEADs succeed without the disks.
+        let mut of_transfers = StallDetector::default();
+        let mut of_requests = StallDetector::default();
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            let (do_transfers_wait, transfer_steps) = client.take_transfer_progress();
+            let (do_requests_wait, request_steps) = requests.take_progress();
+            let are_transfers_stalled = of_transfers.check(do_transfers_wait, transfer_steps);
+            // A long copy shows its progress only in its transfers.
+            let are_requests_stalled =
+                of_requests.check(do_requests_wait, request_steps + transfer_steps);
+            self.set_fault(if client.cluster().is_cut_off() {
+                Some(GatewayFault::CutOff)
+            } else if are_transfers_stalled || are_requests_stalled {
+                Some(GatewayFault::Stalled)
+            } else {
+                None
+            });
+        }
+    }
+
+    fn set_fault(&self, fault: Option<GatewayFault>) {
+        let mut state = self.state.lock();
+        if state.fault == fault {
+            return;
+        }
+        if fault == Some(GatewayFault::Stalled) {
+            tracing::warn!(
+                "the gateway is stalled: requests wait, and none advances; see `cairn top`"
+            );
+        }
+        *state = FaultState { fault, is_own: false };
+        self.changed.notify_one();
+    }
+
+    async fn report(&self, client: &Client, name: &str) {
+        let cluster = client.cluster();
+        loop {
+            let fault = self.state.lock().fault;
+            if let Err(error) = cluster.report_gateway(name, fault).await {
+                tracing::debug!(%error, "cannot report the state of the gateway");
+            }
+            let Some(fault) = fault else {
+                let _ = timeout(REPORT_INTERVAL, self.changed.notified()).await;
+                continue;
+            };
+            // Each gateway reports before it asks, so the last one to fail finds no substitute, and stays ready.
+            sleep(FAULT_INTERVAL).await;
+            let is_own = cluster.is_own_fault(name, fault).await;
+            let mut state = self.state.lock();
+            state.is_own = is_own && state.fault == Some(fault);
+        }
+    }
+}
