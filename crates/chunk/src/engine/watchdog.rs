@@ -190,7 +190,7 @@ impl DiskCalls {
     /// Checks once; called every [`CHECK_INTERVAL`]. Counts checks rather than seconds, so that a pause of the whole
     /// process is not mistaken for a hang.
     pub(crate) fn check(&self, read_counters: impl FnOnce() -> Option<DeviceCounters>) {
-        let has_calls = self.all_calls().any(CallProgress::is_waiting);
+        let has_calls = self.all_calls().chain([&self.probes]).any(CallProgress::is_waiting);
         let counters = if has_calls { read_counters() } else { None };
         let previous = std::mem::replace(&mut *self.device.lock(), counters);
         let (is_reading, is_writing) = match (previous, counters) {
@@ -198,16 +198,18 @@ impl DiskCalls {
             _ => (false, self.unsynced_bytes.load(Relaxed) >= BUSY_UNSYNCED_BYTES),
         };
         let may_spin_up = self.may_spin_up.load(Relaxed);
+        let is_busy = may_spin_up || is_reading || is_writing;
         for reads in &self.reads {
-            reads.check(may_spin_up || is_reading || is_writing);
+            reads.check(is_busy);
         }
         // A frozen file system still reads, so only writes excuse a change.
         self.changes.check(may_spin_up || is_writing);
 
-        // Probes and commits wait in the queue, so they always get the time of a busy disk.
+        // A probe waits in the queue, which moves while any call finishes.
         let finished =
             self.all_calls().chain([&self.probes]).map(|calls| calls.finished.load(Relaxed));
-        self.probes.standstill.check(self.probes.is_waiting(), finished.sum(), true);
+        self.probes.standstill.check(self.probes.is_waiting(), finished.sum(), is_busy);
+        // A commit takes several calls, so it always gets the time of a busy disk.
         let commits = self.queue.counts(WorkKind::Commit);
         let steps = commits.finished + self.syncs.load(Relaxed);
         self.commits.check(commits.queued + commits.running > 0, steps, true);
@@ -334,7 +336,7 @@ mod tests {
             calls.check(|| None);
             assert!(!calls.reads_hang(), "a long queue that moves is no hang");
         }
-        (0..MAX_BUSY_CHECKS).for_each(|_| calls.check(|| None));
+        (0..MAX_STALLED_CHECKS).for_each(|_| calls.check(|| None));
         assert!(calls.reads_hang());
     }
 }
