@@ -281,7 +281,7 @@ impl Partition {
 
     /// The error for a request that has reached its [`DEADLINE`]: an overload if the replicas respond, else an outage.
     fn timeout_error(&self, kind: ErrorKind) -> RequestError {
-        let is_overloaded = self.has_quorum_within(MAX_LEADER_SILENCE);
+        let is_overloaded = self.has_quorum_within(MAX_LEADER_SILENCE) && !self.is_stalled();
         let cause = match is_overloaded {
             true => "the request waited too long for disks or processors",
             false => "a quorum of its replicas did not respond in time",

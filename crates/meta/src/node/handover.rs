@@ -138,12 +138,11 @@ impl Node {
             let has_moved = |leader: Option<u64>| leader.is_some_and(|leader| leader != self.id.0);
             raft.metrics().wait_until(|metrics| has_moved(metrics.current_leader)).await.ok()
         };
-        let limit = HANDOVER_TIMEOUT + transport::load::lag() + self.admission.loads.lag_of_peers();
-        let has_timed_out = timeout(limit, handover).await.is_err();
+        let loads = &self.admission.loads;
         // This node learns of its successor only once it has synced its vote.
-        let waits_for_disk =
-            self.admission.hang_detector().is_hung() || self.has_slow_syncs(self.id.0);
-        if has_timed_out && !waits_for_disk {
+        let own_syncs = 2 * Duration::from_millis(loads.own().sync_millis.into());
+        let limit = HANDOVER_TIMEOUT + transport::load::lag() + loads.lag_of_peers() + own_syncs;
+        if timeout(limit, handover).await.is_err() && !self.admission.hang_detector().is_hung() {
             self.failed_handovers.lock().insert(successor, tokio::time::Instant::now());
         }
     }

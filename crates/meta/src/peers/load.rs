@@ -19,8 +19,8 @@ const SLOW_FACTOR: u32 = 5;
 /// Longer than the sync of an idle hard disk, whose peers may have flash.
 const MIN_SLOW_SYNC: Duration = Duration::from_millis(50);
 
-/// For how many checks the longest wait for the disk is remembered.
-const PEAK_SAMPLES: usize = 30;
+/// For how many checks the longest wait for the disk is remembered. It can delay the failover from a hung disk as long.
+const PEAK_SAMPLES: usize = 8;
 
 /// A peer's figures count for this long. It is all the time that a busy leader gains when it dies.
 const LIFETIME: Duration = Duration::from_millis(3500);
