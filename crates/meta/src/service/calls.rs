@@ -152,7 +152,7 @@ calls! {
     store_part: StorePartRequest => Part with quota_account, is_daemon;
     complete_upload: CompleteUploadRequest => CommitResponse with quota_account, writer;
     abort_upload: AbortUploadRequest => Empty;
-    #[scans] list_parts: ListPartsRequest => ListPartsResponse;
+    list_parts: ListPartsRequest => ListPartsResponse;
     #[scans] list_uploads: ListUploadsRequest => ListUploadsResponse;
     locate_parts: LocatePartsRequest => LocatePartsResponse with predates_reencoding;
 }
