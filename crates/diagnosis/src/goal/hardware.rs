@@ -129,7 +129,7 @@ impl Hardware<'_> {
 
     /// Like [`Self::has_voters_for`], but counts only the voters that serve now.
     pub fn keeps_majority(&self, hosts: u8) -> bool {
-        let serving = self.survey.nodes.iter().filter(|status| status.trouble.is_none());
+        let serving = self.survey.working_nodes(&[]).into_iter();
         let serving: BTreeSet<_> = serving.map(|status| status.id).collect();
         let survives = |voters: &BTreeSet<NodeId>| {
             2 * nodes_left(&self.hosts_of(&(voters & &serving)), hosts) > voters.len()
