@@ -973,6 +973,9 @@ pub struct GatewayStatus {
     /// Whether the gateway cannot reach a majority of some partition's nodes.
     #[prost(bool, tag = "3")]
     pub cut_off: bool,
+    /// Whether requests have advanced since the previous report.
+    #[prost(bool, tag = "4")]
+    pub serving: bool,
 }
 /// A kind of bucket configuration. Only gateways parse the configurations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -5356,7 +5359,7 @@ pub struct NodeLoad {
     /// The typical time of the last syncs of the log.
     #[prost(uint32, tag = "2")]
     pub sync_millis: u32,
-    /// The longest wait for the log's disk in the last half minute.
+    /// The longest wait for the log's disk in the last eight seconds.
     #[prost(uint32, tag = "3")]
     pub peak_sync_millis: u32,
     /// Whether the log syncs many times more slowly than those of the node's peers.

@@ -1,6 +1,6 @@
 //! For the health checks of a gateway: whether all partitions serve, and whether a fault is the gateway's own.
 
-use crate::{Client, Cluster, Error};
+use crate::{Client, Cluster, Error, rpc::volume_health::TransferProgress};
 use boxed::boxed;
 use futures::{StreamExt, stream::FuturesUnordered};
 use model::{ClusterMap, NodeId, Partition, PartitionId};
@@ -31,9 +31,9 @@ pub enum GatewayFault {
 }
 
 impl Client {
-    /// Whether a transfer has waited for a disk since the last call, and a number that grows while transfers advance.
+    /// What this client's transfers have done since the last call.
     #[doc(hidden)]
-    pub fn take_transfer_progress(&self) -> (bool, u64) {
+    pub fn take_transfer_progress(&self) -> TransferProgress {
         self.inner.chunk_servers.health.take_progress()
     }
 }
@@ -61,10 +61,12 @@ impl Cluster {
         &self,
         gateway: &str,
         fault: Option<GatewayFault>,
+        serving: bool,
     ) -> Result<(), Error> {
         let request = v1::GatewayStatus {
             gateway: gateway.to_owned(),
             stalled: fault == Some(GatewayFault::Stalled),
+            serving,
             cut_off: fault == Some(GatewayFault::CutOff),
         };
         self.send_to_every_node(|channel| {
@@ -111,8 +113,11 @@ fn is_own_fault(
     let reports = || statuses.iter().flat_map(|status| &status.gateways);
     let has_fault =
         |name: &str| reports().any(|it| it.gateway == name && (it.stalled || it.cut_off));
-    let has_substitute =
-        reports().any(|other| other.gateway != gateway && !has_fault(&other.gateway));
+    let has_substitute = reports().any(|other| {
+        // An idle gateway probes its links, but cannot know whether its requests would stall too.
+        let is_tested = other.serving || fault == GatewayFault::CutOff;
+        other.gateway != gateway && is_tested && !has_fault(&other.gateway)
+    });
     let reaches_all_partitions = |probes: &v1::LinkReport| {
         !lacks_a_majority(map, |address| probes.links.iter().any(|link| link.address == address))
     };
@@ -136,14 +141,22 @@ fn lacks_a_majority(map: &ClusterMap, is_lost: impl Fn(&str) -> bool) -> bool {
 /// What all partitions serve, if only the nodes of `statuses` run.
 fn availability(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Availability {
     // A Raft leader keeps its role when it loses its majority.
-    let responds = |address: &str| {
-        statuses.iter().filter_map(|it| map.node(NodeId(it.id))).any(|node| node.address == address)
+    let status_at = |address: &str| {
+        statuses
+            .iter()
+            .find(|it| map.node(NodeId(it.id)).is_some_and(|node| node.address == address))
     };
-    if lacks_a_majority(map, |address| !responds(address)) {
-        return Availability::Down;
-    }
+    let cannot_sync =
+        |address: &str| status_at(address).is_none_or(|it| it.disk.is_some_and(|disk| disk.hangs));
+    let of_majorities = if lacks_a_majority(map, |address| status_at(address).is_none()) {
+        Availability::Down
+    } else if lacks_a_majority(map, cannot_sync) {
+        Availability::ReadOnly
+    } else {
+        Availability::Full
+    };
     let ids = map.partitions.iter().map(|partition| partition.id).chain([PartitionId::DIRECTORY]);
-    ids.map(|id| availability_of(id, statuses)).min().unwrap_or(Availability::Down)
+    ids.map(|id| availability_of(id, statuses)).fold(of_majorities, Ord::min)
 }
 
 fn availability_of(partition: PartitionId, statuses: &[v1::NodeStatus]) -> Availability {

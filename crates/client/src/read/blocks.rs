@@ -146,7 +146,8 @@ async fn wait_for_volume<T>(
         if queue_time > idle_timeout {
             servers.links.probe(&volume.address);
         }
-        let may_be_queued = waited < queue_time && !servers.links.is_poor(&volume.address);
+        let may_be_queued =
+            waited < queue_time && !servers.links.seems_unreachable(&volume.address);
         if waited >= idle_timeout && !may_be_queued {
             return Err(ChunkLoss::Slow);
         }

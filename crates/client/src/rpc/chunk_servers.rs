@@ -274,13 +274,13 @@ impl ChunkClient {
 
     /// Whether a timeout at this volume is due to load.
     pub(crate) fn is_overloaded(&self, volume: &VolumeRef) -> bool {
-        self.health.has_long_queue(volume.id) && !self.links.is_poor(&volume.address)
+        self.health.has_long_queue(volume.id) && !self.links.seems_unreachable(&volume.address)
     }
 
-    /// Records that a request has been waiting for a volume. A provider's upload and a spin-up are work in progress.
+    /// Records that a request has been waiting for a volume.
     pub(crate) fn record_wait(&self, volume: &VolumeRef, time: Duration) {
-        if volume.remote || (volume.may_sleep && time < model::SPIN_UP_TIME) {
-            self.health.record_step();
+        if volume.remote {
+            self.health.record_wait_for_provider();
         } else {
             self.health.record_wait(volume.id, time);
         }
@@ -323,6 +323,7 @@ impl ChunkClient {
         let response = sent.map_err(|error| ChunkPutError::new(error_chain(&error)))?;
         match response.status() {
             StatusCode::CREATED => {
+                self.health.record_stored(volume.id);
                 self.links.record_stored(&volume.address);
                 Ok(())
             }

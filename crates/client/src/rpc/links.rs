@@ -345,6 +345,11 @@ impl LinkTracker {
         links.values().filter(responds).map(|link| link.server_lag).max().unwrap_or_default()
     }
 
+    /// Whether a request to a server would probably get no response.
+    pub(crate) fn seems_unreachable(&self, address: &str) -> bool {
+        self.links.lock().get(address).is_some_and(Link::seems_unreachable)
+    }
+
     /// Whether reads should prefer other servers.
     pub(crate) fn is_poor(&self, address: &str) -> bool {
         let links = self.links.lock();

@@ -37,6 +37,18 @@ const BACKLOG_TIME: Duration = Duration::from_secs(20);
 /// How long a report of such a wait counts. The request repeats it every second.
 const BACKLOG_LIFETIME: Duration = Duration::from_millis(1500);
 
+/// What the transfers of a client have done recently.
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct TransferProgress {
+    /// Whether a transfer has waited for a disk.
+    pub waits_for_disk: bool,
+    /// Whether a transfer has waited for a remote volume, which may rightly take minutes.
+    pub waits_for_provider: bool,
+    /// Grows while transfers advance.
+    pub steps: u64,
+}
+
 /// Counts a request in its volume's queue, until this value is dropped.
 pub(crate) struct QueuedRequest {
     _count: Arc<()>,
@@ -49,6 +61,7 @@ struct VolumeSample {
     failed_at: Option<Instant>,
     /// Shared with each [`QueuedRequest`].
     queue: Arc<()>,
+    stored_chunks: u32,
     backlog_at: Option<Instant>,
 }
 
@@ -60,6 +73,7 @@ pub(crate) struct VolumeTracker {
     steps: AtomicU64,
     /// Whether a transfer has reported a wait since the last [`Self::take_progress`].
     has_waited: AtomicBool,
+    has_waited_for_provider: AtomicBool,
 }
 
 impl Default for VolumeTracker {
@@ -69,6 +83,7 @@ impl Default for VolumeTracker {
             hedge_tokens: Mutex::new(MAX_HEDGE_BURST),
             steps: AtomicU64::new(0),
             has_waited: AtomicBool::new(false),
+            has_waited_for_provider: AtomicBool::new(false),
         }
     }
 }
@@ -82,6 +97,18 @@ impl VolumeTracker {
     /// The number of this client's requests in a volume's queue.
     pub(crate) fn queue_length(&self, volume: VolumeId) -> u32 {
         self.samples.lock().get(&volume).map_or(0, |s| Arc::strong_count(&s.queue) as u32 - 1)
+    }
+
+    /// Records that a volume has acknowledged a chunk.
+    pub(crate) fn record_stored(&self, volume: VolumeId) {
+        let mut samples = self.samples.lock();
+        let sample = samples.entry(volume).or_default();
+        sample.stored_chunks = sample.stored_chunks.wrapping_add(1);
+    }
+
+    /// The number of those chunks. It wraps around.
+    pub(crate) fn stored_chunks(&self, volume: VolumeId) -> u32 {
+        self.samples.lock().get(&volume).map_or(0, |s| s.stored_chunks)
     }
 
     /// Whether load explains a timeout at this volume.
@@ -108,9 +135,18 @@ impl VolumeTracker {
         self.steps.fetch_add(1, Relaxed);
     }
 
-    /// Whether a transfer has waited since the last call, and the number of all steps.
-    pub(crate) fn take_progress(&self) -> (bool, u64) {
-        (self.has_waited.swap(false, Relaxed), self.steps.load(Relaxed))
+    /// Records that a request waits for a remote volume.
+    pub(crate) fn record_wait_for_provider(&self) {
+        self.has_waited_for_provider.store(true, Relaxed);
+    }
+
+    /// The waits since the last call, and the number of all steps.
+    pub(crate) fn take_progress(&self) -> TransferProgress {
+        TransferProgress {
+            waits_for_disk: self.has_waited.swap(false, Relaxed),
+            waits_for_provider: self.has_waited_for_provider.swap(false, Relaxed),
+            steps: self.steps.load(Relaxed),
+        }
     }
 
     /// Records the latency of a response.

@@ -282,7 +282,6 @@ impl ChunkFixture {
             blob: BLOB,
             quorum: policy.method.quorum(),
             relocation: self.relocates.then(|| Relocation {
-                is_down: Box::new(|_| false),
                 readable_from: policy.method.data(),
                 volumes: Box::new(move || {
                     candidates.iter().map(|v| (v.id, v.address.clone())).collect()

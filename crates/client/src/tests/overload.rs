@@ -6,7 +6,7 @@ use model::{ErrorCondition, VolumeId};
 use std::time::Duration;
 
 /// Longer than the timeouts for a volume without a queue.
-const QUEUE_TIME: Duration = Duration::from_secs(7);
+const QUEUE_TIME: Duration = Duration::from_secs(6);
 
 fn make_busy(cluster: &ChunkFixture, volume: u32) -> Vec<QueuedRequest> {
     cluster.inject_fault(volume, VolumeFault::Delay(QUEUE_TIME));

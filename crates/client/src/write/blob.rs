@@ -51,16 +51,8 @@ impl BlobWrite<'_> {
             let usable = pool.iter().filter(|volume| volume.administrative == Administrative::In);
             usable.map(|volume| (volume.id, volume.address.clone())).collect()
         };
-        let metadata = self.handle.metadata.clone();
-        let is_down = move |id| {
-            let liveness = metadata.known_map().and_then(|map| Some(map.volume(id)?.liveness));
-            liveness == Some(model::Liveness::Down)
-        };
-        let relocation = Relocation {
-            readable_from: prepared.policy.method.data(),
-            volumes: Box::new(volumes),
-            is_down: Box::new(is_down),
-        };
+        let relocation =
+            Relocation { readable_from: prepared.policy.method.data(), volumes: Box::new(volumes) };
         self.writer(Arc::new(placer), source.size, md5, quorum, Some(relocation))?
             .write(source)
             .await

@@ -10,7 +10,7 @@ use crate::{
     write::{
         encoder::BlockSlices,
         orphans::OrphanGuard,
-        plan::{STALL_TIMEOUT, WriteCommand, WriteEvent, WritePlan},
+        plan::{WriteCommand, WriteEvent, WritePlan},
     },
 };
 use bytes::Bytes;
@@ -106,8 +106,6 @@ pub(crate) struct Relocation {
     pub(crate) readable_from: usize,
     /// Lists the volumes that may accept chunks, with the addresses of their servers.
     pub(crate) volumes: Box<dyn Fn() -> Vec<(VolumeId, String)> + Send + Sync>,
-    /// Whether the cached map lists a volume as down.
-    pub(crate) is_down: Box<dyn Fn(VolumeId) -> bool + Send + Sync>,
 }
 
 impl WriteContext {
@@ -329,7 +327,10 @@ impl WritePlanDriver {
     fn record_waits(&mut self, plan: &WritePlan, now: Duration) {
         let servers = &self.context.servers;
         let bytes = self.bytes_queued.load(Relaxed);
-        if self.bytes_at_last_tick.replace(bytes).is_some_and(|before| before < bytes) {
+        let has_advanced =
+            self.bytes_at_last_tick.replace(bytes).is_some_and(|before| before < bytes);
+        // With a durable quorum the write succeeds, however long the other positions take.
+        if has_advanced || plan.durable() >= self.context.quorum {
             servers.health.record_step();
         }
         for (id, time) in plan.waits(now).filter(|(_, time)| *time > TICK) {
@@ -349,13 +350,8 @@ impl WritePlanDriver {
         if plan.remote {
             return;
         }
-        plan.record_queues(|volume| self.context.servers.health.queue_length(volume));
-        if let Some(relocation) = &self.context.relocation
-            && plan.waits(self.time.total).any(|(_, time)| time >= STALL_TIMEOUT)
-        {
-            plan.down =
-                self.volumes.keys().copied().filter(|id| (relocation.is_down)(*id)).collect();
-        }
+        let health = &self.context.servers.health;
+        plan.record_queues(|volume| (health.queue_length(volume), health.stored_chunks(volume)));
         let links = &self.context.servers.links;
         let mut is_losing_server = false;
         for position in 0..self.attempts.len() {

@@ -33,6 +33,9 @@ const SLOWDOWN_FACTOR: u32 = 4;
 /// The least time assumed for such a request: a sync on a hard disk. The other positions may not have synced yet.
 const MIN_STEP_TIME: Duration = Duration::from_millis(25);
 
+/// How long a busy volume may store no chunk, as during one large journal commit.
+const MAX_QUEUE_PAUSE: Duration = Duration::from_secs(10);
+
 /// How long a position may stall if the quorum may need it.
 const NEEDED_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -90,8 +93,21 @@ struct PositionProgress {
     is_sent: bool,
     /// When the position last made progress, or last had nothing to send.
     last_progress: Duration,
-    /// The longest queue that was seen at the volume, this request included.
-    queue_length: u32,
+    queue: SeenQueue,
+}
+
+/// What a position has seen of its volume's queue.
+#[derive(Debug)]
+struct SeenQueue {
+    /// The greatest length, this request included.
+    length: u32,
+    /// The volume's count of stored chunks at the first sight, and the chunks since.
+    first_count: Option<u32>,
+    stored: u32,
+}
+
+impl SeenQueue {
+    const UNSEEN: Self = Self { length: 1, first_count: None, stored: 0 };
 }
 
 /// The state of one metachunk's write.
@@ -103,8 +119,6 @@ pub(crate) struct WritePlan {
     pub(crate) minimum: usize,
     /// The volumes whose servers are unreachable.
     pub(crate) unreachable: BTreeSet<VolumeId>,
-    /// The volumes that the cluster has given up since the write began. Their queues excuse no wait.
-    pub(crate) down: BTreeSet<VolumeId>,
     /// The volumes whose disks may have to spin up.
     pub(crate) may_sleep: BTreeSet<VolumeId>,
     positions: Vec<PositionProgress>,
@@ -131,7 +145,7 @@ impl WritePlan {
             bytes_sent: 0,
             is_sent: false,
             last_progress: now,
-            queue_length: 1,
+            queue: SeenQueue::UNSEEN,
         };
         let positions: Vec<_> = volumes.iter().map(position).collect();
         let opens = volumes.iter().enumerate();
@@ -146,7 +160,6 @@ impl WritePlan {
                 quorum,
                 minimum: quorum,
                 unreachable: BTreeSet::new(),
-                down: BTreeSet::new(),
                 may_sleep: BTreeSet::new(),
                 positions,
                 spares,
@@ -168,10 +181,12 @@ impl WritePlan {
         self.positions.iter().filter(|p| p.state != PositionState::Dropped).count()
     }
 
-    /// Records the length of the queue at each position's volume.
-    pub(crate) fn record_queues(&mut self, length_at: impl Fn(VolumeId) -> u32) {
-        for position in &mut self.positions {
-            position.queue_length = position.queue_length.max(length_at(position.volume));
+    /// Records the length of the queue at each position's volume, and the volume's count of stored chunks.
+    pub(crate) fn record_queues(&mut self, queue_at: impl Fn(VolumeId) -> (u32, u32)) {
+        for PositionProgress { volume, queue, .. } in &mut self.positions {
+            let (length, count) = queue_at(*volume);
+            queue.length = queue.length.max(length);
+            queue.stored = count.wrapping_sub(*queue.first_count.get_or_insert(count));
         }
     }
 
@@ -240,7 +255,7 @@ impl WritePlan {
                 Some(volume) => {
                     position.volume = volume;
                     position.bytes_sent = 0;
-                    position.queue_length = 1;
+                    position.queue = SeenQueue::UNSEEN;
                     position.last_progress = now;
                     commands.push(WriteCommand::Open { position: index, volume });
                 }
@@ -292,11 +307,10 @@ impl WritePlan {
         let replaceable = position.state == PositionState::Opening && !self.spares.is_empty();
         let ahead = self.positions.iter().filter(|other| is_ahead(other)).count();
         let step_time = self.slowest_step.max(MIN_STEP_TIME) * SLOWDOWN_FACTOR;
-        let queue_time = if self.down.contains(&position.volume) {
-            Duration::ZERO
-        } else {
-            (step_time * position.queue_length).min(MAX_QUEUE_TIME)
-        };
+        let queue_time = (step_time * position.queue.length).min(MAX_QUEUE_TIME);
+        // Requests also pile up at a sick disk, but its queue hardly moves.
+        let moving_queue_time =
+            queue_time.min(MAX_QUEUE_PAUSE + step_time * position.queue.stored.saturating_add(1));
         let timeout = match ahead >= if replaceable { 1 } else { self.quorum } {
             _ if self.remote && position.is_sent && self.durable() < self.quorum => {
                 REMOTE_UPLOAD_TIMEOUT
@@ -313,8 +327,8 @@ impl WritePlan {
             false => queue_time.max(NEEDED_STALL_TIMEOUT),
             // A move to a spare costs no chunk.
             true if replaceable => queue_time.clamp(MIN_STALL_TIMEOUT, STALL_TIMEOUT),
-            true if self.durable() >= self.quorum => queue_time.max(MIN_STALL_TIMEOUT),
-            true => queue_time.max(STALL_TIMEOUT),
+            true if self.durable() >= self.quorum => moving_queue_time.max(MIN_STALL_TIMEOUT),
+            true => moving_queue_time.max(STALL_TIMEOUT),
         };
         now.saturating_sub(position.last_progress) >= timeout
     }

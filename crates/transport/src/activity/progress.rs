@@ -15,6 +15,9 @@ const MIN_UNFINISHED_MICROS: u64 = 1_000_000;
 /// The steps of a younger request are no sign of progress: in a stall, each new request takes some before it waits too.
 const MIN_ADVANCING_AGE: Duration = Duration::from_secs(3);
 
+/// More than the spaces that keep the connection of a waiting copy alive.
+const SENT_BYTES_PER_STEP: u64 = 4096;
+
 /// What a request has done since the last check for a stall.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RecentProgress {
@@ -155,8 +158,10 @@ impl RequestProgress {
 
     pub(super) fn take_recent_progress(&self) -> RecentProgress {
         let mut state = self.state.lock();
-        let steps =
-            state.answered_calls.wrapping_add(state.used.received).wrapping_add(state.used.sent);
+        let steps = state
+            .answered_calls
+            .wrapping_add(state.used.received)
+            .wrapping_add(state.used.sent / SENT_BYTES_PER_STEP);
         let has_advanced = state.checked_steps.replace(steps) != Some(steps);
         let is_held_back =
             [Wait::Limit, Wait::Client].iter().any(|wait| state.open_waits[*wait as usize] > 0);

@@ -170,6 +170,8 @@ async fn only_a_wait_for_the_store_counts_towards_a_stall() {
         assert_eq!(recorder.take_progress(), (false, 0));
     }
     advance(5 * SECOND).await;
+    request.progress.add_sent(1);
+    assert_eq!(recorder.take_progress(), (true, 0), "a space that keeps the connection alive");
     request.progress.add_answered_call();
     assert_eq!(recorder.take_progress(), (false, 1), "a long request advances");
     request.status = 503;

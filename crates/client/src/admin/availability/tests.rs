@@ -41,6 +41,9 @@ fn each_partition_needs_a_working_leader_and_a_majority() {
     assert_eq!(availability(&map, &statuses(4)), Availability::Down, "its leader is alone");
     let mut nodes = statuses(5);
     assert_eq!(availability(&map, &nodes), Availability::Full);
+    nodes[4].disk = Some(Disk { hangs: true, ..Default::default() });
+    assert_eq!(availability(&map, &nodes), Availability::ReadOnly);
+    nodes[4].disk = None;
     nodes[3].disk = Some(Disk { low: true, ..Default::default() });
     assert_eq!(availability(&map, &nodes), Availability::ReadOnly);
     nodes[3].replicas[0].stalled = true;
@@ -58,6 +61,8 @@ fn a_shared_fault_is_no_gateways_own() {
         nodes[0].gateways.push(gateway("a"));
         assert!(!is_own(&nodes), "the only gateway stays");
         nodes[0].gateways.push(gateway("b"));
+        assert_eq!(is_own(&nodes), fault == GatewayFault::CutOff, "the other gateway is idle");
+        nodes[0].gateways[1].serving = true;
         assert!(is_own(&nodes));
         nodes[1].gateways.push(v1::GatewayStatus { cut_off: true, ..gateway("b") });
         assert!(!is_own(&nodes), "the other gateway has a fault too");

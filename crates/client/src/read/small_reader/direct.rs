@@ -84,7 +84,10 @@ impl DirectRange<'_> {
                 .await;
         let fetched = fetched.unwrap_or(Err(ChunkLoss::Slow));
         match fetched {
-            Ok(_) => health.record_latency(id, sent_at.elapsed()),
+            Ok(_) => {
+                health.record_latency(id, sent_at.elapsed());
+                health.record_step();
+            }
             // Mark a slow volume as failed, so that readers decode around it. This spends a hedge token, which bounds
             // the extra decoding when all volumes are slow.
             Err(ChunkLoss::Slow) if health.take_hedge() => health.record_failure(id),

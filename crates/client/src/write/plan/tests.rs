@@ -85,18 +85,20 @@ fn unreachable_positions_are_dropped_early_only_if_the_write_can_go_on() {
 }
 
 #[test]
-fn the_last_position_waits_for_a_busy_disk_but_not_for_a_dead_host() {
-    // The seconds that the others took, the queue, whether the host is dead, and when the position is dropped.
-    for (others, queue, is_dead, expected) in [
-        (0, 1, false, 2),
-        (10, 1, false, 40),
-        (0, 200, false, 20),
-        (1, 200, false, 50),
-        (1, 200, true, 1),
+fn the_last_position_waits_for_a_busy_disk_but_not_for_a_sick_one_or_a_dead_host() {
+    // The seconds that the others took, the queue, the chunks stored meanwhile, whether the host is dead, and when the
+    // position is dropped.
+    for (others, queue, stored, is_dead, expected) in [
+        (0, 1, 0, false, 2),
+        (10, 1, 0, false, 40),
+        (0, 200, 199, false, 20),
+        (1, 200, 199, false, 50),
+        (0, 200, 3, false, 11),
+        (1, 200, 199, true, 1),
     ] {
         let mut plan = plan(2, 3, &[]);
-        plan.record_queues(|_| queue);
-        plan.record_queues(|_| 1);
+        plan.record_queues(|_| (queue, 7));
+        plan.record_queues(|_| (1, 7 + stored));
         plan.unreachable.extend(is_dead.then_some(VolumeId(3)));
         let no_progress_at = |at| [(at, progress(9, true, &[9, 9, 9]))];
         run(&mut plan, (0..3).map(|p| (0, WriteEvent::Connected(p))).chain(no_progress_at(0)));

@@ -3,7 +3,10 @@
 use client::{Client, GatewayFault};
 use diagnosis::StallDetector;
 use parking_lot::Mutex;
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    time::Duration,
+};
 use tokio::{
     sync::Notify,
     time::{sleep, timeout},
@@ -21,6 +24,8 @@ const FAULT_INTERVAL: Duration = Duration::from_secs(2);
 pub struct Watchdog {
     state: Mutex<FaultState>,
     changed: Notify,
+    /// Grows while requests advance.
+    request_steps: AtomicU64,
 }
 
 #[derive(Default)]
@@ -56,12 +61,15 @@ impl Watchdog {
         let mut of_requests = StallDetector::default();
         loop {
             sleep(CHECK_INTERVAL).await;
-            let (do_transfers_wait, transfer_steps) = client.take_transfer_progress();
+            let transfers = client.take_transfer_progress();
             let (do_requests_wait, request_steps) = requests.take_progress();
-            let are_transfers_stalled = of_transfers.check(do_transfers_wait, transfer_steps);
+            self.request_steps.store(request_steps, Relaxed);
+            let are_transfers_stalled =
+                of_transfers.check(transfers.waits_for_disk, transfers.steps);
             // A long copy shows its progress only in its transfers.
+            let steps = request_steps + transfers.steps;
             let are_requests_stalled =
-                of_requests.check(do_requests_wait, request_steps + transfer_steps);
+                of_requests.check(do_requests_wait && !transfers.waits_for_provider, steps);
             self.set_fault(if client.cluster().is_cut_off() {
                 Some(GatewayFault::CutOff)
             } else if are_transfers_stalled || are_requests_stalled {
@@ -88,9 +96,12 @@ impl Watchdog {
 
     async fn report(&self, client: &Client, name: &str) {
         let cluster = client.cluster();
+        let mut reported_steps = 0;
         loop {
+            let steps = self.request_steps.load(Relaxed);
+            let is_serving = std::mem::replace(&mut reported_steps, steps) != steps;
             let fault = self.state.lock().fault;
-            if let Err(error) = cluster.report_gateway(name, fault).await {
+            if let Err(error) = cluster.report_gateway(name, fault, is_serving).await {
                 tracing::debug!(%error, "cannot report the state of the gateway");
             }
             let Some(fault) = fault else {
