@@ -18,7 +18,7 @@ from pathlib import Path
 
 from judge import Judge
 from monitor import Monitor
-from phases import FAULTS, LOADS, Phase, quiet, read_all
+from phases import FAULTS, LOADS, Phase, mass_deletion, quiet, read_all
 from workload import Workload
 
 from support.hard_disk_store import HardDiskStore
@@ -47,7 +47,9 @@ def parse_options() -> argparse.Namespace:
 
 
 def schedule(phases: list[Phase], rng: random.Random, deadline: float) -> Iterator[Phase]:
-    yield from rng.sample(phases, len(phases))
+    # The first round sets the bound on memory, and the allocator keeps each phase's peak. Deletions reach theirs only
+    # once the other phases have stored objects.
+    yield from sorted(rng.sample(phases, len(phases)), key=lambda phase: phase is mass_deletion)
     yield quiet
     while time.monotonic() < deadline:
         for phase in rng.sample(phases, len(phases)):
