@@ -79,6 +79,7 @@ fn the_texts_do_not_change() {
         "the new node's clock is off by 1.5 s: synchronise it",
         "the leader of partition 3 has not responded for 2 s: see `cairn cluster status`",
         "the upgrade is still reading the ACLs of all objects",
+        "no response; the store is overloaded: send fewer requests, and see `cairn top`",
         "container c is a read-only replica; to make it writable, end its import with `cairn \
          import --finish`, or its mirror with `cairn replication promote`",
         "container c is not a replica; `cairn replication accept` makes it one",
