@@ -1,6 +1,6 @@
 //! The rules that find problems.
 
-mod nodes;
+pub(crate) mod nodes;
 pub(crate) mod stall;
 
 use crate::{

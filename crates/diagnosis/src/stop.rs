@@ -5,6 +5,7 @@ use crate::{
     links::host_name,
     node_hosts::hosts_depended_on,
     quorums::{Quorums, changing_partitions},
+    rules::nodes,
     survey::{is_in, volumes_in},
 };
 use model::{Liveness, Node, NodeId, PartitionId, PolicyName, SetsReport, Volume};
@@ -50,6 +51,26 @@ pub enum Objection {
 }
 
 impl Survey {
+    /// Everything that status reports against a node that responds, a sentence each.
+    pub(crate) fn faults_of(&self, node: &NodeStatus, warnings: &[Warning]) -> Vec<String> {
+        let is_about_node = |warning: &&Warning| {
+            let Warning::SyncsSlow { host, .. } = warning else { return false };
+            self.map.node(node.id).is_some_and(|node| host_name(&self.map, &node.address) == *host)
+        };
+        let slowness = warnings.iter().filter(is_about_node).map(|warning| warning.note().text);
+        nodes::problems(&self.map, node)
+            .into_iter()
+            .map(|problem| problem.text)
+            .chain(slowness)
+            .collect()
+    }
+
+    /// The metadata nodes that respond and have no fault.
+    #[doc(hidden)]
+    pub fn working_nodes(&self, warnings: &[Warning]) -> Vec<&NodeStatus> {
+        self.nodes.iter().filter(|node| self.faults_of(node, warnings).is_empty()).collect()
+    }
+
     /// The metadata nodes at an address, with or without its port.
     fn nodes_at<'a>(&'a self, address: &'a str) -> impl Iterator<Item = &'a Node> {
         self.map

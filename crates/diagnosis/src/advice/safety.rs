@@ -4,7 +4,7 @@
 use super::{Advice, DownHost, Note, health_advice, tolerance_text, warnings::hardware_to_add};
 use crate::{
     Finding, Health, Kind, PolicyHealth, Survey, Verdict, Warning,
-    rules::stall::has_stall,
+    rules::stall::STALLED,
     words::{format_count, format_metachunks, format_method, format_number},
 };
 use model::ReplicationStatus;
@@ -194,6 +194,13 @@ pub(super) fn has_problem(health: &Health, kind: Kind) -> bool {
     let matches =
         |finding: &Finding| matches!(finding, Finding::Problem { problem, .. } if *problem == kind);
     health.findings.iter().any(matches)
+}
+
+/// Whether a partition or a gateway is stalled.
+fn has_stall(health: &Health, warnings: &[Warning]) -> bool {
+    let is_stall = |finding: &Finding| matches!(finding, Finding::Problem { problem: Kind::NodeNotReady, text } if text.contains(STALLED));
+    health.findings.iter().any(is_stall)
+        || warnings.iter().any(|warning| matches!(warning, Warning::GatewayStalled { .. }))
 }
 
 /// The verdict as text: whether everything is readable, which further failures the objects survive, and the next step

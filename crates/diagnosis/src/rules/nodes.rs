@@ -1,10 +1,10 @@
 //! What a working metadata node is. Status, the verdict and "may stop" share this definition.
 
-use crate::{DiskStatus, Kind, NodeStatus, Problem, Survey, Warning, links::host_name};
+use crate::{DiskStatus, Kind, NodeStatus, Problem};
 use model::ClusterMap;
 
 /// The problems of a node that responds.
-pub(super) fn problems(map: &ClusterMap, node: &NodeStatus) -> Vec<Problem> {
+pub(crate) fn problems(map: &ClusterMap, node: &NodeStatus) -> Vec<Problem> {
     let name = || {
         let address = map.node(node.id).map_or("", |node| &node.address);
         format!("metadata node {} ({address})", node.id)
@@ -45,23 +45,5 @@ fn shortage(disk: DiskStatus) -> String {
             "{free_mib} MiB are free, but the disk is low on inodes (`df -i`) or a quota is used \
              up, so the node accepts only deletes"
         )
-    }
-}
-
-impl Survey {
-    /// Everything that status reports against a node that responds, a sentence each.
-    pub(crate) fn faults_of(&self, node: &NodeStatus, warnings: &[Warning]) -> Vec<String> {
-        let is_about_node = |warning: &&Warning| {
-            let Warning::SyncsSlow { host, .. } = warning else { return false };
-            self.map.node(node.id).is_some_and(|node| host_name(&self.map, &node.address) == *host)
-        };
-        let slowness = warnings.iter().filter(is_about_node).map(|warning| warning.note().text);
-        problems(&self.map, node).into_iter().map(|problem| problem.text).chain(slowness).collect()
-    }
-
-    /// The metadata nodes that respond and have no fault.
-    #[doc(hidden)]
-    pub fn working_nodes(&self, warnings: &[Warning]) -> Vec<&NodeStatus> {
-        self.nodes.iter().filter(|node| self.faults_of(node, warnings).is_empty()).collect()
     }
 }

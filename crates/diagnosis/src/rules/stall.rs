@@ -1,6 +1,5 @@
 //! The rule that finds a stall of any cause: work waits, and none of it completes.
 
-use crate::{Finding, Health, Kind, Warning};
 use model::PartitionId;
 
 /// The seconds without progress that make a stall. A sleeping disk spins up sooner.
@@ -9,8 +8,8 @@ pub const STALL_SECONDS: u32 = 35;
 /// Callers time out, and try again a little later. So work counts as waiting until none was seen for this long.
 const RETRY_SECONDS: u32 = 10;
 
-/// Identifies a stall in a node's trouble. [`Kind`] is released, and cannot gain a variant.
-const STALLED: &str = "its work is stalled in partition";
+/// Identifies a stall in a node's trouble. [`crate::Kind`] is released, and cannot gain a variant.
+pub(crate) const STALLED: &str = "its work is stalled in partition";
 
 /// Watches one kind of work. It counts checks rather than seconds, so a pause of the whole process is no stall.
 #[derive(Debug, Default)]
@@ -46,13 +45,6 @@ pub fn stall_trouble(partitions: &[PartitionId]) -> Option<String> {
         "{STALLED} {first}{more}: none has completed for over {STALL_SECONDS} s; see the node's log, \
          and restart the node if its disk and its peers work"
     ))
-}
-
-/// Whether a partition or a gateway is stalled.
-pub(crate) fn has_stall(health: &Health, warnings: &[Warning]) -> bool {
-    let is_stall = |finding: &Finding| matches!(finding, Finding::Problem { problem: Kind::NodeNotReady, text } if text.contains(STALLED));
-    health.findings.iter().any(is_stall)
-        || warnings.iter().any(|warning| matches!(warning, Warning::GatewayStalled { .. }))
 }
 
 #[cfg(test)]
