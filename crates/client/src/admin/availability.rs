@@ -54,6 +54,14 @@ impl Cluster {
         map.is_some_and(|map| lacks_a_majority(&map, |address| unreachable.contains(address)))
     }
 
+    /// Whether every partition has a majority of nodes that answer this process's probes, however busy they are.
+    #[doc(hidden)]
+    pub fn reaches_majorities(&self) -> bool {
+        let unreachable = self.metadata.links.seemingly_unreachable();
+        let map = self.metadata.known_map();
+        map.is_some_and(|map| !lacks_a_majority(&map, |address| unreachable.contains(address)))
+    }
+
     /// Sends a gateway's state to every metadata node that responds.
     #[doc(hidden)]
     #[boxed]

@@ -173,8 +173,16 @@ impl Gateway {
             .ok()
             .and_then(Result::ok)
             .map(|map| Arc::new(self.client.cluster().within_reach(&map)));
+        if map.is_some() {
+            self.watchdog.note_leader_answer();
+        }
         *last = Some((Instant::now(), map.clone()));
         map
+    }
+
+    /// Whether load may explain a failed [probe](Self::probe).
+    pub(crate) fn may_leader_be_busy(&self) -> bool {
+        self.watchdog.may_leader_be_busy(self.client.cluster().reaches_majorities())
     }
 
     /// What all partitions have recently served to this gateway. Callers share one round of requests.

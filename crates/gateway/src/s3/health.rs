@@ -32,7 +32,12 @@ pub async fn check(gateway: &Gateway, probe: HealthProbe) -> Result<()> {
     if let Some(fault) = gateway.watchdog.own_fault() {
         return failure(&format!("This gateway {fault}"));
     }
-    let Some(map) = gateway.probe().await else { return failure("No metadata node is responding") };
+    let Some(map) = gateway.probe().await else {
+        if probe == HealthProbe::Ready && gateway.may_leader_be_busy() {
+            return Ok(gateway.check_s3_level().await?);
+        }
+        return failure("No metadata node is responding");
+    };
     if probe != HealthProbe::Ready
         && let Some(reason) = outage(gateway, &map, probe == HealthProbe::Write).await
     {

@@ -1,7 +1,7 @@
 //! Finds out whether this gateway can serve, and reports that to the metadata nodes.
 
 use client::{Client, GatewayFault};
-use diagnosis::StallDetector;
+use diagnosis::{STALL_SECONDS, StallDetector};
 use parking_lot::Mutex;
 use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},
@@ -9,7 +9,7 @@ use std::{
 };
 use tokio::{
     sync::Notify,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 use transport::activity::Recorder;
 
@@ -19,11 +19,16 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const REPORT_INTERVAL: Duration = Duration::from_secs(8);
 const FAULT_INTERVAL: Duration = Duration::from_secs(2);
 
+/// How long a gateway stays ready without a response from a leader, while the metadata nodes are within reach.
+const BUSY_LEADER_TIME: Duration = Duration::from_secs(STALL_SECONDS as u64);
+
 /// The fault of a gateway, if it has one.
 #[derive(Default)]
 pub struct Watchdog {
     state: Mutex<FaultState>,
     changed: Notify,
+    /// When the leader of the directory last answered a health check.
+    leader_answered_at: Mutex<Option<Instant>>,
     /// Grows while requests advance.
     request_steps: AtomicU64,
 }
@@ -48,6 +53,16 @@ impl Watchdog {
             GatewayFault::Stalled => Some("is stalled"),
             _ => Some("cannot reach a part of the metadata"),
         }
+    }
+
+    pub fn note_leader_answer(&self) {
+        *self.leader_answered_at.lock() = Some(Instant::now());
+    }
+
+    /// Whether load may explain a health check that the leader has not answered. Load hits all gateways at once.
+    pub fn may_leader_be_busy(&self, reaches_majorities: bool) -> bool {
+        reaches_majorities
+            && self.leader_answered_at.lock().is_some_and(|at| at.elapsed() < BUSY_LEADER_TIME)
     }
 
     /// Runs until it is dropped.
@@ -114,5 +129,21 @@ impl Watchdog {
             let mut state = self.state.lock();
             state.is_own = is_own && state.fault == Some(fault);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_leader_is_excused_only_briefly_and_within_reach() {
+        let watchdog = Watchdog::default();
+        assert!(!watchdog.may_leader_be_busy(true), "no leader has ever answered");
+        watchdog.note_leader_answer();
+        assert!(watchdog.may_leader_be_busy(true));
+        assert!(!watchdog.may_leader_be_busy(false));
+        tokio::time::advance(BUSY_LEADER_TIME).await;
+        assert!(!watchdog.may_leader_be_busy(true));
     }
 }
