@@ -7,15 +7,16 @@ use crate::{
         blocks::{BlockStream, ChunkSource, needed_positions, stripe_slices},
         reader::{ChunkLocations, ReadContext, ReaderSink, replaced_error},
     },
+    rpc::chunk_servers::{MEMORY_RETRY_DELAY, MEMORY_TIMEOUT},
 };
 use bytes::Bytes;
-use model::{BlobId, Extent, Metachunk, Method};
+use model::{BlobId, Extent, Metachunk, Method, error_condition::TOO_MANY_TRANSFERS};
 use std::ops::Range;
 use stripe::read::{
     ChunkLoss, ChunkSources, ChunkStream, Fragment, PositionMask, StripeData, StripeReader, has,
 };
 use stripe::{Stripe, StripeGeometry, StripeHasher, StripeRange};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// Reads one metachunk, stripe by stripe.
 pub(crate) struct MetachunkReader<'a> {
@@ -81,10 +82,25 @@ impl<'a> MetachunkReader<'a> {
         self.last_stripe = stripe_ranges.last().map(|stripe_range| stripe_range.stripe);
         for stripe_range in &stripe_ranges {
             self.relocated = false;
-            let slices = self.read_stripe(&mut reader, stripe_range).await?;
-            sink.push(slices).await?;
+            let began = Instant::now();
+            let mut slices = self.read_stripe(&mut reader, stripe_range).await;
+            while slices.is_err() && self.lacks_memory() && began.elapsed() < MEMORY_TIMEOUT {
+                // A new reader has no open chunks, so the read holds no server's memory while it waits.
+                reader = StripeReader::new(self.method, self.preferred_order(), absent)?;
+                self.losses.clear();
+                sleep(MEMORY_RETRY_DELAY).await;
+                slices = self.read_stripe(&mut reader, stripe_range).await;
+            }
+            sink.push(slices?).await?;
         }
         Ok(())
+    }
+
+    /// Whether a server has refused a chunk because its transfer memory is used up.
+    fn lacks_memory(&self) -> bool {
+        self.losses.iter().any(
+            |(_, loss)| matches!(loss, ChunkLoss::Unreachable(reason) if reason == TOO_MANY_TRANSFERS),
+        )
     }
 
     fn metachunk(&self) -> Result<(&Extent, &Metachunk), Error> {
@@ -257,14 +273,13 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
     }
 
     fn unreadable_error(&self, stripe: &Stripe) -> Error {
-        let is_due_to_load = |(position, loss): &(usize, ChunkLoss)| match loss {
-            ChunkLoss::Slow => self
-                .source(*position)
-                .is_some_and(|s| self.context.servers.is_overloaded(&s.volume)),
-            ChunkLoss::Unreachable(reason) => reason == model::error_condition::TOO_MANY_TRANSFERS,
-            _ => false,
+        let timed_out_in_queue = |(position, loss): &(usize, ChunkLoss)| {
+            matches!(loss, ChunkLoss::Slow)
+                && self
+                    .source(*position)
+                    .is_some_and(|s| self.context.servers.is_overloaded(&s.volume))
         };
-        if self.losses.iter().any(is_due_to_load) {
+        if self.lacks_memory() || self.losses.iter().any(timed_out_in_queue) {
             return model::error_condition::disks_overloaded().into();
         }
         let reasons: Vec<_> = self

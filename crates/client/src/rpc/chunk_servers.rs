@@ -22,6 +22,10 @@ use transport::{
     PoolError, SHORT_READ,
 };
 
+/// For how long a transfer keeps asking a server whose transfer memory is used up, and at which interval.
+pub(crate) const MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const MEMORY_RETRY_DELAY: Duration = Duration::from_millis(250);
+
 /// A volume's address and state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct VolumeRef {

@@ -5,7 +5,7 @@ use crate::{
     counters::Counters,
     rpc::{
         body_queue::BodyQueue,
-        chunk_servers::{ChunkClient, ChunkPutError},
+        chunk_servers::{ChunkClient, ChunkPutError, MEMORY_RETRY_DELAY, MEMORY_TIMEOUT},
     },
     write::{
         encoder::BlockSlices,
@@ -229,7 +229,7 @@ struct WritePlanDriver {
     connected: BTreeSet<usize>,
     /// Whether the upload has been asked to end this metachunk.
     is_disturbed: bool,
-    /// Whether a position has timed out in a long queue, or was refused for lack of memory.
+    /// Whether a position has timed out in a long queue.
     is_overloaded: bool,
     /// The value of `bytes_queued` at the last tick.
     bytes_at_last_tick: Option<u64>,
@@ -293,7 +293,7 @@ impl WritePlanDriver {
             if let Some(event) = self.next_event(&mut ticks).await {
                 match event {
                     WriteEvent::Connected(position) => drop(self.connected.insert(position)),
-                    WriteEvent::Acknowledged(_) => {}
+                    WriteEvent::Acknowledged(_) | WriteEvent::Postponed(_) => {}
                     WriteEvent::Failed(_) | WriteEvent::Progress { .. } => {
                         self.check_servers(&mut plan)
                     }
@@ -428,6 +428,10 @@ impl WritePlanDriver {
                 );
                 Some(WriteEvent::Failed(position))
             }
+            Err(error) if error.reason == TOO_MANY_TRANSFERS && self.may_wait_for_memory() => {
+                self.attempts[position] = None;
+                Some(WriteEvent::Postponed(position))
+            }
             Err(reason) => {
                 self.record_failure(position, reason);
                 Some(WriteEvent::Failed(position))
@@ -454,15 +458,11 @@ impl WritePlanDriver {
                 self.cancel(position, "the server did not accept the chunk in time");
                 self.open(position, volume);
             }
-            // The upload has hardly begun, so repeating it costs less than a repair.
-            WriteCommand::Drop { position, .. }
-                if self.number == 0 && self.lacks_memory(position) =>
-            {
+            WriteCommand::Drop { position, .. } if self.lacks_memory(position) => {
                 self.fail(disks_overloaded().into());
                 return ControlFlow::Break(None);
             }
             WriteCommand::Drop { position, stalled } => {
-                self.is_overloaded |= self.lacks_memory(position);
                 if stalled {
                     let volume = self.volume_of(position).and_then(|id| self.volumes.get(&id));
                     self.is_overloaded |=
@@ -513,6 +513,12 @@ impl WritePlanDriver {
         }
     }
 
+    /// A waiting position keeps the memory of the others. So a new upload does not wait: many of them would each hold a
+    /// part of what the others need.
+    fn may_wait_for_memory(&self) -> bool {
+        self.number > 0 && self.opened_at.elapsed() < MEMORY_TIMEOUT
+    }
+
     /// Whether a position's server has refused the chunk because its transfer memory is used up.
     fn lacks_memory(&self, position: usize) -> bool {
         self.failures.iter().any(|failure| {
@@ -532,8 +538,12 @@ impl WritePlanDriver {
             position: position as u8,
             write: self.write_id,
         };
-        self.context.orphans.add(volume.clone(), chunk);
-        self.started_chunks.push((volume.clone(), chunk));
+        let is_repeated =
+            self.started_chunks.iter().any(|(other, name)| other.id == volume.id && *name == chunk);
+        if !is_repeated {
+            self.context.orphans.add(volume.clone(), chunk);
+            self.started_chunks.push((volume.clone(), chunk));
+        }
         let queue = self.queues[position].clone();
         let (attempt, body) = queue.body();
         if self.context.servers.links.is_slow(&volume.address) {
@@ -549,6 +559,9 @@ impl WritePlanDriver {
         };
         let (servers, blob) = (self.context.servers.clone(), self.context.blob);
         let put = async move {
+            if is_repeated {
+                tokio::time::sleep(MEMORY_RETRY_DELAY).await;
+            }
             let _queued = servers.health.enqueue(volume.id);
             (position, attempt, servers.put(&volume, &chunk, blob, body, on_ready).await)
         };

@@ -58,6 +58,8 @@ pub(crate) enum WriteEvent {
     Acknowledged(usize),
     /// A position's write failed on its current volume.
     Failed(usize),
+    /// A position's server has no memory for the chunk at present. The volume is tried again after the spares.
+    Postponed(usize),
     /// A progress report: the bytes queued for each position, whether that is all data, and the bytes that each
     /// position has sent.
     Progress { bytes_queued: u64, ended: bool, bytes_sent: Vec<u64> },
@@ -211,6 +213,10 @@ impl WritePlan {
                 self.advance(now, index, PositionState::Acknowledged)
             }
             WriteEvent::Failed(index) => self.fail(now, index, false, &mut commands),
+            WriteEvent::Postponed(index) => {
+                self.spares.extend(self.positions.get(index).map(|position| position.volume));
+                self.fail(now, index, false, &mut commands);
+            }
             WriteEvent::Progress { bytes_queued, ended, bytes_sent } => {
                 self.record_progress(now, bytes_queued, ended, &bytes_sent);
                 for index in 0..self.positions.len() {

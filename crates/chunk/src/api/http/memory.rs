@@ -15,7 +15,7 @@ pub(super) const DEFAULT_BYTES: u64 = 1 << 30;
 /// already reserved it.
 ///
 /// No request waits here. A client needs all chunks of a stripe concurrently, so two clients that each held permits for
-/// some of their chunks would deadlock.
+/// some of their chunks would deadlock. Clients ask again instead.
 pub(super) fn reserve(budget: &Budget, parts: &Parts) -> Result<Option<Permit>, ChunkHttpError> {
     let moves_bytes = parts.method == Method::GET || parts.method == Method::PUT;
     let Some(&PeerAddress(address)) = parts.extensions.get().filter(|_| moves_bytes) else {
