@@ -1,6 +1,6 @@
 //! The server of a process (`App`): all its services, behind one listener.
 
-use crate::{Gate, Io, Secret, preface::PrefaceTimeout, tls::MaybeTlsStream, trace};
+use crate::{Gate, Io, Secret, VolumeQueue, preface::PrefaceTimeout, tls::MaybeTlsStream, trace};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header};
@@ -50,6 +50,11 @@ where
 pub trait HttpHandler: Send + Sync + 'static {
     /// Handles a request.
     fn handle(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>>;
+
+    /// The queues at the handler's volumes.
+    fn queues(&self) -> Vec<VolumeQueue> {
+        Vec::new()
+    }
 }
 
 /// A daemon's readiness check; `Err` has the reason.
@@ -240,6 +245,9 @@ impl App {
                 if let Some(padding) = request.headers_mut().remove(PADDING) {
                     response.headers_mut().insert(PADDING, padding);
                     response.headers_mut().insert(LAG, crate::load::lag_millis().into());
+                    if let Some(handler) = &self.0.http {
+                        VolumeQueue::write_all(&handler.queues(), response.headers_mut());
+                    }
                 }
                 return response;
             }

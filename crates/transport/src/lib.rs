@@ -34,6 +34,7 @@ mod time;
 mod tls;
 mod token;
 mod trace;
+mod volume_queue;
 
 pub use app::{
     App, Body, BoxError, Health, HttpHandler, PeerAddress, PlaintextMarker, Warnings, full_body,
@@ -55,7 +56,9 @@ pub use io::{BoxIo, Io};
 pub use keys::{AccessKey, Keys, SecretError, read_private, write_private};
 pub use listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp};
 pub use local::InProcessMarker;
-pub use pool::{ERROR_KIND, HttpPool, PoolError, ProbeSize, SHORT_READ, SHORT_READ_BYTES};
+pub use pool::{
+    ERROR_KIND, HttpPool, PoolError, ProbeResponse, ProbeSize, SHORT_READ, SHORT_READ_BYTES,
+};
 pub use relay::{Relay, relay_path};
 pub use seal::SealingKey;
 pub use secret::Secret;
@@ -63,3 +66,4 @@ pub use task::in_own_task;
 pub use time::ClusterTime;
 pub use tls::{PublicKey, TlsConnector};
 pub use token::{Claims, Delegation, TokenKey};
+pub use volume_queue::VolumeQueue;

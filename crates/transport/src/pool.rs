@@ -1,7 +1,7 @@
 //! HTTP/1.1 connections to chunk servers, kept open between requests.
 
 use crate::{
-    App, Bearer, BoxIo, Connect,
+    App, Bearer, BoxIo, Connect, VolumeQueue,
     app::{self, HEADER_TIMEOUT, LAG, PADDING},
     local,
 };
@@ -59,6 +59,15 @@ pub const SHORT_READ_BYTES: usize = 129 * 1024;
 
 /// More than a jumbo frame, and enough to notice a link of 10 Mbit/s.
 static FULL_PADDING: [u8; 16 * 1024] = [b'x'; 16 * 1024];
+
+/// How busy a server is, by its response to a probe.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProbeResponse {
+    /// The [lag](crate::load::lag) of its processors.
+    pub lag: Duration,
+    /// The queues at its volumes.
+    pub queues: Vec<VolumeQueue>,
+}
 
 /// The size of a probe and of its response.
 #[derive(Debug, Clone, Copy)]
@@ -120,10 +129,10 @@ impl HttpPool {
         })
     }
 
-    /// Sends a liveness check, which needs no disk. Returns the server's [lag](crate::load::lag) if it responds. The status
-    /// does not matter, since a proxy may reject the large header of a full-size probe.
+    /// Sends a liveness check, which needs no disk. The status of the response does not matter, since a proxy may
+    /// reject the large header of a full-size probe.
     #[boxed]
-    pub async fn probe(&self, address: &str, size: ProbeSize) -> Option<Duration> {
+    pub async fn probe(&self, address: &str, size: ProbeSize) -> Option<ProbeResponse> {
         let padding: &[u8] = match size {
             ProbeSize::Small => &[],
             ProbeSize::Full => &FULL_PADDING,
@@ -135,7 +144,10 @@ impl HttpPool {
         // The connection is reused only after its body was read.
         drop(Limited::new(body, FULL_PADDING.len()).collect().await);
         let millis = head.headers.get(LAG).and_then(|value| value.to_str().ok()?.parse().ok());
-        Some(crate::load::reported_lag(millis.unwrap_or(0)))
+        Some(ProbeResponse {
+            lag: crate::load::reported_lag(millis.unwrap_or(0)),
+            queues: VolumeQueue::read_all(&head.headers),
+        })
     }
 
     /// Sends a request without a body. An in-process server is called without a connection, and the response then has

@@ -3,7 +3,7 @@
 //! On three hosts, a metachunk that was written at one end of a broken link has too few chunks within reach of the other end.
 
 use crate::{
-    Body, Caller, HttpHandler, HttpPool,
+    Body, Caller, HttpHandler, HttpPool, VolumeQueue,
     app::{boxed, full_body, text},
 };
 use futures::future::BoxFuture;
@@ -30,6 +30,10 @@ impl<H: HttpHandler> HttpHandler for Relay<H> {
             true => Box::pin(relay(&self.pool, request.map(drop))),
             false => self.handler.handle(request),
         }
+    }
+
+    fn queues(&self) -> Vec<VolumeQueue> {
+        self.handler.queues()
     }
 }
 

@@ -38,7 +38,9 @@ use model::ChunkName;
 use response::{ChunkHttpError, empty};
 use std::{pin::Pin, sync::Arc};
 use target::ChunkTarget;
-use transport::{AccountTag, Body, Budget, CapabilityKey, HttpHandler, InProcessMarker};
+use transport::{
+    AccountTag, Body, Budget, CapabilityKey, HttpHandler, InProcessMarker, VolumeQueue,
+};
 
 /// Serves the chunks of a server's volumes.
 #[derive(Clone)]
@@ -51,6 +53,11 @@ pub struct ChunkHandler {
 impl HttpHandler for ChunkHandler {
     fn handle(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>> {
         self.respond(request).boxed()
+    }
+
+    fn queues(&self) -> Vec<VolumeQueue> {
+        let queue_of = |volume: Arc<Volume>| Some(volume.health().calls().queue_of(volume.id()?));
+        self.volumes.all().into_iter().filter_map(queue_of).collect()
     }
 }
 

@@ -8,6 +8,7 @@ mod watched_disk;
 pub(crate) use watched_disk::watch_disk;
 
 use disk::{DeviceCounters, DiskQueue, WorkKind};
+use model::VolumeId;
 use parking_lot::Mutex;
 use std::{
     sync::{
@@ -17,6 +18,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::Instant;
+use transport::VolumeQueue;
 
 /// The interval between checks of a disk.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -213,6 +215,14 @@ impl DiskCalls {
         let commits = self.queue.counts(WorkKind::Commit);
         let steps = commits.finished + self.syncs.load(Relaxed);
         self.commits.check(commits.queued + commits.running > 0, steps, true);
+    }
+
+    /// The disk's queue, as clients learn of it.
+    pub(crate) fn queue_of(&self, volume: VolumeId) -> VolumeQueue {
+        let general = self.queue.counts(WorkKind::General);
+        let commits = self.queue.counts(WorkKind::Commit);
+        let length = general.queued + general.running + commits.queued + commits.running;
+        VolumeQueue { volume, length: length as u32, stored_chunks: commits.finished as u32 }
     }
 
     /// Watches a probe from outside the disk's queue.

@@ -143,9 +143,8 @@ async fn wait_for_volume<T>(
             .max(TIME_PER_QUEUED_REQUEST * servers.health.queue_length(volume.id))
             .max(servers.health.latency(volume.id) * LATENCY_FACTOR)
             .min(MAX_QUEUE_TIME);
-        if queue_time > idle_timeout {
-            servers.links.probe(&volume.address);
-        }
+        // The response reports the queue of other clients.
+        servers.links.probe(&volume.address);
         let may_be_queued =
             waited < queue_time && !servers.links.seems_unreachable(&volume.address);
         if waited >= idle_timeout && !may_be_queued {

@@ -257,8 +257,9 @@ async fn read_failure(response: Response<impl http_body::Body<Data = Bytes> + Un
 
 impl ChunkClient {
     pub(crate) fn new(pool: HttpPool) -> Self {
-        let links = Arc::new(LinkTracker::new(pool.clone()));
-        Self { pool, health: Arc::default(), links, trace: None, account: AccountTag::default() }
+        let health = Arc::new(VolumeTracker::default());
+        let links = Arc::new(LinkTracker::new(pool.clone(), health.clone()));
+        Self { pool, health, links, trace: None, account: AccountTag::default() }
     }
 
     /// Returns a handle that sends this trace ID with all requests.

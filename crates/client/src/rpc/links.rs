@@ -3,6 +3,7 @@
 //! A probe is a liveness check that needs no disk, so it distinguishes a server that is busy from one that is out of
 //! reach. Daemons probe all servers in turn. Other clients probe only the servers of a transfer that takes long.
 
+use super::volume_health::VolumeTracker;
 use parking_lot::Mutex;
 use proto::v1::link_report;
 use std::{
@@ -132,12 +133,14 @@ fn slow_bound(fastest: Duration) -> Duration {
 /// The results of the probes, by address.
 pub(crate) struct LinkTracker {
     pool: HttpPool,
+    /// Gets the queues that the servers report.
+    volumes: Arc<VolumeTracker>,
     links: Mutex<BTreeMap<String, Link>>,
 }
 
 impl LinkTracker {
-    pub(crate) fn new(pool: HttpPool) -> Self {
-        Self { pool, links: Mutex::default() }
+    pub(crate) fn new(pool: HttpPool, volumes: Arc<VolumeTracker>) -> Self {
+        Self { pool, volumes, links: Mutex::default() }
     }
 
     /// Probes a server in the background, unless it was just probed.
@@ -204,8 +207,9 @@ impl LinkTracker {
         let started = Instant::now();
         match load::timeout(limit + self.server_lag(address), self.pool.probe(address, size)).await
         {
-            Some(Some(lag)) => {
-                self.update(address, |link| link.server_lag = lag);
+            Some(Some(response)) => {
+                self.update(address, |link| link.server_lag = response.lag);
+                response.queues.into_iter().for_each(|queue| self.volumes.record_queue(queue));
                 Ok(started.elapsed())
             }
             // A later failure is the timeout of the connection.
@@ -370,7 +374,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_slow_link_is_reported_only_if_lag_does_not_explain_it() {
         let keys = Secret::new([7; 32]).keys();
-        let tracker = LinkTracker::new(HttpPool::new(Arc::new(TcpConnector), &keys.daemon));
+        let tracker =
+            LinkTracker::new(HttpPool::new(Arc::new(TcpConnector), &keys.daemon), Arc::default());
         for (address, millis, lag) in [("fast", 1, 0), ("busy", 80, 200), ("slow", 80, 20)] {
             let link = Link { server_lag: Duration::from_millis(lag), ..Link::default() };
             tracker.links.lock().insert(address.to_owned(), link);

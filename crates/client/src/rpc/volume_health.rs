@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::Instant;
+use transport::VolumeQueue;
 
 /// How long a failed volume is tried last.
 const FAILURE_PENALTY: Duration = Duration::from_secs(10);
@@ -27,7 +28,10 @@ const MAX_HEDGE_DELAY: Duration = Duration::from_secs(2);
 /// The longest wait in the queue of a busy volume. Chunk servers and most SDKs give up after a minute of silence.
 pub(crate) const MAX_QUEUE_TIME: Duration = Duration::from_secs(50);
 
-/// With this many requests of one client at a volume, a long wait is taken for overload.
+/// How long a server's report of a queue counts. A transfer that waits gets a new one every second.
+const REPORT_LIFETIME: Duration = Duration::from_secs(5);
+
+/// With this many requests at a volume, a long wait is taken for overload.
 const LONG_QUEUE: u32 = 32;
 
 /// While requests wait this long in a long queue, the volume gets no new uploads. They would reach [`MAX_QUEUE_TIME`],
@@ -63,6 +67,22 @@ struct VolumeSample {
     queue: Arc<()>,
     stored_chunks: u32,
     backlog_at: Option<Instant>,
+    report: Option<QueueReport>,
+}
+
+impl VolumeSample {
+    fn recent_report(&self) -> Option<&QueueReport> {
+        self.report.as_ref().filter(|report| report.at.elapsed() < REPORT_LIFETIME)
+    }
+}
+
+/// A volume's queue, with the requests of other clients.
+#[derive(Debug)]
+struct QueueReport {
+    queue: VolumeQueue,
+    at: Instant,
+    /// [`VolumeSample::stored_chunks`] at that time.
+    known_chunks: u32,
 }
 
 /// Recent latencies and failures of volumes, and the token bucket of hedges.
@@ -94,9 +114,25 @@ impl VolumeTracker {
         QueuedRequest { _count: self.samples.lock().entry(volume).or_default().queue.clone() }
     }
 
-    /// The number of this client's requests in a volume's queue.
+    /// The length of a volume's queue: by this client's requests, or by the server's report if that has more.
     pub(crate) fn queue_length(&self, volume: VolumeId) -> u32 {
-        self.samples.lock().get(&volume).map_or(0, |s| Arc::strong_count(&s.queue) as u32 - 1)
+        let samples = self.samples.lock();
+        let Some(sample) = samples.get(&volume) else { return 0 };
+        let own = Arc::strong_count(&sample.queue) as u32 - 1;
+        sample.recent_report().map_or(own, |report| report.queue.length.max(own))
+    }
+
+    /// Records a server's report, and counts the chunks that the volume has stored for other clients since the last one.
+    pub(crate) fn record_queue(&self, queue: VolumeQueue) {
+        let mut samples = self.samples.lock();
+        let sample = samples.entry(queue.volume).or_default();
+        let of_others = sample.recent_report().map_or(0, |last| {
+            let of_all = queue.stored_chunks.saturating_sub(last.queue.stored_chunks);
+            of_all.saturating_sub(sample.stored_chunks.wrapping_sub(last.known_chunks))
+        });
+        sample.stored_chunks = sample.stored_chunks.wrapping_add(of_others);
+        let known_chunks = sample.stored_chunks;
+        sample.report = Some(QueueReport { queue, at: Instant::now(), known_chunks });
     }
 
     /// Records that a volume has acknowledged a chunk.
@@ -106,7 +142,7 @@ impl VolumeTracker {
         sample.stored_chunks = sample.stored_chunks.wrapping_add(1);
     }
 
-    /// The number of those chunks. It wraps around.
+    /// The number of chunks that a volume is known to have stored. It wraps around.
     pub(crate) fn stored_chunks(&self, volume: VolumeId) -> u32 {
         self.samples.lock().get(&volume).map_or(0, |s| s.stored_chunks)
     }

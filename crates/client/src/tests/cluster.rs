@@ -29,7 +29,7 @@ use model::{
 use multimd5::Hashers;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, sync::Arc, time::Duration};
-use transport::{App, HttpHandler, HttpPool, Secret, TcpConnector};
+use transport::{App, HttpHandler, HttpPool, Secret, TcpConnector, VolumeQueue};
 
 /// A fault of one volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +48,8 @@ pub(super) enum VolumeFault {
     BreakGet(usize),
     /// Serves each request only after this time, as behind a long queue.
     Delay(Duration),
+    /// Like `Delay`, and reports a queue of other clients with this length.
+    Queue(Duration, u32),
     /// Rejects every request, as a server does whose transfer memory is used up.
     NoMemory,
 }
@@ -111,7 +113,7 @@ impl HttpHandler for FaultyHandler {
                 ("GET", Some(VolumeFault::BreakGet(limit))) => {
                     self.inner.respond(request).await.map(|b| fail_after(b, limit, false))
                 }
-                (_, Some(VolumeFault::Delay(time))) => {
+                (_, Some(VolumeFault::Delay(time) | VolumeFault::Queue(time, _))) => {
                     tokio::time::sleep(time).await;
                     self.inner.respond(request).await
                 }
@@ -124,6 +126,14 @@ impl HttpHandler for FaultyHandler {
             }
         }
         .boxed()
+    }
+
+    fn queues(&self) -> Vec<VolumeQueue> {
+        let queue_of = |(volume, fault): (&u32, &VolumeFault)| {
+            let VolumeFault::Queue(_, length) = *fault else { return None };
+            Some(VolumeQueue { volume: VolumeId(*volume), length, stored_chunks: 0 })
+        };
+        self.faults.lock().iter().filter_map(queue_of).collect()
     }
 }
 

@@ -31,6 +31,20 @@ async fn a_long_queue_costs_no_chunk_and_fails_no_read() {
     assert_eq!(read.unwrap(), data);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_queue_of_other_clients_costs_no_chunk_and_fails_no_read() {
+    let cluster = ChunkFixture::new(3).await;
+    let policy = policy("plain/nb_copy=3", 64);
+    let data = test_data(1000);
+    cluster.inject_fault(1, VolumeFault::Queue(QUEUE_TIME, 500));
+    let written = cluster.write(&policy, data.clone()).await.unwrap();
+    assert_eq!(written.metachunks[0].durable(), 3);
+
+    (2..=3).for_each(|volume| cluster.inject_fault(volume, VolumeFault::Queue(QUEUE_TIME, 500)));
+    let (read, _) = cluster.read(&cluster.object(&policy, &written), 0..1000).await;
+    assert_eq!(read.unwrap(), data);
+}
+
 #[tokio::test]
 async fn a_lasting_backlog_turns_a_new_upload_away() {
     let cluster = ChunkFixture::new(3).await;
