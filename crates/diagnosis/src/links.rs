@@ -1,7 +1,7 @@
 //! Faulty links and slow hosts, from the reports of their daemons.
 
 use crate::{Kind, Problem, Warning, stop::strip_port};
-use model::{ClusterMap, Liveness, NodeId};
+use model::{ClusterMap, Liveness, NodeId, VolumeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A faulty link, as the daemon at one end sees it.
@@ -89,6 +89,23 @@ impl Warning {
     ) -> Option<Self> {
         let host = host_name(map, &map.node(node)?.address);
         Some(Self::SyncsSlow { host, millis, peer_millis })
+    }
+
+    /// The warnings about the unresponsive disks of these metadata nodes and volumes.
+    #[doc(hidden)]
+    pub fn of_unresponsive_disks(
+        map: &ClusterMap,
+        nodes: &[NodeId],
+        volumes: &BTreeSet<VolumeId>,
+    ) -> Vec<Self> {
+        let of_nodes = nodes.iter().filter_map(|id| map.node(*id)).map(|node| {
+            Self::DiskUnresponsive { host: host_name(map, &node.address), volume: None }
+        });
+        let of_volumes = volumes.iter().filter_map(|id| map.volume(*id)).map(|volume| {
+            let host = volume.location.host().to_owned();
+            Self::DiskUnresponsive { host, volume: Some(volume.id) }
+        });
+        of_nodes.chain(of_volumes).collect()
     }
 }
 

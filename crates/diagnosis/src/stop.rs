@@ -197,8 +197,8 @@ impl Survey {
         StopVerdict { host: host.to_owned(), objections }
     }
 
-    /// The broken links, very slow hosts and stalled gateways that would remain if a host stopped. If no daemon has
-    /// reported one, a missing heartbeat counts.
+    /// The broken links, very slow hosts, unresponsive disks and stalled gateways that would remain if a host stopped. If
+    /// no daemon has reported one, a missing heartbeat counts.
     pub fn broken_links_without(&self, host: &str, warnings: &[Warning]) -> Vec<Warning> {
         let stays = |name: &String| {
             let is_in_domain =
@@ -210,6 +210,9 @@ impl Survey {
         let remaining = |warning: &Warning| {
             if let Warning::HostSlow { host, millis } = warning {
                 return (stays(host) && *millis >= MAX_PROBE_MILLIS).then(|| warning.clone());
+            }
+            if let Warning::DiskUnresponsive { host, .. } = warning {
+                return stays(host).then(|| warning.clone());
             }
             if let Warning::GatewayStalled { gateway } = warning {
                 return stays(&host_name(&self.map, gateway)).then(|| warning.clone());

@@ -168,6 +168,15 @@ pub enum Warning {
         /// The gateway's host and first port.
         gateway: String,
     },
+    /// Work has waited for a disk for seconds, and it is not known yet whether the disk is busy or hung. Only the
+    /// verdict on a stop has this warning.
+    #[non_exhaustive]
+    DiskUnresponsive {
+        /// The disk's host, or its server's address.
+        host: String,
+        /// The disk's volume; `None` for the disk of a metadata node.
+        volume: Option<VolumeId>,
+    },
     /// Volumes are not checked, so that their disks can sleep. Health assumes that they still work.
     #[non_exhaustive]
     DisksAsleep {
@@ -367,6 +376,7 @@ impl Warning {
             Self::GatewayStalled { .. } => "gateway_stalled",
             Self::HostSlow { .. } => "host_slow",
             Self::SyncsSlow { .. } => "syncs_slow",
+            Self::DiskUnresponsive { .. } => "disk_unresponsive",
             Self::DisksAsleep { .. } => "disks_asleep",
             Self::VaultFailing { .. } => "vault_failing",
             Self::VaultTokenExpiring { .. } => "vault_token_expiring",

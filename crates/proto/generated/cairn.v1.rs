@@ -4598,6 +4598,9 @@ pub mod heartbeat_request {
         /// Whether the server has left out checks, so that the disk can sleep.
         #[prost(bool, tag = "11")]
         pub asleep: bool,
+        /// Whether work has waited for the disk for seconds, while the disk may still be only busy.
+        #[prost(bool, tag = "12")]
+        pub unresponsive: bool,
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4777,6 +4780,12 @@ pub struct NodeStatus {
     /// The recent reports of gateways about themselves.
     #[prost(message, repeated, tag = "19")]
     pub gateways: ::prost::alloc::vec::Vec<GatewayStatus>,
+    /// The volumes whose last heartbeat reported them as unresponsive.
+    #[prost(uint32, repeated, tag = "20")]
+    pub unresponsive_volumes: ::prost::alloc::vec::Vec<u32>,
+    /// The same for the disk of the node's log.
+    #[prost(bool, tag = "21")]
+    pub unresponsive_log: bool,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {

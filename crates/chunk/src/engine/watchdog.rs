@@ -242,6 +242,14 @@ impl DiskCalls {
         self.all_calls().any(|calls| calls.standstill.checks.load(Relaxed) > 0)
     }
 
+    /// Whether work has waited for so long that only the excuse of a busy disk keeps it from counting as hung.
+    pub(crate) fn is_unresponsive(&self) -> bool {
+        let calls = self.all_calls().chain([&self.probes]).map(|calls| &calls.standstill);
+        let mut standstills = calls.chain([&self.commits]);
+        standstills.any(|standstill| standstill.checks.load(Relaxed) >= MAX_STALLED_CHECKS)
+            && !self.changes_hang()
+    }
+
     /// Whether reads are hung.
     pub(crate) fn reads_hang(&self) -> bool {
         self.reads.iter().chain([&self.probes]).any(|calls| calls.standstill.is_hang())
@@ -321,6 +329,18 @@ mod tests {
         assert_eq!(checks_until_hang(&calls, writing), MAX_BUSY_CHECKS);
         let frozen = |reads| Some(DeviceCounters { reads, writes: 0 });
         assert_eq!(checks_until_hang(&calls, frozen), MAX_STALLED_CHECKS);
+    }
+
+    #[test]
+    fn a_busy_device_is_unresponsive_until_it_counts_as_hung() {
+        let calls = DiskCalls::default();
+        let _change = calls.changes.begin();
+        let is_unresponsive = |second: &u32| {
+            calls.check(|| Some(DeviceCounters { reads: 0, writes: (*second).into() }));
+            calls.is_unresponsive()
+        };
+        let seconds = Vec::from_iter((1..100).filter(is_unresponsive));
+        assert_eq!(seconds, Vec::from_iter(MAX_STALLED_CHECKS..MAX_BUSY_CHECKS));
     }
 
     #[test]

@@ -105,6 +105,8 @@ pub struct VolumeHeartbeat {
     pub may_sleep: bool,
     /// Whether the server has left out checks, so that the disk can sleep.
     pub asleep: bool,
+    /// Whether work has waited for the disk for seconds, while the disk may still be only busy.
+    pub unresponsive: bool,
 }
 
 /// Maximum damaged chunks per volume in one heartbeat. The list rotates, so that all get reported.
@@ -344,6 +346,7 @@ impl HeartbeatSender {
                 report,
                 may_sleep: volume.activity.may_sleep(),
                 asleep: volume.activity.is_asleep(),
+                unresponsive: volume.health().calls().is_unresponsive(),
             });
         }
         if heartbeats.is_empty() && self.volumes.unserved().is_empty() {

@@ -99,20 +99,27 @@ impl Cluster {
     }
 
     /// Like [`Self::link_warnings`], but each node first probes every server, so that a link that has just broken counts.
-    /// Takes up to five seconds if a server is silent. Fails unless all of these nodes respond.
+    /// So does a disk that may have just hung. Takes up to five seconds if a server is silent. Fails unless all of these nodes respond.
     #[boxed]
     pub async fn probe_links(
         &self,
         map: &ClusterMap,
         nodes: &[NodeId],
     ) -> Result<Vec<Warning>, Error> {
-        let warnings = link_warnings(map, &self.probed_links(map, nodes).await?);
-        if !warnings.iter().any(Warning::is_broken_link) {
-            return Ok(warnings);
+        let mut statuses = self.probed_links(map, nodes).await?;
+        if link_warnings(map, &statuses).iter().any(Warning::is_broken_link) {
+            // A single probe can fail on a full link, so a broken link must be found twice.
+            sleep(CONFIRMATION_DELAY).await;
+            statuses = self.probed_links(map, nodes).await?;
         }
-        // A single probe can fail on a full link, so a broken link must be found twice.
-        sleep(CONFIRMATION_DELAY).await;
-        Ok(link_warnings(map, &self.probed_links(map, nodes).await?))
+        Ok([link_warnings(map, &statuses), unresponsive_disks(map, &statuses)].concat())
+    }
+
+    /// The disks that are either busy or hung, by those of these metadata nodes that respond.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn unresponsive_disks(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
+        unresponsive_disks(map, &self.reported_links(map, nodes).await)
     }
 
     /// The warnings that follow from these statuses. A server that has just started may still be reported as refusing
@@ -195,4 +202,11 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
         BTreeSet::from_iter(gateways.filter(|it| it.stalled).map(|it| it.gateway.clone()));
     warnings.extend(stalled.into_iter().map(Warning::of_stalled_gateway));
     warnings
+}
+
+fn unresponsive_disks(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
+    let nodes = statuses.iter().filter(|status| status.unresponsive_log);
+    let nodes = Vec::from_iter(nodes.map(|status| NodeId(status.id)));
+    let volumes = statuses.iter().flat_map(|status| &status.unresponsive_volumes);
+    Warning::of_unresponsive_disks(map, &nodes, &volumes.copied().map(VolumeId).collect())
 }

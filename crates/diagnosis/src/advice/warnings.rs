@@ -141,6 +141,14 @@ impl Warning {
                 format!("{host} is slow: a sync of its metadata takes {millis} ms, and {peer_millis} ms on the other nodes"),
                 format!("check the disk of {host}'s metadata directory, and what else writes to it"),
             ),
+            Self::DiskUnresponsive { host, volume } => {
+                let disk = volume.map_or("the metadata disk".to_owned(), |id| format!("volume {id}"));
+                note(
+                    "disks",
+                    format!("{disk} of {host} has completed no work for seconds, and is either busy or hung"),
+                    "that is known within 30 s; --wait waits for it".to_owned(),
+                )
+            }
             Self::VaultFailing { vault, gateway, reason } => note(
                 "vault",
                 format!("gateway {gateway}: Vault {vault} {reason}"),

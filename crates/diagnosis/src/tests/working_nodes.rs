@@ -45,6 +45,19 @@ fn no_stop_counts_on_a_node_with_a_fault() {
 }
 
 #[test]
+fn no_stop_counts_on_a_disk_that_may_be_hung() {
+    let survey = survey_with(|_| ());
+    let volume = survey.map.volumes.iter().find(|it| it.location.host() == "node2").unwrap();
+    let warnings = Warning::of_unresponsive_disks(&survey.map, &[NodeId(2)], &[volume.id].into());
+    assert_eq!(warnings.len(), 2);
+    assert_eq!(survey.broken_links_without("node3", &warnings), warnings);
+    assert_eq!(survey.broken_links_without("node2", &warnings), []);
+    let verdict = survey.may_stop_with("node3", &warnings);
+    let notes = survey.stop_advice_with(&verdict, &warnings).notes;
+    assert!(warnings.iter().all(|warning| notes.contains(&warning.note())), "{notes:?}");
+}
+
+#[test]
 fn a_stall_leads_the_verdict() {
     let healthy = survey_with(|_| ());
     let gateway = vec![Warning::of_stalled_gateway("node2:9000".to_owned())];

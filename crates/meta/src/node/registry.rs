@@ -11,7 +11,12 @@ use model::{
     WorkerSettings,
 };
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{sync::watch, time::Instant};
 use transport::load::Stopwatch;
 
@@ -62,6 +67,8 @@ pub struct ClusterRegistry {
     starts: Mutex<(Option<u64>, BTreeMap<VolumeId, VolumeStart>)>,
     /// The volumes that failed their last probe, and when.
     failed_probes: Mutex<BTreeMap<VolumeId, Instant>>,
+    /// The volumes whose disks are either busy or hung.
+    unresponsive: Mutex<BTreeSet<VolumeId>>,
     /// By chunk server address: why it does not serve some of its configured volumes.
     unserved: Mutex<BTreeMap<String, (Instant, Vec<String>)>>,
 }
@@ -95,6 +102,7 @@ impl ClusterRegistry {
             heartbeats: Mutex::default(),
             starts: Mutex::default(),
             failed_probes: Mutex::default(),
+            unresponsive: Mutex::default(),
             unserved: Mutex::default(),
         }
     }
@@ -274,6 +282,21 @@ impl ClusterRegistry {
         if !is_unchanged {
             self.current.lock().take();
         }
+    }
+
+    /// Records whether a heartbeat has reported its volume as unresponsive.
+    pub fn note_unresponsive(&self, id: VolumeId, is_unresponsive: bool) {
+        if is_unresponsive {
+            self.unresponsive.lock().insert(id);
+        } else {
+            self.unresponsive.lock().remove(&id);
+        }
+    }
+
+    /// The volumes that are reported as unresponsive, and not as down yet.
+    pub fn unresponsive_volumes(&self) -> Vec<VolumeId> {
+        let reported = self.unresponsive.lock().clone();
+        reported.into_iter().filter(|id| self.has_heartbeat(*id)).collect()
     }
 
     /// Records the outcome of a probe; `failed` is the time of the failure, if any.

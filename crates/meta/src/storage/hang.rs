@@ -58,6 +58,11 @@ impl HangDetector {
         CHECK_INTERVAL * self.checks.lock().repeats
     }
 
+    /// Whether a write has waited for so long that only the peers' waits keep the disk from counting as hung.
+    pub fn is_unresponsive(&self) -> bool {
+        self.wait() >= YIELD_AFTER && !self.is_hung()
+    }
+
     /// Whether the disk hangs.
     pub fn is_hung(&self) -> bool {
         *self.state.borrow() != HangState::Responsive

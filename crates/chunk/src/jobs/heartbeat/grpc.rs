@@ -388,6 +388,7 @@ fn report(heartbeat: VolumeHeartbeat) -> v1::heartbeat_request::Report {
         clock: heartbeat.clock,
         may_sleep: heartbeat.may_sleep,
         asleep: heartbeat.asleep,
+        unresponsive: heartbeat.unresponsive,
     }
 }
 

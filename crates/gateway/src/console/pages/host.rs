@@ -42,8 +42,11 @@ fn requested_host(request: &UserRequest, survey: &Survey) -> Result<(String, Vec
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let snapshot = request.cluster_snapshot().await?;
     let survey = &snapshot.survey;
-    let warnings = &snapshot.safety.warnings;
     let (host, ids) = requested_host(request, survey)?;
+    let nodes = Vec::from_iter(survey.nodes.iter().map(|node| node.id));
+    let cluster = request.gateway_cluster();
+    let mut warnings = cluster.unresponsive_disks(&survey.map, &nodes).await;
+    warnings.extend_from_slice(&snapshot.safety.warnings);
     let (volumes, drain) = (volumes_in(&survey.map, &host), survey.drain_plan(&ids));
     let until = volumes
         .clone()
@@ -54,7 +57,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         action: link("host", &[("host", &host)]),
         table: table(survey, &mut volumes.clone()),
         stop: advice_block(
-            survey.stop_advice_with(&survey.may_stop_with(&host, warnings), warnings),
+            survey.stop_advice_with(&survey.may_stop_with(&host, &warnings), &warnings),
         ),
         paused: until.map(|until| format_duration(until.saturating_sub(survey.time) / 1_000_000)),
         may_drain: drain.obstacle.is_none() && !ids.is_empty(),

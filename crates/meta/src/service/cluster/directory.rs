@@ -172,6 +172,7 @@ impl Services {
                 vitals,
             };
             self.node.registry.record_heartbeat(heartbeat, lag);
+            self.node.registry.note_unresponsive(id, report.unresponsive);
             if self.node.registry.sleep.record(id, report.may_sleep, report.asleep) {
                 wake.push(id.0);
             }
@@ -395,6 +396,9 @@ impl Services {
         if let Ok(map) = self.node.registry.map() {
             message.asleep = self.node.registry.sleep.asleep(&map).iter().map(|id| id.0).collect();
         }
+        message.unresponsive_volumes =
+            self.node.registry.unresponsive_volumes().iter().map(|id| id.0).collect();
+        message.unresponsive_log = self.node.admission.hang_detector().is_unresponsive();
         message.slow_syncs = self.node.admission.loads.slow_syncs();
         message.offers_to_lead = self.node.offers_to_lead();
         Ok(message)

@@ -34,6 +34,8 @@ pub(crate) fn status_to_proto(
         links: Vec::new(),
         probed_links: None,
         slow_syncs: None,
+        unresponsive_volumes: Vec::new(),
+        unresponsive_log: false,
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
         vaults: vaults.into_iter().map(vault_to_proto).collect(),

@@ -97,6 +97,7 @@ async fn a_hung_metadata_node_does_not_delay_the_next_heartbeat() {
         clock: 0,
         may_sleep: false,
         asleep: false,
+        unresponsive: false,
         damaged: Vec::new(),
     };
     let start = Instant::now();
