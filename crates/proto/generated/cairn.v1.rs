@@ -5374,6 +5374,9 @@ pub struct NodeLoad {
     /// Whether the log syncs many times more slowly than those of the node's peers.
     #[prost(bool, tag = "4")]
     pub has_slow_syncs: bool,
+    /// Whether the log's disk is so full that the node, as a leader, would accept only deletes.
+    #[prost(bool, tag = "5")]
+    pub lacks_space: bool,
 }
 /// A message of the consensus library, in its own encoding.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

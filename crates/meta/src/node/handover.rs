@@ -152,8 +152,8 @@ impl Node {
         self.successors(partition).first().copied()
     }
 
-    /// The voters that could lead instead of this node: first those with the lowest penalty, and then with the longest log.
-    /// Empty if this node does not lead, or if nodes of older releases may be members.
+    /// The voters that could lead instead of this node: first those with free space, then with the lowest penalty, and
+    /// then with the longest log. Empty if this node does not lead, or if nodes of older releases may be members.
     pub(crate) fn successors(&self, partition: &Partition) -> Vec<u64> {
         if partition.feature_level() < level::HANDOVERS {
             return Vec::new();
@@ -172,9 +172,18 @@ impl Node {
             .filter(responds)
             .collect();
         successors.sort_by_cached_key(|id| {
-            (self.penalty(*id).total(), std::cmp::Reverse(matched.get(id).copied()))
+            (
+                self.lacks_space(*id),
+                self.penalty(*id).total(),
+                std::cmp::Reverse(matched.get(id).copied()),
+            )
         });
         successors
+    }
+
+    /// Whether another node would accept only deletes.
+    pub(crate) fn lacks_space(&self, id: u64) -> bool {
+        self.admission.loads.of_peer(id).lacks_space
     }
 
     /// How poorly a node would lead.

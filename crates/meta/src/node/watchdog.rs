@@ -52,6 +52,7 @@ impl Node {
             }
         }
         loads.record_check(self.wal.take_fastest_sync(), hang.wait());
+        loads.record_space(self.space.is_low());
         let is_full = others_can_lead && self.space.is_exhausted();
         let leads_any = self.partitions.values().any(|partition| partition.is_leader());
         self.admission.update_disk_full(is_full, leads_any);

@@ -71,6 +71,9 @@ impl LoadState {
         }
         // A sync returns only once its thread gets a processor.
         let bound = bound.max(load::lag() / 2);
+        // The usual time of peers stays low while they wait for their first slow sync.
+        let bound =
+            bound.max(self.of_most_voters(|load| load.peak_sync_millis).unwrap_or_default());
         self.syncs.len() == SYNC_SAMPLES && self.syncs.iter().all(|sync| *sync > bound)
     }
 }
@@ -90,6 +93,10 @@ impl NodeLoads {
         state.own.sync_millis = to_millis(upper_median(state.syncs.iter().copied()));
         state.own.peak_sync_millis = to_millis(state.waits.iter().copied().max());
         state.own.has_slow_syncs = state.has_slow_syncs();
+    }
+
+    pub fn record_space(&self, is_low: bool) {
+        self.0.lock().own.lacks_space = is_low;
     }
 
     pub fn record_peer(&self, id: u64, load: NodeLoad, is_voter: bool) {
@@ -182,5 +189,16 @@ mod tests {
         assert_eq!(loads.delay_of(1), Duration::from_secs(6));
         tokio::time::advance(LIFETIME).await;
         assert_eq!([loads.delay_of(1), loads.lag_of_peers()], [Duration::ZERO; 2]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_log_is_not_slow_while_its_peers_wait_longer() {
+        let loads = NodeLoads::default();
+        let waiting = NodeLoad { sync_millis: 10, peak_sync_millis: 4000, ..NodeLoad::default() };
+        (1..=2).for_each(|id| loads.record_peer(id, waiting, true));
+        for _ in 0..SYNC_SAMPLES {
+            loads.record_check(Some(Duration::from_millis(300)), Duration::ZERO);
+        }
+        assert_eq!(loads.slow_syncs(), None);
     }
 }

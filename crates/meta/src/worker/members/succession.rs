@@ -116,7 +116,7 @@ fn better_successor(node: &Node, partition: &Partition, slow_nodes: &SlowNodes) 
     }
     node.successors(partition)
         .into_iter()
-        .find(|id| slow_nodes.is_better(*id, node.penalty(*id), own))
+        .find(|id| !node.lacks_space(*id) && slow_nodes.is_better(*id, node.penalty(*id), own))
 }
 
 /// When each node was last slow.
