@@ -20,15 +20,19 @@ use std::{
     sync::{Arc, OnceLock},
     time::Duration,
 };
+use tokio::time::Instant;
 use transport::{App, Health, Secret, Warnings};
 
 /// The timeout and the interval of the gateway's requests for the cluster map.
 const MAP_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
+/// How long a gateway keeps its map without a response from the leader, while the metadata nodes are within reach.
+const BUSY_LEADER_TIME: Duration = Duration::from_secs(diagnosis::STALL_SECONDS as u64);
+
 /// The retry interval while waiting for the cluster at startup.
 const STARTUP_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The cluster map from the last poll; `None` if the poll failed.
+/// The cluster map from the last poll; `None` if the metadata nodes do not respond.
 pub type LatestMap = Mutex<Option<Arc<ClusterMap>>>;
 
 /// Runs a gateway until it is stopped.
@@ -134,9 +138,18 @@ pub async fn run(
 
 /// Polls the metadata nodes for the cluster map; never returns.
 pub async fn poll_map(client: &Client, latest_map: &LatestMap) -> anyhow::Error {
+    let cluster = client.cluster();
+    let mut answered_at = Instant::now();
     loop {
-        let response = tokio::time::timeout(MAP_POLL_INTERVAL, client.cluster().map()).await;
-        *latest_map.lock() = response.ok().and_then(Result::ok);
+        let response = tokio::time::timeout(MAP_POLL_INTERVAL, cluster.map()).await;
+        // A busy leader is late for all gateways at once, which must not empty a load balancer.
+        let may_be_busy = answered_at.elapsed() < BUSY_LEADER_TIME && cluster.reaches_majorities();
+        if let Ok(Ok(map)) = response {
+            answered_at = Instant::now();
+            *latest_map.lock() = Some(map);
+        } else if !may_be_busy {
+            *latest_map.lock() = None;
+        }
         tokio::time::sleep(MAP_POLL_INTERVAL).await;
     }
 }
