@@ -105,6 +105,12 @@ impl Watchdog {
                 "the gateway is stalled: requests wait, and none advances; see `cairn top`"
             );
         }
+        // The metadata nodes set these gauges too, but the gateway's report may not reach them.
+        for (kind, of_kind) in
+            [("gateway_stalled", GatewayFault::Stalled), ("link_broken", GatewayFault::CutOff)]
+        {
+            metrics::gauge!("cairn_problems", "kind" => kind).set(u8::from(fault == Some(of_kind)));
+        }
         *state = FaultState { fault, is_own: false };
         self.changed.notify_one();
     }
