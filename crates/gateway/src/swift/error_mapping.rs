@@ -140,6 +140,12 @@ impl From<&Error> for SwiftError {
             let reason = reason.and_then(|inner| inner.downcast_ref::<BodyError>());
             return reason.map_or_else(|| Self::new(client_closed()), Self::from);
         }
+        if error.condition() == Some(model::ErrorCondition::Overloaded) {
+            tracing::warn!(%error, "a request failed");
+            let text = "Slow down: the store is overloaded. A change may still be applied.";
+            return Self::with_message(StatusCode::SERVICE_UNAVAILABLE, text)
+                .header(header::RETRY_AFTER, 1);
+        }
         if error.kind() == ErrorKind::Indeterminate {
             tracing::warn!(%error, "a request failed with an unknown outcome");
             let text = "It is not known whether the request was applied. Check before you retry.";
@@ -179,5 +185,18 @@ impl From<&Error> for SwiftError {
             }
             false => Self::with_message(status, error.to_string()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overload_asks_the_client_to_retry() {
+        let timeout = model::error_condition::overloaded(ErrorKind::Indeterminate, "no response");
+        let error = SwiftError::from(Error::from(timeout));
+        assert_eq!(error.status, StatusCode::SERVICE_UNAVAILABLE);
+        assert!(error.headers.contains(&(header::RETRY_AFTER, HeaderValue::from(1))));
     }
 }
