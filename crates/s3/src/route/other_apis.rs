@@ -117,7 +117,7 @@ impl OtherApi {
             "/health/ready" | "/minio/health/ready" => Self::Health(HealthProbe::Ready),
             "/minio/health/cluster" if query().get("maintenance") == Some("true") => {
                 Self::Unsupported(
-                    "MinIO's check for maintenance: use `cairn cluster health --require-tolerance 1`",
+                    "MinIO's check for maintenance: use `cairn cluster health --may-stop HOST`",
                 )
             }
             "/minio/health/cluster" => Self::Health(HealthProbe::Write),
