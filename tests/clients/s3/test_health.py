@@ -63,6 +63,7 @@ def test_a_gateway_reports_transfers_that_wait_while_other_requests_succeed(stor
             wait_until("status reports the stall", is_stalled, pause=2)
             assert store.fetch("GET", cluster.s3_url + "/minio/health/cluster").status == 503
             assert store.fetch("GET", cluster.s3_url + "/health/ready").status == 200, "the fault is shared"
+            assert cluster.root.run("cluster", "health").returncode == 1
         finally:
             is_done.set()
             chunk_server.send_signal(signal.SIGCONT)

@@ -52,7 +52,7 @@ Example: cairn cluster status --wait 30s && echo the cluster is healthy")]
     /// Show how many more failures the data tolerates, and the age of that result
     #[command(after_help = "\
 The figures come from a redundancy scan of all chunk locations. The exit code is 0 if every object
-is readable and the requested checks pass. It is 1 otherwise, or if no scan confirms the result.
+is readable, nothing is stalled, and the requested checks pass. It is 1 otherwise, or if no scan confirms the result.
 
 Examples:
   cairn cluster health --require-tolerance 2 --wait 30m

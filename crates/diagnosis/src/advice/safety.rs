@@ -97,7 +97,13 @@ impl SafetyReport {
     pub fn is_critical(&self) -> bool {
         matches!(self.health.verdict, Verdict::Lost { .. } | Verdict::Reduced { survives: 0 })
             || has_problem(&self.health, Kind::ObjectsLost)
-            || has_stall(&self.health, &self.warnings)
+            || self.has_stall()
+    }
+
+    /// Whether a partition, a listing or a gateway is stalled.
+    #[doc(hidden)]
+    pub fn has_stall(&self) -> bool {
+        has_stall(&self.health, &self.warnings)
     }
 
     /// Whether a note only describes how the cluster is set up, and reports no failure.

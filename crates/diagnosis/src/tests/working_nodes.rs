@@ -68,6 +68,6 @@ fn a_stall_leads_the_verdict() {
         [SafetyReport::new(&survey_with(stall)), SafetyReport::with_warnings(&healthy, gateway)]
     {
         assert!(report.advice.verdict.starts_with("A part of the store is stalled"));
-        assert!(report.is_critical());
+        assert!(report.is_critical() && report.has_stall());
     }
 }

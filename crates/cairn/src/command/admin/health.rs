@@ -156,7 +156,7 @@ async fn check_tolerance(
         output.note("disks that slept are still being checked: --wait waits for them");
         return Ok(false);
     }
-    Ok(passes(&health) && obstacles.is_empty())
+    Ok(passes(&health) && obstacles.is_empty() && !report.has_stall())
 }
 
 fn responding_nodes(survey: &Survey) -> Vec<NodeId> {
