@@ -47,8 +47,8 @@ pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{cluster_map, former_codes, goals, map_epoch, volume_by_identity, volume_starts};
 pub use container::{
     bucket_usage, bucket_usages, find_container, find_containers, irreversible_changes,
-    list_objects, list_snapshot_target, lost_history, policies_in_use, show_container,
-    show_snapshot_target,
+    list_objects, list_snapshot_target, lost_history, may_have_blobs, policies_in_use,
+    show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use iam::{
@@ -104,9 +104,7 @@ pub use replication::{
     without_idle_sources,
 };
 pub use revisions::replaced_bytes;
-pub use scan::{
-    ScanPage, has_blobs, scan_packs, scan_parts, scan_volumes, volume_scan, volume_scans,
-};
+pub use scan::{ScanPage, scan_packs, scan_parts, scan_volumes, volume_scan, volume_scans};
 pub use status::{
     PartitionSummary, clock_jump, clock_steps, compute_state_hash, date_at, recorded_reply,
     state_hash, status,

@@ -146,6 +146,17 @@ pub fn bucket_usages(
     Ok((page, None))
 }
 
+/// Whether the partition may have data in chunks, by the counters of its first containers. A search for a blob could
+/// pass millions of deleted ones.
+pub fn may_have_blobs(view: &dyn Read) -> bool {
+    const MAX_CONTAINERS: usize = 64;
+    containers_after(view, None).enumerate().any(|(index, pair)| {
+        let record =
+            pair.ok().and_then(|(key, value)| kv::decode::<ContainerRecord>(&key, &value).ok());
+        index == MAX_CONTAINERS || record.is_none_or(|record| record.bytes > 0)
+    })
+}
+
 /// The usage of a container, if it exists.
 pub fn bucket_usage(view: &dyn Read, id: &ContainerId) -> Result<Option<BucketUsage>, Failure> {
     container::read(view, id)?.map(|record| usage_of(view, id, &record)).transpose()

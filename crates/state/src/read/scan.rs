@@ -276,11 +276,6 @@ impl ScanTarget {
     }
 }
 
-/// Whether the partition has any data in chunks.
-pub fn has_blobs(view: &dyn Read) -> bool {
-    kv::scan(view, &RecordKey::new(kv::RecordKind::Owner)).next().is_some()
-}
-
 /// The scan for the chunks of a volume, if there is one.
 pub fn volume_scan(view: &dyn Read, volume: VolumeId) -> Result<Option<VolumeScan>, Failure> {
     Ok(kv::get(view, scan::key(volume).as_bytes())?)

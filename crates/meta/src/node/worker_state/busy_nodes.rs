@@ -73,7 +73,7 @@ impl Node {
                 if read::status(&*view).is_ok_and(|status| status.repairs > 0) {
                     repairing.insert(leader);
                 }
-                if read::has_blobs(&*view) {
+                if read::may_have_blobs(&*view) {
                     moving.insert(leader);
                 }
             } else if let Some(group) = self.foreign_group(id) {

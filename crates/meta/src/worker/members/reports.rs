@@ -198,6 +198,6 @@ fn report_replica(partition: &Partition) -> Option<Group> {
         bytes: partition.store().size(),
         received: partition.received_bytes(),
         repairs: read::status(&*view).ok()?.repairs,
-        has_blobs: read::has_blobs(&*view),
+        has_blobs: read::may_have_blobs(&*view),
     })
 }
