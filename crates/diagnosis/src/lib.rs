@@ -80,7 +80,7 @@ pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
-pub use rules::stall::{STALL_SECONDS, StallDetector, stall_trouble};
+pub use rules::stall::{STALL_SECONDS, StallDetector, listing_stall_trouble, stall_trouble};
 pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
 pub use space::{SpaceSample, forecast, forecast_text, space_notes};
 pub use speed::{SpeedCause, clients::across_accounts};

@@ -1,6 +1,7 @@
 //! The rule that finds a stall of any cause: work waits, and none of it completes.
 
 use model::PartitionId;
+use std::time::Duration;
 
 /// The seconds without progress that make a stall. A sleeping disk spins up sooner.
 pub const STALL_SECONDS: u32 = 35;
@@ -9,7 +10,7 @@ pub const STALL_SECONDS: u32 = 35;
 const RETRY_SECONDS: u32 = 10;
 
 /// Identifies a stall in a node's trouble. [`crate::Kind`] is released, and cannot gain a variant.
-pub(crate) const STALLED: &str = "its work is stalled in partition";
+pub(crate) const STALLED: &str = "its work is stalled";
 
 /// Watches one kind of work. It counts checks rather than seconds, so a pause of the whole process is no stall.
 #[derive(Debug, Default)]
@@ -42,9 +43,19 @@ pub fn stall_trouble(partitions: &[PartitionId]) -> Option<String> {
     let more =
         if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     Some(format!(
-        "{STALLED} {first}{more}: none has completed for over {STALL_SECONDS} s; see the node's log, \
+        "{STALLED} in partition {first}{more}: none has completed for over {STALL_SECONDS} s; see the node's log, \
          and restart the node if its disk and its peers work"
     ))
+}
+
+/// The same for a node whose slowest listing has been reading for this long without a result.
+pub fn listing_stall_trouble(time: Duration) -> Option<String> {
+    (time.as_secs() >= STALL_SECONDS.into()).then(|| {
+        format!(
+            "{STALLED} in a listing, which has not advanced for over {STALL_SECONDS} s; `cairn top` \
+             shows the bucket; restart the node if its disk and its processors work"
+        )
+    })
 }
 
 #[cfg(test)]

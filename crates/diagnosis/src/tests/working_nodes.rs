@@ -1,9 +1,12 @@
 //! Status, the verdict and "may stop" agree on which nodes work.
 
 use super::{links::servers, nodes, reports};
-use crate::{NodeStatus, Objection, SafetyReport, Survey, Warning, problems, stall_trouble};
+use crate::{
+    NodeStatus, Objection, SafetyReport, Survey, Warning, listing_stall_trouble, problems,
+    stall_trouble,
+};
 use model::{NodeId, PartitionId};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 /// A survey of three servers, after a change to the second.
 fn survey_with(fault: fn(&mut NodeStatus)) -> Survey {
@@ -34,8 +37,9 @@ fn no_stop_counts_on_a_node_with_a_fault() {
     let slow = [Warning::of_slow_syncs(&healthy.map, NodeId(2), 500, 5).unwrap()];
     assert_only_node2_may_stop(&healthy, &slow, &slow[0].note().text);
 
-    let faults: [fn(&mut NodeStatus); 3] = [
+    let faults: [fn(&mut NodeStatus); 4] = [
         stall,
+        |node| node.trouble = listing_stall_trouble(Duration::from_secs(35)),
         |node| node.disk.as_mut().unwrap().low = true,
         |node| node.disk.as_mut().unwrap().hangs = true,
     ];

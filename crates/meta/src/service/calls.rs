@@ -19,9 +19,10 @@ use super::{
 };
 use crate::storage::scan_pool;
 use metrics::{Counter, Histogram};
-use proto::v1::*;
+use proto::{ResourceNames, v1::*};
 use std::{sync::OnceLock, time::Duration};
 use tonic::{Request, Response, Status};
+use transport::{AccountTag, Tenant};
 
 /// The metric handles of one method: a look-up by labels costs more than the update. A daemon installs its recorder
 /// before it serves calls.
@@ -51,12 +52,23 @@ impl CallMetrics {
 
 /// Awaits a handler, in a scan pool if its call is marked.
 macro_rules! run_handler {
-    ($handler:expr) => {
+    ($message:ident, $handler:expr) => {
         $handler.await
     };
-    ($handler:expr, scans) => {
-        scan_pool::CALLS.run(Box::pin(async move { $handler.await })).await
+    ($message:ident, $handler:expr, scans) => {
+        scan_pool::run_call(tenant_of(&$message), Box::pin(async move { $handler.await }))
+            .await
+            .unwrap_or_else(|error| Err(error.into()))
     };
+}
+
+/// The container or account that a scan is charged to.
+fn tenant_of(message: &dyn ResourceNames) -> Tenant {
+    let account = message.account().map(AccountTag::of).unwrap_or_default();
+    match message.container() {
+        Some(container) => Tenant::container(account, container),
+        None => Tenant::account(account),
+    }
 }
 
 /// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
@@ -79,7 +91,7 @@ macro_rules! calls {
                         self.check_legacy_request(legacy_request).await.map_err(error_status)?;
                     }
                     let handler = services.clone();
-                    let result = run_handler!(Services::$name(&handler, message $($(, $fact)+)?) $(, $scans)?);
+                    let result = run_handler!(message, Services::$name(&handler, message $($(, $fact)+)?) $(, $scans)?);
                     static METRICS: CallMetrics = CallMetrics::new(stringify!($name));
                     METRICS.record(started.elapsed(), result.is_ok());
                     result.map(Response::new).map_err(|error| services.with_clock(error_status(error)))

@@ -5,26 +5,44 @@
 //!
 //! With a runtime of one thread, as in the simulation, everything stays on that thread.
 
+use model::{Error, ErrorKind, error_condition::overloaded};
+use parking_lot::Mutex;
 use std::{
+    collections::BTreeMap,
     future::{pending, poll_fn},
     panic::resume_unwind,
     pin::Pin,
-    sync::OnceLock,
+    sync::{LazyLock, OnceLock},
+    task::Poll,
+    time::Duration,
 };
 use tokio::{
     runtime::{Builder, Handle, Runtime, RuntimeFlavor},
     task::JoinSet,
 };
 use tracing::Instrument;
+use transport::{Budget, Permit, Tenant, load::Stopwatch};
 
-/// A pool has a thread for each core, within these bounds. With the minimum, short scans pass a few long ones.
-const MIN_THREADS: usize = 6;
-const MAX_THREADS: usize = 32;
+/// A pool has two threads for each core, within these bounds. With the minimum, short scans pass several long ones.
+const MIN_THREADS: usize = 12;
+const MAX_THREADS: usize = 48;
+
+/// How long a call waits for its first turn on a thread.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The delay before a call that has begun tries again to enter a full queue.
+const FULL_QUEUE_DELAY: Duration = Duration::from_millis(100);
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The pool for calls.
-pub static CALLS: ScanPool = ScanPool::new("scan-call");
+static CALLS: ScanPool = ScanPool::new("scan-call");
+
+/// The threads of that pool, shared among containers and accounts.
+static CALL_THREADS: LazyLock<Budget> = LazyLock::new(|| Budget::new(thread_count() as u64));
+
+/// The running turns on those threads, oldest first.
+static TURNS: Mutex<BTreeMap<u64, Stopwatch>> = Mutex::new(BTreeMap::new());
 
 /// The pool for workers, so that listings cannot hold up repairs.
 pub static WORKERS: ScanPool = ScanPool::new("scan-worker");
@@ -77,9 +95,8 @@ impl ScanPool {
             return None;
         }
         let runtime = self.runtime.get_or_init(|| {
-            let cores = std::thread::available_parallelism().map_or(1, usize::from);
             Builder::new_multi_thread()
-                .worker_threads(cores.clamp(MIN_THREADS, MAX_THREADS))
+                .worker_threads(thread_count())
                 .thread_name(self.thread_name)
                 .enable_all()
                 .build()
@@ -92,10 +109,72 @@ impl ScanPool {
     }
 }
 
-/// Runs a scan that cannot move to a pool, and passes this thread's other tasks to a new thread meanwhile. The caller
-/// must bound the number of such scans.
-pub fn scan_in_place<T>(scan: impl FnOnce() -> T) -> T {
-    if has_threads() { tokio::task::block_in_place(scan) } else { scan() }
+/// Runs the handler of a call in the pool for calls. The handler counts against its tenant's share of the threads only
+/// while it runs on one, and not while it waits for Raft or another node.
+///
+/// # Errors
+/// The tenant's other calls leave no thread in time. The handler has then not begun.
+pub async fn run_call<T: Send + 'static>(tenant: Tenant, mut handler: Work<T>) -> Result<T, Error> {
+    if !has_threads() {
+        return Ok(CALLS.run(handler).await);
+    }
+    let mut thread = CALL_THREADS.acquire(tenant, 1, QUEUE_TIMEOUT).await.ok_or_else(|| {
+        overloaded(ErrorKind::Unavailable, "the call waits behind other listings")
+    })?;
+    let in_turns = async move {
+        loop {
+            let turn = Turn::begin(thread);
+            if let Poll::Ready(result) = futures::poll!(&mut handler) {
+                return result;
+            }
+            drop(turn);
+            // Returns when the handler is woken.
+            futures::pending!();
+            thread = wait_for_thread(tenant).await;
+        }
+    };
+    Ok(CALLS.run(in_turns).await)
+}
+
+/// A handler's time on a thread, until this value is dropped.
+struct Turn {
+    number: u64,
+    _thread: Permit,
+}
+
+impl Turn {
+    fn begin(thread: Permit) -> Self {
+        let mut turns = TURNS.lock();
+        let number = turns.last_key_value().map_or(0, |(last, _)| last + 1);
+        turns.insert(number, Stopwatch::start());
+        Self { number, _thread: thread }
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        TURNS.lock().remove(&self.number);
+    }
+}
+
+/// For how long the slowest handler of a call has held its thread.
+pub fn longest_turn() -> Duration {
+    TURNS.lock().values().next().map_or(Duration::ZERO, Stopwatch::elapsed)
+}
+
+/// Has no timeout, because the handler may have changed something already. The caller's deadline ends the wait.
+async fn wait_for_thread(tenant: Tenant) -> Permit {
+    loop {
+        if let Some(thread) = CALL_THREADS.acquire(tenant, 1, QUEUE_TIMEOUT).await {
+            return thread;
+        }
+        tokio::time::sleep(FULL_QUEUE_DELAY).await;
+    }
+}
+
+fn thread_count() -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    (2 * cores).clamp(MIN_THREADS, MAX_THREADS)
 }
 
 fn has_threads() -> bool {
@@ -105,7 +184,11 @@ fn has_threads() -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::{sync::mpsc, thread, time::Duration};
+    use std::{
+        sync::{Arc, mpsc},
+        thread,
+    };
+    use transport::AccountTag;
 
     /// Blocks until a new task has run, and returns the name of that task's thread.
     fn block_on_new_task() -> String {
@@ -118,6 +201,39 @@ mod tests {
     async fn a_scan_leaves_the_only_serving_thread_free() {
         let thread = tokio::spawn(CALLS.run(async { block_on_new_task() })).await.unwrap();
         assert_ne!(thread, CALLS.thread_name);
-        tokio::spawn(async { scan_in_place(block_on_new_task) }).await.unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn long_scans_of_a_container_hold_up_no_other_container() {
+        let account = AccountTag::of("scans");
+        let end_of_scans = Arc::new(OnceLock::new());
+        let mut calls = JoinSet::new();
+        let (begun, mut has_begun) = tokio::sync::mpsc::unbounded_channel();
+        let (proceed, may_proceed) = tokio::sync::watch::channel(false);
+        for _ in 0..2 * MAX_THREADS {
+            let (end, begun, mut may_proceed) =
+                (end_of_scans.clone(), begun.clone(), may_proceed.clone());
+            let scan = async move {
+                begun.send(()).unwrap();
+                may_proceed.changed().await.unwrap();
+                begun.send(()).unwrap();
+                end.wait();
+            };
+            calls.spawn(run_call(Tenant::container(account, "large"), Box::pin(scan)));
+        }
+        // Calls that wait hold no thread, so all of them begin.
+        for _ in 0..2 * MAX_THREADS {
+            has_begun.recv().await.unwrap();
+        }
+        proceed.send(true).unwrap();
+        has_begun.recv().await.unwrap();
+
+        let other = run_call(Tenant::container(account, "small"), Box::pin(async { 7 }));
+        let other = tokio::time::timeout(Duration::from_secs(60), other).await;
+        let longest = longest_turn();
+        end_of_scans.set(()).unwrap();
+        assert!(longest > Duration::ZERO, "health cannot see the long scans");
+        assert_eq!(other.expect("the long scans hold all threads"), Ok(7));
+        assert!(calls.join_all().await.iter().all(Result::is_ok));
     }
 }

@@ -5,21 +5,40 @@ mod message;
 pub(crate) use message::status_to_proto;
 
 use super::PartitionLeader;
-use crate::{consensus::partition::Partition, node::Node, storage::fence};
+use crate::{
+    consensus::partition::Partition,
+    node::Node,
+    storage::{fence, scan_pool},
+};
 use diagnosis::{
     DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, StatusResponse,
     WaitingStatus,
 };
 use model::{ClusterMap, Error, Liveness, NodeId, PartitionId, PartitionTable, PolicyName, level};
 use state::read::{self, VolumeScan};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum repair queue entries scanned for chunks of lost volumes. The status is requested every second, and the exact
 /// number matters only when a volume is almost empty.
 const MAX_SCANNED: usize = 256;
 
 impl Node {
+    /// The status without the chunks that each search has left in the repair queue.
     pub(crate) fn status(&self) -> Result<NodeStatus, Error> {
+        self.status_scanning(0)
+    }
+
+    /// The status with those chunks. Finished repairs leave tombstones at the head of the queue, so this can take long.
+    pub(crate) async fn status_with_queued_chunks(&self) -> Result<NodeStatus, Error> {
+        let status = self.status()?;
+        if !status.replicas.iter().flat_map(|replica| &replica.searches).any(|search| search.more) {
+            return Ok(status);
+        }
+        let node = self.clone();
+        disk::offload(&*self.seams.disk, move || node.status_scanning(MAX_SCANNED)).await
+    }
+
+    fn status_scanning(&self, max_repairs: usize) -> Result<NodeStatus, Error> {
         let reserve = self.config.reserve_bytes;
         let disk = self.space.last_measurement();
         let hangs = self.admission.hang_detector().is_hung();
@@ -29,7 +48,8 @@ impl Node {
             low: space.shortage.is_some(),
             hangs,
         });
-        let replicas = self.partitions.values().map(|partition| self.replica_status(partition));
+        let replicas =
+            self.partitions.values().map(|partition| self.replica_status(partition, max_repairs));
         Ok(NodeStatus {
             id: self.id(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -38,7 +58,7 @@ impl Node {
             disk,
             left_out: self.registry.unserved(),
             highest_level: level::HIGHEST,
-            trouble: self.unavailable_reason().or_else(|| self.stall()),
+            trouble: self.unavailable_reason().or_else(|| self.stall()).or_else(listing_stall),
             recovering: self.directory().recovery().is_some(),
         })
     }
@@ -51,7 +71,11 @@ impl Node {
         known_problems(&status, &map).into_iter().map(|problem| problem.text).collect()
     }
 
-    fn replica_status(&self, partition: &Partition) -> Result<ReplicaStatus, Error> {
+    fn replica_status(
+        &self,
+        partition: &Partition,
+        max_repairs: usize,
+    ) -> Result<ReplicaStatus, Error> {
         let metrics = partition.metrics();
         let summary = read::status(&*partition.local_view()).map_err(internal_error)?;
         Ok(ReplicaStatus {
@@ -65,7 +89,8 @@ impl Node {
             deletions_queued: summary.deletions,
             repairs_queued: summary.repairs,
             repairs: partition.is_leader().then(|| self.repair_status(partition.id())),
-            searches: self.with_examinations(partition, self.search_statuses(partition)?)?,
+            searches: self
+                .with_examinations(partition, self.search_statuses(partition, max_repairs)?)?,
             level: summary.feature_level,
             policies: self.policies_in_use(partition)?,
             waiting: self.unpacked_status(partition, &summary.small)?,
@@ -157,7 +182,11 @@ impl Node {
 
     /// The progress of all searches. They are read from one view, so every chunk that a search has found is in the
     /// queue.
-    fn search_statuses(&self, partition: &Partition) -> Result<Vec<SearchStatus>, Error> {
+    fn search_statuses(
+        &self,
+        partition: &Partition,
+        max_repairs: usize,
+    ) -> Result<Vec<SearchStatus>, Error> {
         let view = partition.local_view();
         let scans = read::volume_scans(&*view).map_err(internal_error)?;
         if scans.is_empty() {
@@ -165,8 +194,12 @@ impl Node {
         }
         let slots = self.registry.logged_map()?.slots.clone();
         let queued = read::status(&*view).map_err(internal_error)?.repairs;
-        let scanned = if partition.is_leader() { MAX_SCANNED } else { 0 };
-        let left = read::queued_chunks(&*view, scanned).map_err(internal_error)?;
+        let scanned = if partition.is_leader() { max_repairs } else { 0 };
+        let left = if scanned > 0 && queued > 0 {
+            read::queued_chunks(&*view, scanned).map_err(internal_error)?
+        } else {
+            BTreeMap::new()
+        };
         let search = |scan: VolumeScan| SearchStatus {
             volume: scan.volume,
             done: scan.finished.is_some(),
@@ -178,6 +211,11 @@ impl Node {
         };
         Ok(scans.into_iter().map(search).collect())
     }
+}
+
+/// Describes a listing that does not advance. Such a listing is no reason for the node to stop serving other requests.
+fn listing_stall() -> Option<String> {
+    diagnosis::listing_stall_trouble(scan_pool::longest_turn())
 }
 
 /// The problems that follow from the map and from the status of one node.

@@ -54,6 +54,9 @@ pub struct Tenant {
 pub(super) enum Share {
     Account(AccountTag),
     AccountAt(IpAddr, AccountTag),
+    /// A container, by the hashes of its account's name and its own.
+    Container(AccountTag, AccountTag),
+    ContainersOf(AccountTag),
     Address(IpAddr),
     Forwarded(AccountTag),
     Anonymous,
@@ -64,12 +67,15 @@ pub(super) enum Share {
 impl Share {
     /// The maximum units that this share may hold while `free` units are free. That amounts to half of a budget, or
     /// three quarters for shares that several clients may have in common. A subgroup of the anonymous clients gets two
-    /// thirds, which leaves some for the other anonymous clients.
+    /// thirds, which leaves some for the other anonymous clients. A container gets a third.
     pub(super) fn limit(self, free: u64) -> u64 {
         match self {
             Self::Account(_) | Self::AccountAt(..) => free,
+            Self::Container(..) => free / 2,
             Self::AnonymousAt(_) | Self::AnonymousFor(_) => free.saturating_mul(2),
-            Self::Address(_) | Self::Forwarded(_) | Self::Anonymous => free.saturating_mul(3),
+            Self::Address(_) | Self::Forwarded(_) | Self::Anonymous | Self::ContainersOf(_) => {
+                free.saturating_mul(3)
+            }
         }
     }
 }
@@ -78,6 +84,12 @@ impl Tenant {
     /// An authenticated user of an account.
     pub fn account(account: AccountTag) -> Self {
         Self { own: Share::Account(account), groups: [None; 3] }
+    }
+
+    /// The requests for one container. All containers of the account form a group.
+    pub fn container(account: AccountTag, container: &str) -> Self {
+        let groups = [Some(Share::ContainersOf(account)), None, None];
+        Self { own: Share::Container(account, AccountTag::of(container)), groups }
     }
 
     /// All clients at an address.

@@ -1,6 +1,8 @@
 //! The state machine that Raft drives. Commands pass through [`state::apply`] into the partition's store, together with
 //! the applied index.
 
+mod entry_write;
+
 use super::{
     BatchReplies, Entry, LogId, LogStore, Membership, Snapshot, SnapshotDir, SnapshotFile,
     TypeConfig,
@@ -10,11 +12,10 @@ use super::{
 };
 use crate::{
     LogEvent,
-    storage::{
-        applied_state::AppliedState, replica_record::snapshot_dir, scan_pool::scan_in_place,
-    },
+    storage::{applied_state::AppliedState, replica_record::snapshot_dir},
 };
 use disk::Disk;
+use entry_write::{AppliedEntry, EntryWrite, apply_all, decode_all};
 use futures::{Stream, TryStreamExt};
 use kvstore::{Change, Pairs, Store, SyncNeed};
 use model::{PartitionId, level};
@@ -23,7 +24,6 @@ use openraft::{
     storage::{EntryResponder, RaftStateMachine},
 };
 use parking_lot::Mutex;
-use state::Command;
 use std::{
     io,
     ops::Bound::Unbounded,
@@ -242,7 +242,7 @@ impl StateMachine {
         while let Some(entries) = self.entries_after(last).await? {
             for Entry { log_id, payload } in entries {
                 if let EntryPayload::Normal(commands) = payload {
-                    apply_all(&mut batch, log_id.index, commands)?;
+                    apply_all(&mut batch, &decode_all(log_id.index, commands)?)?;
                 }
                 last = Some(log_id);
             }
@@ -320,69 +320,49 @@ impl StateMachine {
         }));
     }
 
-    /// Applies one log entry: every command of its batch, in a single write with the new
-    /// applied index, so that a crash leaves all of it or nothing.
+    /// Applies one log entry on this thread.
     fn apply_entry(&mut self, entry: Entry) -> io::Result<BatchReplies> {
-        let mut replies = Vec::new();
-        let mut changes: Vec<Change> = Vec::new();
-        let mut status = None;
-        match entry.payload {
-            EntryPayload::Blank => {}
-            EntryPayload::Membership(membership) => {
-                self.membership = Membership::new(Some(entry.log_id), membership);
-            }
-            EntryPayload::Normal(batch) => {
-                let view = self.store.snapshot();
-                let mut batch_state = state::EntryBatch::new(&*view);
-                replies = apply_all(&mut batch_state, entry.log_id.index, batch)?;
-                let applied_state = state::read::status(batch_state.view());
-                status = Some(applied_state.map_err(io::Error::other)?);
-                changes = batch_state.into_changes().map_err(io::Error::other)?;
-                if let Some(changed_keys) = &mut self.changed_keys {
-                    let purged = self.log.purged().unwrap_or(0);
-                    changed_keys.record(&*view, entry.log_id.index, purged, &mut changes)?;
-                }
-            }
-        }
-        changes.extend(raft_records(Some(entry.log_id), &self.membership)?);
-        self.applied_state.goal_watch.write(&*self.store, changes).map_err(io::Error::other)?;
-        self.applied = Some(entry.log_id);
-        if let Some(status) = status {
-            self.applied_state.update(&status);
-        }
-        Ok(BatchReplies(replies))
+        let applied = self.prepare(entry)?.run()?;
+        Ok(self.record_applied(applied))
     }
-}
 
-fn apply_all(
-    state: &mut state::EntryBatch,
-    index: u64,
-    commands: super::CommandBatch,
-) -> io::Result<Vec<state::Reply>> {
-    let apply = |(ordinal, encoded): (usize, super::EncodedEntry)| {
-        let command =
-            state::Entry::decode(sequence(index, ordinal), &encoded.0).map_err(io::Error::other)?;
-        let reply = if scans_container(&command.command) {
-            scan_in_place(|| state.apply(&command))
+    /// Applies one log entry. If that may take long, a blocking thread does it, so that this one serves on.
+    async fn apply_beside_requests(&mut self, entry: Entry) -> io::Result<BatchReplies> {
+        let write = self.prepare(entry)?;
+        let applied = if self.disk.blocks() && write.may_take_long() {
+            disk::offload(&*self.disk, move || write.run()).await?
         } else {
-            state.apply(&command)
+            write.run()?
         };
-        reply.map_err(io::Error::other)
-    };
-    commands.0.into_iter().enumerate().map(apply).collect()
-}
+        Ok(self.record_applied(applied))
+    }
 
-/// Whether a command may pass the tombstones of all objects that a container once had.
-fn scans_container(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::DeleteContainer { .. }
-            | Command::DeleteEmptyContainer { .. }
-            | Command::Flush(_)
-            | Command::FlushUnlocked(_)
-            | Command::Purge(_)
-            | Command::DiscardSnapshot(_)
-    )
+    fn prepare(&mut self, entry: Entry) -> io::Result<EntryWrite> {
+        let log_id = entry.log_id;
+        let commands = match entry.payload {
+            EntryPayload::Blank => None,
+            EntryPayload::Membership(membership) => {
+                self.membership = Membership::new(Some(log_id), membership);
+                None
+            }
+            EntryPayload::Normal(batch) => Some(decode_all(log_id.index, batch)?),
+        };
+        Ok(EntryWrite {
+            store: self.store.clone(),
+            applied_state: self.applied_state.clone(),
+            log_id,
+            commands,
+            raft_records: raft_records(Some(log_id), &self.membership)?,
+            changed_keys: self.changed_keys,
+            purged: self.changed_keys.and_then(|_| self.log.purged()).unwrap_or(0),
+        })
+    }
+
+    fn record_applied(&mut self, applied: AppliedEntry) -> BatchReplies {
+        self.applied = Some(applied.log_id);
+        self.changed_keys = applied.changed_keys;
+        applied.replies
+    }
 }
 
 /// The sequence number up to which a view has applied all commands. `None` while a snapshot is being installed.
@@ -421,7 +401,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             // After a crash, a store that is ahead of its log could not be told from a log that has lost entries.
             self.log.wait_until_synced(log_id.index).await?;
             let started = log_id.index.is_multiple_of(TIMED_ENTRIES).then(Instant::now);
-            let replies = self.apply_entry(entry).inspect_err(|error| {
+            let replies = self.apply_beside_requests(entry).await.inspect_err(|error| {
                 tracing::error!(partition = %self.partition, %log_id, %error, "cannot apply a log entry");
             })?;
             if let Some(started) = started {

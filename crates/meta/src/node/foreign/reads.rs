@@ -1,7 +1,10 @@
 //! The reads that a node can request from another set, and the holder's side of them.
 
 use super::PartitionView;
-use crate::{node::Node, storage::fence};
+use crate::{
+    node::Node,
+    storage::{fence, scan_pool},
+};
 use boxed::boxed;
 use futures::future::join_all;
 use kvstore::{MAX_EXCERPT_BYTES, Read, Recorder};
@@ -17,6 +20,7 @@ use state::{
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::timeout;
+use transport::{AccountTag, Tenant};
 
 /// The largest encoding of a request's reads.
 const MAX_READS_BYTES: usize = 1 << 20;
@@ -143,6 +147,19 @@ impl PartitionRead {
                 | Self::DeletedBlobs(..)
         )
     }
+
+    /// Whether the read is usually short, but has no bound.
+    fn is_listing(&self) -> bool {
+        matches!(
+            self,
+            Self::Objects(..)
+                | Self::Listed(..)
+                | Self::DueJobs { .. }
+                | Self::Jobs { .. }
+                | Self::Replications { .. }
+                | Self::Replicas { .. }
+        )
+    }
 }
 
 /// The caller gets the result or the rejection by repeating the read.
@@ -225,6 +242,10 @@ impl Node {
                 let _permit = self.long_reads.acquire().await;
                 let reads = reads.clone();
                 disk::offload(&*self.seams.disk, move || record(&partition, &reads)).await
+            } else if reads.iter().any(PartitionRead::is_listing) {
+                let reads = reads.clone();
+                let listing = Box::pin(async move { record(&partition, &reads) });
+                scan_pool::run_call(Tenant::account(AccountTag::default()), listing).await.flatten()
             } else {
                 record(&partition, &reads)
             };

@@ -380,7 +380,7 @@ impl Services {
         let probed_links =
             if request.probe_links { Some(self.node.probe_links().await?) } else { None };
         let mut message = status_to_proto(
-            self.node.status()?,
+            self.node.status_with_queued_chunks().await?,
             self.node.config.audit.problem(),
             self.node.vaults.recent(),
             self.node.workers.gateways.recent(),

@@ -1,0 +1,93 @@
+//! Applies one log entry to a store, on any thread.
+
+use crate::{
+    consensus::raft::{
+        BatchReplies, CommandBatch, EncodedEntry, LogId, changed_keys::ChangedKeys, sequence,
+    },
+    storage::applied_state::AppliedState,
+};
+use kvstore::{Change, Store, SyncNeed};
+use state::Command;
+use std::{io, sync::Arc};
+
+/// A log entry, with all that applying it needs.
+pub(super) struct EntryWrite {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) applied_state: Arc<AppliedState>,
+    pub(super) log_id: LogId,
+    /// `None` for Raft's own entries.
+    pub(super) commands: Option<Vec<state::Entry>>,
+    pub(super) raft_records: Vec<Change>,
+    pub(super) changed_keys: Option<ChangedKeys>,
+    /// The index up to which the log is purged.
+    pub(super) purged: u64,
+}
+
+/// What an applied entry changes in the state machine.
+pub(super) struct AppliedEntry {
+    pub(super) log_id: LogId,
+    pub(super) changed_keys: Option<ChangedKeys>,
+    pub(super) replies: BatchReplies,
+}
+
+impl EntryWrite {
+    /// Whether a command may scan, or the write may overfill the store's buffer and so sync it.
+    pub(super) fn may_take_long(&self) -> bool {
+        self.commands.iter().flatten().any(|entry| scans_container(&entry.command))
+            || self.store.sync_need() != SyncNeed::None
+    }
+
+    /// Applies every command in a single write with the new applied index, so that a crash leaves all of it or nothing.
+    pub(super) fn run(mut self) -> io::Result<AppliedEntry> {
+        let mut replies = Vec::new();
+        let mut changes = Vec::new();
+        let mut status = None;
+        if let Some(commands) = &self.commands {
+            let view = self.store.snapshot();
+            let mut batch = state::EntryBatch::new(&*view);
+            replies = apply_all(&mut batch, commands)?;
+            status = Some(state::read::status(batch.view()).map_err(io::Error::other)?);
+            changes = batch.into_changes().map_err(io::Error::other)?;
+            if let Some(changed_keys) = &mut self.changed_keys {
+                changed_keys.record(&*view, self.log_id.index, self.purged, &mut changes)?;
+            }
+        }
+        changes.extend(self.raft_records);
+        self.applied_state.goal_watch.write(&*self.store, changes).map_err(io::Error::other)?;
+        if let Some(status) = status {
+            self.applied_state.update(&status);
+        }
+        let replies = BatchReplies(replies);
+        Ok(AppliedEntry { log_id: self.log_id, changed_keys: self.changed_keys, replies })
+    }
+}
+
+/// Decodes the commands of the log entry at `index`.
+pub(super) fn decode_all(index: u64, commands: CommandBatch) -> io::Result<Vec<state::Entry>> {
+    let decode = |(ordinal, encoded): (usize, EncodedEntry)| {
+        state::Entry::decode(sequence(index, ordinal), &encoded.0).map_err(io::Error::other)
+    };
+    commands.0.into_iter().enumerate().map(decode).collect()
+}
+
+pub(super) fn apply_all(
+    batch: &mut state::EntryBatch,
+    commands: &[state::Entry],
+) -> io::Result<Vec<state::Reply>> {
+    commands.iter().map(|command| batch.apply(command).map_err(io::Error::other)).collect()
+}
+
+/// Whether a command may pass the tombstones of all objects that a container once had, or of all parts and packs.
+fn scans_container(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::DeleteContainer { .. }
+            | Command::DeleteEmptyContainer { .. }
+            | Command::Flush(_)
+            | Command::FlushUnlocked(_)
+            | Command::Purge(_)
+            | Command::DiscardSnapshot(_)
+            | Command::SetReplica(_)
+            | Command::RecordScan(_)
+    )
+}
