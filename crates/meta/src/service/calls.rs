@@ -56,13 +56,16 @@ macro_rules! run_handler {
         $handler.await
     };
     ($message:ident, $handler:expr, scans) => {
-        scan_pool::run_call(tenant_of(&$message), Box::pin(async move { $handler.await }))
+        scan_pool::CALLS.run(Box::pin(async move { $handler.await })).await
+    };
+    ($message:ident, $handler:expr, lists) => {
+        scan_pool::run_listing(tenant_of(&$message), Box::pin(async move { $handler.await }))
             .await
             .unwrap_or_else(|error| Err(error.into()))
     };
 }
 
-/// The container or account that a scan is charged to.
+/// The container or account that a listing is charged to.
 fn tenant_of(message: &dyn ResourceNames) -> Tenant {
     let account = message.account().map(AccountTag::of).unwrap_or_default();
     match message.container() {
@@ -72,7 +75,8 @@ fn tenant_of(message: &dyn ResourceNames) -> Tenant {
 }
 
 /// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
-/// `#[scans]` must mark each call that reads a range of keys beyond one object.
+/// Each call that reads a range of keys beyond one object must be marked: with `#[lists]` if it proposes no command and
+/// takes no lock or permit, and otherwise with `#[scans]`.
 macro_rules! calls {
     ($service:path: $($(#[$scans:ident])? $name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
         #[tonic::async_trait]
@@ -107,9 +111,9 @@ calls! {
     show_account: AccountRequest => Account with right_to_see, ignores_suspensions;
     update_account: UpdateAccountRequest => Empty with highest_right;
     #[scans] delete_account: DeleteAccountRequest => Empty;
-    #[scans] list_accounts: ListAccountsRequest => ListAccountsResponse;
-    #[scans] list_containers: ListContainersRequest => ListContainersResponse;
-    #[scans] find_containers: FindContainersRequest => FindContainersResponse;
+    #[lists] list_accounts: ListAccountsRequest => ListAccountsResponse;
+    #[lists] list_containers: ListContainersRequest => ListContainersResponse;
+    #[lists] find_containers: FindContainersRequest => FindContainersResponse;
     refresh_account: AccountStepRequest => StepResponse;
     #[scans] flush_account: AccountStepRequest => StepResponse;
     create_container: CreateContainerRequest => CreatedResponse with calling_user;
@@ -118,7 +122,7 @@ calls! {
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
     lock_container: LockContainerRequest => CreatedResponse with calling_user;
-    #[scans] list_objects: ListObjectsRequest => ListObjectsResponse;
+    #[lists] list_objects: ListObjectsRequest => ListObjectsResponse;
     #[scans] purge_container: PurgeContainerRequest => PurgeContainerResponse;
     flush_container: FlushContainerRequest => FlushResponse;
     #[scans] refresh_container: RefreshContainerRequest => RefreshContainerResponse;
@@ -148,7 +152,7 @@ calls! {
     show_revision: LocateRequest => Object;
     locate_revision: LocateRequest => LocateResponse with is_daemon;
     create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse with calling_user;
-    #[scans] list_snapshot: ListSnapshotRequest => ListObjectsResponse;
+    #[lists] list_snapshot: ListSnapshotRequest => ListObjectsResponse;
     import_version: ImportVersionRequest => Empty with quota_account;
     import_small: ImportSmallRequest => SmallResponse with quota_account;
     drop_imported: DropImportedRequest => Empty;
@@ -165,7 +169,7 @@ calls! {
     complete_upload: CompleteUploadRequest => CommitResponse with quota_account, writer;
     abort_upload: AbortUploadRequest => Empty;
     list_parts: ListPartsRequest => ListPartsResponse;
-    #[scans] list_uploads: ListUploadsRequest => ListUploadsResponse;
+    #[lists] list_uploads: ListUploadsRequest => ListUploadsResponse;
     locate_parts: LocatePartsRequest => LocatePartsResponse with predates_reencoding;
 }
 
@@ -178,18 +182,18 @@ calls! {
     get_document: GetDocumentRequest => GetDocumentResponse;
     show_jobs: ShowJobsRequest => Jobs;
     record_job: RecordJobRequest => Job;
-    #[scans] list_events: ListEventsRequest => ListEventsResponse;
+    #[lists] list_events: ListEventsRequest => ListEventsResponse;
     events_done: EventsDoneRequest => Empty;
-    #[scans] due_jobs: DueJobsRequest => Jobs;
-    #[scans] list_jobs: ListJobsRequest => Jobs;
+    #[lists] due_jobs: DueJobsRequest => Jobs;
+    #[lists] list_jobs: ListJobsRequest => Jobs;
 }
 
 calls! {
     replication_server::Replication:
     show_replication: ShowReplicationRequest => Replications;
-    #[scans] list_replications: ListReplicationsRequest => Replications;
+    #[lists] list_replications: ListReplicationsRequest => Replications;
     set_replication: SetReplicationRequest => StepResponse with highest_right;
-    #[scans] list_changes: ListChangesRequest => ListChangesResponse;
+    #[lists] list_changes: ListChangesRequest => ListChangesResponse;
     record_replication: RecordReplicationRequest => ReplicationStatus;
     show_replication_state: ShowReplicationStateRequest => ShowReplicationStateResponse;
 }
@@ -205,7 +209,7 @@ calls! {
     heal_data: HealDataRequest => Empty;
     record_mirror_hash: RecordMirrorHashRequest => Empty;
     record_data_check: RecordDataCheckRequest => Empty;
-    #[scans] list_version_details: ListVersionDetailsRequest => DetailsPage;
+    #[lists] list_version_details: ListVersionDetailsRequest => DetailsPage;
     look_up_aliases: LookUpAliasesRequest => LookUpAliasesResponse;
 }
 
@@ -235,10 +239,10 @@ calls! {
     login: LoginRequest => LoginResponse with supervised_call;
     put_user: PutUserRequest => Empty;
     show_user: UserRequest => User with ignores_policies;
-    #[scans] list_users: ListUsersRequest => ListUsersResponse;
+    #[lists] list_users: ListUsersRequest => ListUsersResponse;
     delete_user: DeleteUserRequest => Empty;
     set_suspended: SetSuspendedRequest => Empty;
-    #[scans] list_suspended_accounts: ListSuspendedAccountsRequest => ListAccountsResponse;
+    #[lists] list_suspended_accounts: ListSuspendedAccountsRequest => ListAccountsResponse;
     is_account_suspended: IsAccountSuspendedRequest => IsAccountSuspendedResponse;
 }
 
@@ -247,7 +251,7 @@ calls! {
     create_access_key: CreateAccessKeyRequest => AccessKey with restricted_to;
     update_access_key: UpdateAccessKeyRequest => Empty with restricted_to;
     delete_access_key: DeleteAccessKeyRequest => Empty with restricted_to;
-    #[scans] list_access_keys: ListAccessKeysRequest => ListAccessKeysResponse with restricted_to;
+    #[lists] list_access_keys: ListAccessKeysRequest => ListAccessKeysResponse with restricted_to;
     check_secret_key: CheckSecretKeyRequest => CheckSecretKeyResponse;
     set_secret_key: SetSecretKeyRequest => Empty;
     find_access_key: FindAccessKeyRequest => FindAccessKeyResponse;
@@ -260,17 +264,17 @@ calls! {
     iam_server::Iam:
     check_access: CheckAccessRequest => CheckAccessResponse with asker;
     get_identity: IdentityName => IdentityPage;
-    #[scans] list_identities: IdentityName => IdentityPage;
-    #[scans] list_identity_names: IdentityName => IdentityPage;
-    #[scans] list_holders: IdentityName => IdentityNames;
-    #[scans] list_name_page: ListNamePageRequest => NamePage;
+    #[lists] list_identities: IdentityName => IdentityPage;
+    #[lists] list_identity_names: IdentityName => IdentityPage;
+    #[lists] list_holders: IdentityName => IdentityNames;
+    #[lists] list_name_page: ListNamePageRequest => NamePage;
     put_identity: PutIdentityRequest => Identity;
     delete_identity: DeleteIdentityRequest => Empty;
     resolve_principal: IdentityName => ResolvePrincipalResponse with ignores_suspensions;
-    #[scans] list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
+    #[lists] list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
     set_policies_bind: SetPoliciesBindRequest => Empty;
     get_kms_key: GetKmsKeyRequest => KmsKeyPage;
-    #[scans] list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
+    #[lists] list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
     delete_kms_key: DeleteKmsKeyRequest => Empty;
     put_kms_key: PutKmsKeyRequest => KmsKey;
 }

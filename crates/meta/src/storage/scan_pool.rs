@@ -36,7 +36,7 @@ const FULL_QUEUE_DELAY: Duration = Duration::from_millis(100);
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The pool for calls.
-static CALLS: ScanPool = ScanPool::new("scan-call");
+pub static CALLS: ScanPool = ScanPool::new("scan-call");
 
 /// The threads of that pool, shared among containers and accounts.
 static CALL_THREADS: LazyLock<Budget> = LazyLock::new(|| Budget::new(thread_count() as u64));
@@ -109,12 +109,17 @@ impl ScanPool {
     }
 }
 
-/// Runs the handler of a call in the pool for calls. The handler counts against its tenant's share of the threads only
-/// while it runs on one, and not while it waits for Raft or another node.
+/// Runs a listing in the pool for calls. The handler counts against its tenant's share of the threads only while it runs
+/// on one, and not while it waits for Raft or another node.
+///
+/// The handler is not polled while it waits for a thread. So it must hold no lock, permit or place in a queue.
 ///
 /// # Errors
 /// The tenant's other calls leave no thread in time. The handler has then not begun.
-pub async fn run_call<T: Send + 'static>(tenant: Tenant, mut handler: Work<T>) -> Result<T, Error> {
+pub async fn run_listing<T: Send + 'static>(
+    tenant: Tenant,
+    mut handler: Work<T>,
+) -> Result<T, Error> {
     if !has_threads() {
         return Ok(CALLS.run(handler).await);
     }
@@ -162,7 +167,7 @@ pub fn longest_turn() -> Duration {
     TURNS.lock().values().next().map_or(Duration::ZERO, Stopwatch::elapsed)
 }
 
-/// Has no timeout, because the handler may have changed something already. The caller's deadline ends the wait.
+/// Has no timeout, so that the handler's work so far is not lost. The caller's deadline ends the wait.
 async fn wait_for_thread(tenant: Tenant) -> Permit {
     loop {
         if let Some(thread) = CALL_THREADS.acquire(tenant, 1, QUEUE_TIMEOUT).await {
@@ -219,7 +224,7 @@ mod tests {
                 begun.send(()).unwrap();
                 end.wait();
             };
-            calls.spawn(run_call(Tenant::container(account, "large"), Box::pin(scan)));
+            calls.spawn(run_listing(Tenant::container(account, "large"), Box::pin(scan)));
         }
         // Calls that wait hold no thread, so all of them begin.
         for _ in 0..2 * MAX_THREADS {
@@ -228,7 +233,7 @@ mod tests {
         proceed.send(true).unwrap();
         has_begun.recv().await.unwrap();
 
-        let other = run_call(Tenant::container(account, "small"), Box::pin(async { 7 }));
+        let other = run_listing(Tenant::container(account, "small"), Box::pin(async { 7 }));
         let other = tokio::time::timeout(Duration::from_secs(60), other).await;
         let longest = longest_turn();
         end_of_scans.set(()).unwrap();

@@ -245,7 +245,9 @@ impl Node {
             } else if reads.iter().any(PartitionRead::is_listing) {
                 let reads = reads.clone();
                 let listing = Box::pin(async move { record(&partition, &reads) });
-                scan_pool::run_call(Tenant::account(AccountTag::default()), listing).await.flatten()
+                scan_pool::run_listing(Tenant::account(AccountTag::default()), listing)
+                    .await
+                    .flatten()
             } else {
                 record(&partition, &reads)
             };
