@@ -317,14 +317,14 @@ impl Node {
         // A Raft leader keeps its role until it learns of another leader. A stalled one sends no heartbeats.
         let directory = self.directory();
         if directory.metrics().state.is_leader()
-            && !directory.is_stalled()
+            && !directory.has_own_stall()
             && !self.is_in_majority()
         {
             return Err("it cannot reach a majority of the metadata nodes".to_owned());
         }
         let is_needed =
             |p: &Partition| !self.has_sets() || p.id() == PartitionId::DIRECTORY || p.is_serving();
-        let leaderless = |p: &&Partition| !p.has_leader() && !p.is_stalled() && is_needed(p);
+        let leaderless = |p: &&Partition| !p.has_leader() && !p.has_own_stall() && is_needed(p);
         match self.partitions.values().filter(leaderless).count() {
             0 => Ok(()),
             1 => Err("1 partition has no leader".to_owned()),

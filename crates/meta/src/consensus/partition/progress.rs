@@ -29,6 +29,7 @@ pub(super) struct ReplicaProgress {
     pub(super) confirmed_reads: AtomicU64,
     detectors: Mutex<Detectors>,
     is_stalled: AtomicBool,
+    has_own_stall: AtomicBool,
 }
 
 #[derive(Default)]
@@ -49,6 +50,11 @@ impl Partition {
         self.inner.progress.is_stalled.load(Relaxed)
     }
 
+    /// Whether this replica has stopped applying its log, or its Raft is stuck. A lost majority stalls only callers.
+    pub fn has_own_stall(&self) -> bool {
+        self.inner.progress.has_own_stall.load(Relaxed)
+    }
+
     /// Checks for a stall; called once a second. If the cause is in this replica, it lets another one lead.
     pub fn check_progress(&self) {
         let progress = &self.inner.progress;
@@ -57,6 +63,7 @@ impl Partition {
         let is_raft_stalled = self.check_ping(&mut detectors);
         let are_callers_stalled = self.check_callers(&mut detectors);
         let has_own_stall = are_entries_stalled || is_raft_stalled;
+        progress.has_own_stall.store(has_own_stall, Relaxed);
         if has_own_stall && self.voter_count() >= MIN_VOTERS {
             self.yield_for(YIELD_TIME);
         }
