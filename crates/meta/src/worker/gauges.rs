@@ -16,7 +16,7 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn run(node: Node) {
     describe();
     loop {
-        if let Err(error) = publish(&node) {
+        if let Err(error) = publish(&node).await {
             tracing::debug!(%error, "cannot update the cluster metrics");
         }
         node.pause(UPDATE_INTERVAL).await;
@@ -59,8 +59,8 @@ fn describe() {
     describe_gauge!("cairn_meta_free_bytes", "Free bytes on the disk of the metadata directory");
 }
 
-fn publish(node: &Node) -> Result<(), Error> {
-    let status = node.status()?;
+async fn publish(node: &Node) -> Result<(), Error> {
+    let status = node.status_with_queued_chunks().await?;
     if let Some(disk) = status.disk {
         gauge!("cairn_meta_free_bytes").set(disk.free as f64);
     }
@@ -96,6 +96,8 @@ fn publish(node: &Node) -> Result<(), Error> {
         let count = problems.iter().filter(|problem| problem.kind == *kind).count();
         gauge!("cairn_problems", "kind" => kind.name()).set(count as f64);
     }
+    let not_empty = problems.into_iter().filter(|problem| problem.kind == Kind::VolumeNotEmpty);
+    *node.workers.volumes_not_empty.lock() = not_empty.collect();
     let links = diagnosis::link_warnings(&map, &[node.id()], &node.links.broken());
     let broken = links.iter().filter(|warning| warning.is_broken_link()).count();
     gauge!("cairn_problems", "kind" => "link_broken").set(broken as f64);

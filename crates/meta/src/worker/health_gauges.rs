@@ -79,7 +79,7 @@ fn queue_tolerances(node: &Node) -> Vec<Option<i32>> {
 /// Assesses the cluster's health. Each node includes only the problems that it knows itself.
 async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     let mut survey = node.survey().await?;
-    survey.problems = known_problems(&node.status()?, &survey.map);
+    survey.problems = known_problems(&node.status_with_queued_chunks().await?, &survey.map);
     let health = survey.health();
     let mut warnings = survey.warnings(&health);
     warnings.extend(Warning::of_log_time(node.log_time_ahead(), node.directory().feature_level()));

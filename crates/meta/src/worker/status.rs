@@ -68,7 +68,11 @@ impl Node {
         let (Ok(status), Ok(map)) = (self.status(), self.registry.map()) else {
             return Vec::new();
         };
-        known_problems(&status, &map).into_iter().map(|problem| problem.text).collect()
+        let mut problems = known_problems(&status, &map);
+        // Only a scan of the repair queue shows whether a volume is empty.
+        problems.retain(|problem| problem.kind != diagnosis::Kind::VolumeNotEmpty);
+        problems.extend_from_slice(&self.workers.volumes_not_empty.lock());
+        problems.into_iter().map(|problem| problem.text).collect()
     }
 
     fn replica_status(

@@ -52,6 +52,8 @@ pub(crate) struct WorkerState {
     pub(crate) examination_lock: tokio::sync::Mutex<()>,
     /// Serializes membership changes.
     pub(crate) membership_lock: tokio::sync::Mutex<()>,
+    /// The problems of volumes that are out and not empty, as of the last update of the gauges.
+    pub(crate) volumes_not_empty: parking_lot::Mutex<Vec<diagnosis::Problem>>,
     /// The share of its recent time that this node has spent applying commands.
     pub(crate) apply_permille: AtomicU32,
     pub(crate) older_generation: Mutex<OtherGeneration>,
