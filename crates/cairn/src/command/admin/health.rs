@@ -113,9 +113,18 @@ async fn check_tolerance(
             Some(domain) => obstacles_to_reads(cluster, &survey, domain).await?,
             None => Vec::new(),
         };
-        Ok((survey, obstacles))
+        // They include the stalled gateways.
+        let warnings = match args.wait {
+            Some(_) => cluster.link_warnings(&survey.map, &responding_nodes(&survey)).await,
+            None => Vec::new(),
+        };
+        Ok((survey, obstacles, warnings))
     };
-    let pending_reason = |(survey, obstacles): &(Survey, Vec<Note>)| {
+    let pending_reason = |(survey, obstacles, warnings): &(Survey, Vec<Note>, Vec<Warning>)| {
+        let report = SafetyReport::with_warnings(survey, warnings.clone());
+        if report.has_stall() {
+            return Some(report.advice.verdict);
+        }
         let health = health_of(survey);
         match health.exact && (args.lost || passes(&health)) {
             true => obstacles.first().map(|note| note.text.clone()),
@@ -123,7 +132,7 @@ async fn check_tolerance(
         }
     };
     let timeout = args.wait.map(|span| span.0).unwrap_or_default();
-    let (survey, obstacles) = waiting::poll(timeout, output, request, pending_reason).await?;
+    let (survey, obstacles, _) = waiting::poll(timeout, output, request, pending_reason).await?;
     // The verdict must not wait for a partition that has no leader.
     let listed = client.until(Instant::now() + VERDICT_TIMEOUT).list_replications(None).await;
     let mut warnings = cluster.access_warnings(&survey).await;
@@ -156,7 +165,13 @@ async fn check_tolerance(
         output.note("disks that slept are still being checked: --wait waits for them");
         return Ok(false);
     }
-    Ok(passes(&health) && obstacles.is_empty() && !report.has_stall())
+    if report.has_stall() {
+        output.note(
+            "a part of the store is stalled: see `cairn cluster status`; --wait waits for it",
+        );
+        return Ok(false);
+    }
+    Ok(passes(&health) && obstacles.is_empty())
 }
 
 fn responding_nodes(survey: &Survey) -> Vec<NodeId> {
