@@ -143,7 +143,9 @@ impl Node {
         let own_syncs = 2 * Duration::from_millis(loads.own().sync_millis.into());
         let limit = HANDOVER_TIMEOUT + transport::load::lag() + loads.lag_of_peers() + own_syncs;
         if timeout(limit, handover).await.is_err() && !self.admission.hang_detector().is_hung() {
-            self.failed_handovers.lock().insert(successor, tokio::time::Instant::now());
+            self.failed_handovers
+                .lock()
+                .insert(successor, (partition.id(), tokio::time::Instant::now()));
         }
     }
 
@@ -166,11 +168,8 @@ impl Node {
             responses.get(id).is_some_and(|at| at.is_some_and(|at| at.elapsed() < MAX_SILENCE))
         };
         let others = metrics.membership_config.voter_ids().filter(|id| *id != self.id.0);
-        let failed = self.failed_handovers.lock().clone();
-        let mut successors: Vec<u64> = others
-            .filter(|id| failed.get(id).is_none_or(|at| at.elapsed() >= RETRY_DELAY))
-            .filter(responds)
-            .collect();
+        let mut successors: Vec<u64> =
+            others.filter(|id| !self.has_failed_to_take_over(*id)).filter(responds).collect();
         successors.sort_by_cached_key(|id| {
             (
                 self.lacks_space(*id),
@@ -179,6 +178,16 @@ impl Node {
             )
         });
         successors
+    }
+
+    /// Whether a recent handover to another node has failed. With a slow disk, this node learns late of a success.
+    pub(crate) fn has_failed_to_take_over(&self, id: u64) -> bool {
+        let Some((partition, at)) = self.failed_handovers.lock().get(&id).copied() else {
+            return false;
+        };
+        let was_only_late =
+            self.partition(partition).is_ok_and(|partition| partition.leader() == Some(id));
+        at.elapsed() < RETRY_DELAY && !was_only_late
     }
 
     /// Whether another node would accept only deletes.

@@ -100,7 +100,7 @@ pub struct NodeState {
     /// Whether the replicas are being stopped on purpose.
     is_closing: Arc<AtomicBool>,
     /// The nodes that have failed to take over a partition, and when.
-    failed_handovers: Mutex<BTreeMap<u64, tokio::time::Instant>>,
+    failed_handovers: Mutex<BTreeMap<u64, (PartitionId, tokio::time::Instant)>>,
     pub(crate) registry: ClusterRegistry,
     pub(crate) keys: Keys,
     pub(crate) key_checker: KeyChecker,

@@ -181,3 +181,23 @@ async fn a_leader_with_slow_syncs_hands_over_until_its_disk_recovers() {
     futures::future::join_all(nodes.iter().map(|node| node.run(end.clone()))).await;
     close_all(nodes).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_successor_is_not_blamed_for_the_disk_of_the_old_leader() {
+    let cluster = NodeCluster::new(3);
+    let nodes = cluster.start().await;
+    let old = pinned_leader(&nodes).await;
+    create_accounts(&old, 0..1).await;
+    wait_for("all nodes have the log", || nodes.iter().all(|node| account_count(node) == 1)).await;
+    let old_index = nodes.iter().position(|node| node.id() == old.id()).unwrap();
+    let successor = nodes[(old_index + 1) % 3].id().0;
+    let partition = data_partition(&old);
+
+    let guard = cluster.gates[old_index].shut();
+    old.hand_over_to(&partition, successor).await;
+    drop(guard);
+    wait_for("the successor leads", || partition.leader() == Some(successor)).await;
+    assert!(!old.has_failed_to_take_over(successor));
+    drop(old);
+    close_all(nodes).await;
+}
