@@ -41,6 +41,13 @@ pub(crate) fn successor(key: &[u8]) -> Vec<u8> {
 #[derive(Default)]
 pub struct GapCache(Mutex<Vec<KeyGap>>);
 
+impl Clone for GapCache {
+    fn clone(&self) -> Self {
+        Self(Mutex::new(self.0.lock().clone()))
+    }
+}
+
+#[derive(Clone)]
 struct KeyGap {
     keys: KeyRange,
     /// Whether a new key has split the gap since a scan last passed it.

@@ -56,6 +56,11 @@ pub struct WriteBuffer {
 }
 
 impl WriteBuffer {
+    /// The empty buffer that follows this one. It inherits the gaps, because a sync removes no tombstone.
+    pub fn successor(&self) -> Self {
+        Self { gaps: self.gaps.clone(), ..Self::default() }
+    }
+
     pub fn entries(&self) -> &BTreeMap<Slice, BufferedValue> {
         &self.entries
     }

@@ -99,7 +99,7 @@ impl PartitionStore {
         })
     }
 
-    fn view(&self) -> PartitionSnapshot {
+    pub(super) fn view(&self) -> PartitionSnapshot {
         let layers = self.layers.read();
         // The engine's garbage collection takes the sequence number 0 for "no snapshot", and then overlooks other
         // snapshots too. A snapshot with that number would see nothing anyway.
@@ -166,7 +166,8 @@ impl PartitionStore {
         self.check_alive("sync")?;
         let Some(keyspace) = self.keyspace_for_flush()? else { return Ok(None) };
         let mut layers = self.layers.write();
-        let sealed = std::mem::take(&mut layers.active);
+        let successor = Arc::new(RwLock::new(layers.active.read().successor()));
+        let sealed = std::mem::replace(&mut layers.active, successor);
         layers.sealed = Some(sealed.clone());
         self.record_buffer_size(BufferSize::default());
         drop(layers);

@@ -1,7 +1,7 @@
 //! The paths that changes take from the write buffer to the disk.
 
-use super::{Config, FjallDatabase};
-use crate::{Change, RESERVED_KEY, Read, Store, SyncNeed};
+use super::{Config, FjallDatabase, PartitionStore};
+use crate::{Change, RESERVED_KEY, Read, Store, SyncNeed, gaps::ScanSource};
 use std::{
     fs,
     ops::Bound::{Excluded, Unbounded},
@@ -176,9 +176,21 @@ fn skipping_tombstones_hides_no_key_from_an_earlier_or_a_later_view() {
     assert_eq!(first(&*emptied), Some(key(3000)));
     assert_eq!(first(&*full), Some(key(0)));
 
+    store.sync().unwrap();
     store.write(vec![(key(7), Some(vec![]))]).unwrap();
     assert_eq!(first(&*emptied), Some(key(3000)));
     assert_eq!(first(&*store.snapshot()), Some(key(7)));
+}
+
+#[test]
+fn a_sync_keeps_the_known_gaps() {
+    let directory = TempDir::new().unwrap();
+    let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
+    let store = PartitionStore::open(database.shared.clone(), "partition").unwrap();
+    store.write(vec![(vec![9], Some(vec![]))]).unwrap();
+    store.view().add_gap(vec![1]..vec![9]);
+    store.sync().unwrap();
+    assert_eq!(store.view().first_gap(&(vec![0]..vec![255]), false), Some(vec![1]..vec![9]));
 }
 
 #[test]
