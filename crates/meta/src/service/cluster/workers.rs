@@ -36,6 +36,10 @@ impl Services {
         &self,
         message: v1::GatewayStatus,
     ) -> Result<v1::Empty, RequestError> {
+        if message.stalled || message.cut_off {
+            // The gauges of health would otherwise follow only after their pause on an idle node.
+            self.node.workers.idle.note_activity();
+        }
         self.node.gateways.record(message)?;
         Ok(v1::Empty {})
     }
