@@ -99,7 +99,7 @@ pub struct NodeState {
     pub(crate) is_removed: AtomicBool,
     /// Whether the replicas are being stopped on purpose.
     is_closing: Arc<AtomicBool>,
-    /// The nodes that have failed to take over a partition, and when.
+    /// The nodes that have failed to take over a partition: which partition, and when.
     failed_handovers: Mutex<BTreeMap<u64, (PartitionId, tokio::time::Instant)>>,
     pub(crate) registry: ClusterRegistry,
     pub(crate) keys: Keys,

@@ -17,12 +17,11 @@ use super::{
     error_status,
     objects::{archive::writer, quota::quota_account},
 };
-use crate::storage::scan_pool;
+use crate::storage::scan_pool::{self, tenant_of};
 use metrics::{Counter, Histogram};
 use proto::{ResourceNames, v1::*};
 use std::{sync::OnceLock, time::Duration};
 use tonic::{Request, Response, Status};
-use transport::{AccountTag, Tenant};
 
 /// The metric handles of one method: a look-up by labels costs more than the update. A daemon installs its recorder
 /// before it serves calls.
@@ -56,22 +55,18 @@ macro_rules! run_handler {
         $handler.await
     };
     ($message:ident, $handler:expr, scans) => {
-        scan_pool::CALLS.run(Box::pin(async move { $handler.await })).await
+        scan_pool::run_scan(
+            ResourceNames::account(&$message).map(|_| tenant_of(&$message)),
+            Box::pin(async move { $handler.await }),
+        )
+        .await
+        .unwrap_or_else(|error| Err(error.into()))
     };
     ($message:ident, $handler:expr, lists) => {
         scan_pool::run_listing(tenant_of(&$message), Box::pin(async move { $handler.await }))
             .await
             .unwrap_or_else(|error| Err(error.into()))
     };
-}
-
-/// The container or account that a listing is charged to.
-fn tenant_of(message: &dyn ResourceNames) -> Tenant {
-    let account = message.account().map(AccountTag::of).unwrap_or_default();
-    match message.container() {
-        Some(container) => Tenant::container(account, container),
-        None => Tenant::account(account),
-    }
 }
 
 /// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
@@ -159,7 +154,7 @@ calls! {
     publish_snapshot: PublishSnapshotRequest => Empty;
     discard_snapshot: DiscardSnapshotRequest => FlushResponse;
     report_damage: ReportDamageRequest => Empty;
-    #[scans] check_chunks: CheckChunksRequest => CheckChunksResponse;
+    check_chunks: CheckChunksRequest => CheckChunksResponse;
 }
 
 calls! {

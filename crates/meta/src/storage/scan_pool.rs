@@ -7,6 +7,7 @@
 
 use model::{Error, ErrorKind, error_condition::overloaded};
 use parking_lot::Mutex;
+use proto::ResourceNames;
 use std::{
     collections::BTreeMap,
     future::{pending, poll_fn},
@@ -21,7 +22,7 @@ use tokio::{
     task::JoinSet,
 };
 use tracing::Instrument;
-use transport::{Budget, Permit, Tenant, load::Stopwatch};
+use transport::{AccountTag, Budget, Permit, Tenant, load::Stopwatch};
 
 /// A pool has two threads for each core, within these bounds. With the minimum, short scans pass several long ones.
 const MIN_THREADS: usize = 12;
@@ -36,7 +37,7 @@ const FULL_QUEUE_DELAY: Duration = Duration::from_millis(100);
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The pool for calls.
-pub static CALLS: ScanPool = ScanPool::new("scan-call");
+static CALLS: ScanPool = ScanPool::new("scan-call");
 
 /// The threads of that pool, shared among containers and accounts.
 static CALL_THREADS: LazyLock<Budget> = LazyLock::new(|| Budget::new(thread_count() as u64));
@@ -109,6 +110,15 @@ impl ScanPool {
     }
 }
 
+/// The container or account that a scan is charged to.
+pub fn tenant_of(message: &dyn ResourceNames) -> Tenant {
+    let account = message.account().map(AccountTag::of).unwrap_or_default();
+    match message.container() {
+        Some(container) => Tenant::container(account, container),
+        None => Tenant::account(account),
+    }
+}
+
 /// Runs a listing in the pool for calls. The handler counts against its tenant's share of the threads only while it runs
 /// on one, and not while it waits for Raft or another node.
 ///
@@ -123,9 +133,7 @@ pub async fn run_listing<T: Send + 'static>(
     if !has_threads() {
         return Ok(CALLS.run(handler).await);
     }
-    let mut thread = CALL_THREADS.acquire(tenant, 1, QUEUE_TIMEOUT).await.ok_or_else(|| {
-        overloaded(ErrorKind::Unavailable, "the call waits behind other listings")
-    })?;
+    let mut thread = first_thread(tenant).await?;
     let in_turns = async move {
         loop {
             let turn = Turn::begin(thread);
@@ -139,6 +147,33 @@ pub async fn run_listing<T: Send + 'static>(
         }
     };
     Ok(CALLS.run(in_turns).await)
+}
+
+/// Runs a handler that scans and writes in the pool for calls. The handler counts against its tenant's share of the
+/// threads until it ends: if it waited for a thread in between, it could hold a place in Raft's queue.
+///
+/// Calls of daemons and of the cluster's administrators have no tenant.
+///
+/// # Errors
+/// As for [`run_listing`].
+pub async fn run_scan<T: Send + 'static>(
+    tenant: Option<Tenant>,
+    handler: Work<T>,
+) -> Result<T, Error> {
+    let thread = match tenant {
+        Some(tenant) if has_threads() => Some(first_thread(tenant).await?),
+        _ => None,
+    };
+    let work = async move {
+        let _thread = thread;
+        handler.await
+    };
+    Ok(CALLS.run(work).await)
+}
+
+async fn first_thread(tenant: Tenant) -> Result<Permit, Error> {
+    let thread = CALL_THREADS.acquire(tenant, 1, QUEUE_TIMEOUT).await;
+    thread.ok_or_else(|| overloaded(ErrorKind::Unavailable, "the call waits behind other listings"))
 }
 
 /// A handler's time on a thread, until this value is dropped.
@@ -193,7 +228,6 @@ mod tests {
         sync::{Arc, mpsc},
         thread,
     };
-    use transport::AccountTag;
 
     /// Blocks until a new task has run, and returns the name of that task's thread.
     fn block_on_new_task() -> String {
@@ -209,7 +243,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn long_scans_of_a_container_hold_up_no_other_container() {
+    async fn long_listings_and_purges_of_a_tenant_hold_up_no_other_tenant() {
         let account = AccountTag::of("scans");
         let end_of_scans = Arc::new(OnceLock::new());
         let mut calls = JoinSet::new();
@@ -240,5 +274,21 @@ mod tests {
         assert!(longest > Duration::ZERO, "health cannot see the long scans");
         assert_eq!(other.expect("the long scans hold all threads"), Ok(7));
         assert!(calls.join_all().await.iter().all(Result::is_ok));
+
+        // In the same test, because the pool is shared by the process.
+        let end_of_purges = Arc::new(OnceLock::new());
+        let mut purges = JoinSet::new();
+        for _ in 0..2 * MAX_THREADS {
+            let end = end_of_purges.clone();
+            let purge = Box::pin(async move { *end.wait() });
+            let mut call = Box::pin(run_scan(Some(Tenant::account(account)), purge));
+            assert!(futures::poll!(&mut call).is_pending());
+            purges.spawn(call);
+        }
+        let other = run_scan(Some(Tenant::account(AccountTag::of("other"))), Box::pin(async { 7 }));
+        let other = tokio::time::timeout(Duration::from_secs(60), other).await;
+        end_of_purges.set(()).unwrap();
+        assert_eq!(other.expect("one account's purges hold all threads"), Ok(7));
+        assert!(purges.join_all().await.iter().any(Result::is_ok));
     }
 }

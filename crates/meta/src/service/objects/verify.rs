@@ -4,6 +4,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     node::chunk_rpc::{MISSING, VerifyResult, find_volume},
     service::{Services, parse_container, read_failed},
+    storage::scan_pool::{self, tenant_of},
     worker::PartitionLeader,
 };
 use futures::future::join_all;
@@ -100,6 +101,27 @@ impl Services {
         message: v1::CheckChunksRequest,
     ) -> Result<v1::CheckChunksResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let (from, tenant, services) = (message.from, tenant_of(&message), self.clone());
+        // Only this part scans. The wait for the volumes must not count against the tenant's share of the threads.
+        let read = Box::pin(async move { services.find_chunks_to_check(message).await });
+        let (object, mut response) = scan_pool::run_listing(tenant, read).await??;
+        let Some(from) = from else { return Ok(response) };
+        let end = from + object.metachunks.len() as u64;
+        response.next = (end < object.total_metachunks).then_some(end);
+        let lost = self.verify_metachunks(&object, &mut response).await?;
+        PartitionLeader { node: self.node.clone(), partition: partition.clone() }
+            .confirm_damage(&lost)
+            .await?;
+        Ok(response)
+    }
+
+    /// The chunks that a call verifies, and a response that has the object's queued repairs.
+    async fn find_chunks_to_check(
+        &self,
+        message: v1::CheckChunksRequest,
+    ) -> Result<(VersionChunks, v1::CheckChunksResponse), RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
         let partition = self.node.partition_for_container(&container)?;
         let view = partition.linearizable_view().await?;
@@ -117,15 +139,7 @@ impl Services {
                 |(metachunk, positions)| Queued { blob: blob.0.to_vec(), metachunk, positions };
             response.queued.extend(queued.into_iter().filter(|_| from.is_none()).map(to_message));
         }
-        drop(view);
-        let Some(from) = from else { return Ok(response) };
-        let end = from + object.metachunks.len() as u64;
-        response.next = (end < object.total_metachunks).then_some(end);
-        let lost = self.verify_metachunks(&object, &mut response).await?;
-        PartitionLeader { node: self.node.clone(), partition: partition.clone() }
-            .confirm_damage(&lost)
-            .await?;
-        Ok(response)
+        Ok((object, response))
     }
 
     /// Verifies the chunks that hold the `size` bytes at `offset` of a pack, and reports the lost ones.
