@@ -61,7 +61,7 @@ def set_up_network() -> None:
 
 
 def start_cairn(stack: contextlib.ExitStack, root: Path, machines: int, options: list[str]) -> Contender:
-    binary = os.path.abspath(os.environ["CAIRN_BIN"])
+    binary = os.path.abspath(os.environ["CAIRN_TEST_BIN"])
 
     def volumes(host: int) -> str:
         return ",".join(f"{root}/disk{host}-{disk}=host{host}.disk{disk}" for disk in range(DISKS // machines))

@@ -58,9 +58,9 @@ pub struct Cluster {
     key: AccessKey,
 }
 
-/// The daemons' binary: `CAIRN_BIN`, or the binary that was built with the bench.
+/// The daemons' binary: `CAIRN_TEST_BIN`, or the binary that was built with the bench.
 pub fn program() -> std::ffi::OsString {
-    std::env::var_os("CAIRN_BIN").unwrap_or(env!("CARGO_BIN_EXE_cairn").into())
+    std::env::var_os("CAIRN_TEST_BIN").unwrap_or(env!("CARGO_BIN_EXE_cairn").into())
 }
 
 impl Cluster {

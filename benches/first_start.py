@@ -71,7 +71,7 @@ def launch_minio(root: Path) -> Launch:
             return Http(f"http://{address}").ask("GET", "/minio/health/cluster").status == 200
         return False
 
-    command = [os.environ["CAIRN_MINIO"], "server", "--address", address, f"{root}/data"]
+    command = [os.environ["CAIRN_TEST_MINIO"], "server", "--address", address, f"{root}/data"]
     return Launch(command, minio.environment(root, "bench", SECRET), is_ready)
 
 
@@ -114,7 +114,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=positive, default=7, help="starts of each kind (7)")
     parser.add_argument("--paths", action="store_true", help="also count Cairn's syncs until ready by path")
     options = parser.parse_args()
-    expect("CAIRN_MINIO" in os.environ, "MinIO is missing: run `source tests/minio.sh` first")
+    expect("CAIRN_TEST_MINIO" in os.environ, "MinIO is missing: run `source tests/minio.sh` first")
     stores: dict[str, Callable[[Path], Launch]] = {
         "Cairn": partial(launch_cairn, options.binary),
         "MinIO": launch_minio,

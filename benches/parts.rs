@@ -7,7 +7,7 @@
 //! empty parts are listed, and compared with plain objects.
 //!
 //! Environment: `PARTS` (10000), `PARTS_LISTED` (1000 objects), `PARTS_EACH` (100 parts per object), `PARTS_ROUNDS`
-//! (200), `CAIRN_BIN` (the daemons' binary), `TMPDIR` (where the data is stored).
+//! (200), `CAIRN_TEST_BIN` (the daemons' binary), `TMPDIR` (where the data is stored).
 #![allow(clippy::print_stdout)]
 
 mod daemons;

@@ -32,7 +32,7 @@ def exercise(store: Contender) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", help="the binary that records its profile")
-    os.environ["CAIRN_BIN"] = parser.parse_args().binary
+    os.environ["CAIRN_TEST_BIN"] = parser.parse_args().binary
     for machines in 1, 3:
         with tempfile.TemporaryDirectory(prefix="cairn-training-") as root, contextlib.ExitStack() as stack:
             exercise(start_cairn(stack, Path(root), machines, ["--pack-after", "2s"]))

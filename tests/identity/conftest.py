@@ -1,3 +1,3 @@
 """Keeps the clients of these tests on this machine."""
 
-from loopback import pytest_configure  # noqa: F401
+from support.loopback import pytest_configure  # noqa: F401

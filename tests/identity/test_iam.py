@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
-from harness import Store, User, raises_s3_error
+from support.store import Store, User, raises_s3_error
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):
@@ -89,7 +89,7 @@ def test_aws_iam(store, run):
 
 @pytest.mark.timeout(900)
 def test_opentofu_applies_plans_no_change_and_destroys(store, run, tmp_path):
-    tools = Path(os.environ["CAIRN_IDENTITY_TOOLS"])
+    tools = Path(os.environ["CAIRN_TEST_IDENTITY_TOOLS"])
     provider = next((tools / "plugins").rglob("terraform-provider-aws*"))
     # With this override, OpenTofu needs no `init` and no registry.
     (tmp_path / ".tofurc").write_text(

@@ -1,6 +1,6 @@
 """The policies that a real MinIO exports load, and decide as they did there.
 
-With CAIRN_UPDATE_EXPORT=1, the export also replaces the copy that the tests of the crate `s3` read.
+With CAIRN_TEST_UPDATE_EXPORT=1, the export also replaces the copy that the tests of the crate `s3` read.
 """
 
 import contextlib
@@ -82,7 +82,7 @@ def allowed_calls(admin, s3, user):
 
 
 def test_the_copy_in_the_tree_is_what_minio_exports(export):
-    if os.environ.get("CAIRN_UPDATE_EXPORT"):
+    if os.environ.get("CAIRN_TEST_UPDATE_EXPORT"):
         COPY.write_bytes(export)
     assert in_order(json.loads(COPY.read_bytes())) == in_order(json.loads(export))
 

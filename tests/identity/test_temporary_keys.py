@@ -10,8 +10,8 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 import requests
-from harness import Store
-from loopback import SETTINGS
+from support.store import Store
+from support.loopback import SETTINGS
 from oidc_provider_mock import app
 from playwright.sync_api import expect, sync_playwright
 from werkzeug.serving import make_server

@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
-from harness import Store, content, eventually, make_certificates, raises_s3_error, unique
-from objects import LARGE, Key, by_kms, encrypt_by_default
+from support.store import Store, content, eventually, make_certificates, raises_s3_error, unique
+from support.objects import LARGE, Key, by_kms, encrypt_by_default
 from test_console import ConsoleSession
 
 DATA = content(1, 200_000)

@@ -12,7 +12,7 @@ from support.build import binary
 from support.temporary import TemporaryServer
 from support.waiting import TIMEOUT_SECONDS
 
-collect_ignore = [] if os.environ.get("CAIRN_OPENIO") else ["test_openio.py"]
+collect_ignore = [] if os.environ.get("CAIRN_TEST_OPENIO") else ["test_openio.py"]
 
 
 @pytest.fixture(scope="session")

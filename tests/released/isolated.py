@@ -23,9 +23,9 @@ IFF_UP = 1
 
 def enter_own_network() -> None:
     """Restarts the script in a new network namespace. There the ports of an archive are always free."""
-    if "CAIRN_OWN_NETWORK" not in os.environ:
+    if "CAIRN_TEST_OWN_NETWORK" not in os.environ:
         unshare = ["unshare", "--net", *(["--map-root-user"] if os.geteuid() else [])]
-        os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv], os.environ | {"CAIRN_OWN_NETWORK": "1"})
+        os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv], os.environ | {"CAIRN_TEST_OWN_NETWORK": "1"})
     with socket.socket() as handle:
         fcntl.ioctl(handle, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
 

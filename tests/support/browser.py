@@ -121,7 +121,7 @@ class Tab:
             for scheme in ("dark", "light"):
                 self.page.emulate_media(color_scheme=scheme)
                 where = f"{name}-{width}-{scheme}"
-                if shots := os.environ.get("CAIRN_SHOTS"):
+                if shots := os.environ.get("CAIRN_TEST_SHOTS"):
                     self.page.screenshot(path=f"{shots}/{where}.png", full_page=True, caret="initial")
                 assert self.page.evaluate("document.documentElement.scrollWidth") <= width, f"{where} is too wide"
                 found = self.page.evaluate("axe.run({preload: false, resultTypes: ['violations']})")["violations"]

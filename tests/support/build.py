@@ -33,8 +33,8 @@ def released(release: str) -> Path:
 
 
 def binary() -> str:
-    """Returns CAIRN_BIN if it is set, and otherwise builds the binary from this tree."""
-    if named := os.environ.get("CAIRN_BIN"):
+    """Returns CAIRN_TEST_BIN if it is set, and otherwise builds the binary from this tree."""
+    if named := os.environ.get("CAIRN_TEST_BIN"):
         return os.path.abspath(named)
     done = subprocess.run(["cargo", "build", "-p", "cairn", "--locked", "--message-format=json-render-diagnostics"],
                           cwd=TREE, stdout=subprocess.PIPE, text=True)

@@ -1,4 +1,4 @@
-"""Starts the MinIO that CAIRN_MINIO names. tests/minio.sh installs it."""
+"""Starts the MinIO that CAIRN_TEST_MINIO names. tests/minio.sh installs it."""
 
 import os
 import subprocess
@@ -29,5 +29,5 @@ def start(arguments: Iterable[str], environment: dict[str, str], wrapper: Iterab
           output: IO[bytes] | int | None = subprocess.DEVNULL,
           directory: Path | None = None) -> subprocess.Popen[bytes]:
     """Starts `minio server`, through the command `wrapper` if there is one. Does not wait."""
-    command = [*wrapper, os.path.abspath(os.environ["CAIRN_MINIO"]), "server", *arguments]
+    command = [*wrapper, os.path.abspath(os.environ["CAIRN_TEST_MINIO"]), "server", *arguments]
     return subprocess.Popen(command, env=environment, cwd=directory, stdout=output, stderr=output)

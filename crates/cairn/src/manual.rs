@@ -1,6 +1,6 @@
 //! Tests that keep the manual in `deploy/docs` in step with the code.
 //!
-//! `CAIRN_UPDATE_MANUAL=1 tests/run cairn manual::` writes the generated parts of the reference, and adds
+//! `CAIRN_TEST_UPDATE_MANUAL=1 tests/run cairn manual::` writes the generated parts of the reference, and adds
 //! new settings to `deploy/cairn.toml`.
 
 mod commands;
@@ -55,8 +55,8 @@ fn check_page(name: &str, generated: &str) {
         return;
     }
     assert!(
-        std::env::var_os("CAIRN_UPDATE_MANUAL").is_some(),
-        "{name} is out of date: run CAIRN_UPDATE_MANUAL=1 tests/run cairn manual::"
+        std::env::var_os("CAIRN_TEST_UPDATE_MANUAL").is_some(),
+        "{name} is out of date: run CAIRN_TEST_UPDATE_MANUAL=1 tests/run cairn manual::"
     );
     fs::write(path, expected).unwrap();
 }

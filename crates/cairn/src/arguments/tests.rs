@@ -316,7 +316,7 @@ fn option_with_alias<'a>(command: &'a clap::Command, flag: &str) -> Option<&'a c
 fn command_lines_of_the_earlier_releases_are_still_understood() {
     let released = include_str!("../../../../tests/released/commands.txt");
     // At a release, this writes the next `commands.txt`.
-    if let Some(path) = std::env::var_os("CAIRN_RECORD_COMMANDS") {
+    if let Some(path) = std::env::var_os("CAIRN_TEST_RECORD_COMMANDS") {
         let earlier = released.lines().map(str::to_owned);
         let all: BTreeSet<_> = earlier.chain(grammar()).chain(required_arguments()).collect();
         std::fs::write(path, Vec::from_iter(all).join("\n") + "\n").unwrap();

@@ -53,8 +53,8 @@ fn the_template_has_every_setting() {
     let (path, expected) = (repository().join("deploy/cairn.toml"), complete());
     if read(&path) != expected {
         assert!(
-            std::env::var_os("CAIRN_UPDATE_MANUAL").is_some(),
-            "cairn.toml is out of date: run CAIRN_UPDATE_MANUAL=1 tests/run cairn manual::"
+            std::env::var_os("CAIRN_TEST_UPDATE_MANUAL").is_some(),
+            "cairn.toml is out of date: run CAIRN_TEST_UPDATE_MANUAL=1 tests/run cairn manual::"
         );
         // Other tests read the file concurrently, so replace it atomically.
         let temporary = path.with_extension("toml.new");

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// Set in a child process: the directory of its database.
-const DIRECTORY_VARIABLE: &str = "CAIRN_STORE_CRASH_DIRECTORY";
+const DIRECTORY_VARIABLE: &str = "CAIRN_TEST_STORE_CRASH_DIRECTORY";
 
 /// Little memory, so that tables are written and compacted all the time. A sync of a few batches
 /// goes to the journal.

@@ -1,0 +1,16 @@
+import os
+
+import pytest
+
+from support import build
+
+
+@pytest.fixture(scope="session")
+def binary() -> str:
+    return build.binary()
+
+
+# The last release that knows no replica sets, and the last release.
+@pytest.fixture(scope="session", params=["named"] if os.environ.get("CAIRN_TEST_OLD_BIN") else ["f114170", "2f7a978"])
+def old_binary(request: pytest.FixtureRequest) -> str:
+    return os.path.abspath(os.environ.get("CAIRN_TEST_OLD_BIN") or build.released(request.param))

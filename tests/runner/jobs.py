@@ -1,0 +1,151 @@
+"""Builds the tests, and divides them into jobs: a crate's test program, a test with daemons, or a file for pytest."""
+
+import enum
+import json
+import os
+import re
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+from runner.installing import TESTS, TREE
+
+TARGET = TREE / os.environ.get("CARGO_TARGET_DIR", "target")
+QUICK = TESTS / "cluster/quick.txt"
+
+# Always the whole workspace: `cargo test -p` would select other features, and build the dependencies again.
+CARGO_TEST = ["cargo", "test", "--config", str(TESTS / "cargo-config.toml"), "--workspace", "--locked"]
+
+# Most tests of the crates wait more than they compute.
+CRATE_THREADS = 4
+
+
+class Kind(enum.Enum):
+    RUST = enum.auto()
+    PYTEST = enum.auto()
+    # Has no real clock, so it can take whatever time the other jobs leave.
+    SIMULATION = enum.auto()
+
+
+@dataclass(frozen=True)
+class Job:
+    suite: str
+    name: str
+    kind: Kind
+    command: tuple[str, ...]
+    directory: Path = TREE
+    # The tools that some of its tests need.
+    tools: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return f"{self.suite} {self.name}".strip()
+
+
+@dataclass(frozen=True)
+class Program:
+    """A test program of the workspace."""
+
+    crate: str
+    # The name of an integration test's target, or nothing for the tests within the crate.
+    target: str
+    path: str
+    directory: Path
+    main: Path
+
+
+@dataclass(frozen=True)
+class Build:
+    programs: list[Program]
+    binary: str
+
+
+def build() -> Build:
+    command = [*CARGO_TEST, "--no-run", "--message-format=json-render-diagnostics"]
+    cargo = subprocess.run(command, cwd=TREE, stdout=subprocess.PIPE, text=True)
+    if cargo.returncode:
+        sys.exit("error: the tests do not compile")
+    programs, binary = [], ""
+    for artifact in map(json.loads, cargo.stdout.splitlines()):
+        if not (path := artifact.get("executable")):
+            continue
+        directory, target = Path(artifact["manifest_path"]).parent, artifact["target"]
+        if artifact["profile"]["test"]:
+            name = target["name"] if target["kind"] == ["test"] else ""
+            programs.append(Program(directory.name, name, path, directory, Path(target["src_path"])))
+        elif target["name"] == "cairn":
+            binary = path
+    # Large programs take longest.
+    programs.sort(key=lambda program: -os.path.getsize(program.path))
+    return Build(programs, binary)
+
+
+def declared_tools(*files: Path) -> tuple[str, ...]:
+    """The tools that these files name in `needs!(…)` or `pytest.mark.needs(…)`."""
+    declarations = [found for file in files for found in re.findall(r"\bneeds!?\(([^)]*)\)", file.read_text())]
+    return tuple(dict.fromkeys(name for names in declarations for name in re.findall(r'"([^"]+)"', names)))
+
+
+def test_names(program: Program) -> list[str]:
+    """Ignored tests are left out: they belong to a long suite."""
+    def listed(*options: str) -> list[str]:
+        return re.findall(r"(?m)^(.*): test$", subprocess.check_output([program.path, "--list", *options], text=True))
+
+    ignored = listed("--ignored")
+    return [name for name in listed() if name not in ignored]
+
+
+def matches(name: str, texts: list[str]) -> bool:
+    return not texts or any(text in name for text in texts)
+
+
+def crate_jobs(built: Build, crate: str | None, texts: list[str]) -> list[Job]:
+    """The test programs of one crate. Without a crate, those of all, and the examples in the documentation."""
+    jobs = []
+    for program in built.programs:
+        if program.target != "cluster" and program.crate != "simulation" and crate in (None, program.crate):
+            command = (program.path, f"--test-threads={CRATE_THREADS}", *texts)
+            name = f"{program.crate}/{program.target}".rstrip("/")
+            jobs.append(Job("crates", name, Kind.RUST, command, program.directory))
+    return jobs if crate else [*jobs, Job("crates", "documentation", Kind.RUST, (*CARGO_TEST, "--doc"))]
+
+
+def cluster_jobs(built: Build, texts: list[str]) -> list[Job]:
+    [program] = [program for program in built.programs if program.target == "cluster"]
+    jobs = []
+    for name in test_names(program):
+        if matches(name, texts):
+            command = (program.path, "--exact", name, "--nocapture")
+            jobs.append(Job("cluster", name, Kind.RUST, command, program.directory, cluster_tools(name)))
+    return jobs
+
+
+def cluster_tools(test: str) -> tuple[str, ...]:
+    module = TESTS.joinpath("cluster", *test.split("::")[:-1])
+    return declared_tools(*filter(Path.exists, (module.with_suffix(".rs"), module / "mod.rs")))
+
+
+def quick_tests(cluster: list[Job]) -> set[str]:
+    names = {line for line in QUICK.read_text().splitlines() if line and not line.startswith("#")}
+    if unknown := names - {job.name for job in cluster}:
+        sys.exit(f"error: {QUICK} names tests that do not exist: {', '.join(sorted(unknown))}")
+    return names
+
+
+def simulation_jobs(built: Build, texts: list[str]) -> list[Job]:
+    """A process for each test, because only then does a seed repeat exactly."""
+    return [Job("simulation", name, Kind.SIMULATION, (program.path, "--exact", name), program.directory)
+            for program in built.programs if program.crate == "simulation"
+            for name in test_names(program) if matches(name, texts)]
+
+
+def pytest_jobs(suite: str, texts: list[str]) -> list[Job]:
+    """The files of a folder, the largest first. Tests with the mark `long` are left out."""
+    jobs = []
+    for file in sorted((TESTS / suite).glob("test_*.py"), key=lambda file: -file.stat().st_size):
+        source = file.read_text()
+        if matches(file.name + source, texts) and not re.search(r"(?m)^pytestmark = .*\bmark\.long\b", source):
+            selection = ("-k", " or ".join(texts)) if texts else ()
+            command = ("python", "-m", "pytest", "--quiet", "-m", "not long", *selection, str(file))
+            jobs.append(Job(suite, file.name, Kind.PYTEST, command, tools=("python", *declared_tools(file))))
+    return jobs

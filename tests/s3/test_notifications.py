@@ -1,0 +1,218 @@
+"""Events of buckets, delivered to webhooks that the tests run on 127.0.0.1."""
+
+import contextlib
+import hmac
+import json
+import ssl
+import threading
+from collections import defaultdict
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+from support.store import Store, eventually, make_certificates, md5, raises_s3_error
+
+SECRET, TARGET = "the secret of the webhooks", "/events?token=not-for-the-log"
+ALL = ["s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:LifecycleExpiration:*"]
+HANG_UP = 0
+ThreadingHTTPServer.request_queue_size = 64
+
+
+class Inbox:
+    """The messages about one bucket, and the status that they get."""
+
+    def __init__(self):
+        self.status, self.statuses, self.records, self.tests = 200, [], [], 0
+        self.hangs_until, self.states = None, []
+
+    def receive(self, message):
+        self.statuses.append(status := self.status)
+        if message.get("Event") == "storage.container.state":
+            self.states.append((status, message["Objects"], message["Bytes"]))
+        if self.hangs_until:
+            self.hangs_until.wait(120)
+        if status == 200:
+            self.tests += message.get("Event") == "s3:TestEvent"
+            self.records += [record for record in message.get("Records", []) if record not in self.records]
+        return status
+
+    def wait_for(self, *events):
+        def check():
+            assert [f"{one['eventName']} {one['s3']['object']['key']}" for one in self.records] == list(events)
+        eventually(check, 120)
+
+    def fails_with(self, status):
+        def check():
+            assert status in self.statuses
+        self.status = status
+        eventually(check, 120)
+
+
+INBOXES = defaultdict(Inbox)
+
+
+class Webhook(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["content-length"]))
+        assert self.headers["x-cairn-signature"] == "sha256=" + hmac.digest(SECRET.encode(), body, "sha256").hex()
+        assert self.path == TARGET
+        message = json.loads(body)
+        status = INBOXES[message.get("Bucket") or message["Records"][0]["s3"]["bucket"]["name"]].receive(message)
+        # Every second response closes the connection without announcing it.
+        self.close_connection = status == HANG_UP or hasattr(self, "answered")
+        self.answered = True
+        if status != HANG_UP:
+            self.wfile.write(f"HTTP/1.1 {status} -\r\nLocation: {TARGET}\r\nContent-Length: 2\r\n\r\nok".encode())
+
+
+@contextlib.contextmanager
+def webhook(name, certificates=None, account="main"):
+    """Runs a webhook, and yields its section of the configuration file."""
+    with ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as server:
+        if certificates:
+            make_certificates(certificates)
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificates / "server.pem", certificates / "server.key")
+            server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=[0.1], daemon=True).start()
+        url = f"{'https' if certificates else 'http'}://127.0.0.1:{server.server_port}{TARGET}"
+        yield f'[[s3.webhook]]\nname = "{name}"\nurl = "{url}"\nsecret = "{SECRET}"\naccounts = ["{account}"]\n'
+        server.shutdown()
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory):
+    trusted, strange = tmp_path_factory.mktemp("trusted"), tmp_path_factory.mktemp("strange")
+    with (webhook("plain") as plain, webhook("secured", trusted) as secured, webhook("untrusted", strange) as untrusted,
+          webhook("others", account="other") as others):
+        # Short days make the gateway look for jobs more often.
+        store = Store("--lifecycle-day", "1s", settings=plain + secured + untrusted + others)
+        store.environment["SSL_CERT_FILE"] = str(trusted / "authority.pem")
+        with store:
+            yield store
+    assert not store.faults()
+    assert SECRET not in store.final_log and "not-for-the-log" not in store.final_log
+
+
+def notify(s3, bucket, name="plain", skip=False, **more):
+    inbox, rules = INBOXES[bucket], [{"Id": "rule", "QueueArn": f"arn:cairn:sqs:::{name}", "Events": ALL} | more]
+    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={"QueueConfigurations": rules},
+                                             SkipDestinationValidation=skip)
+    assert s3.get_bucket_notification_configuration(Bucket=bucket)["QueueConfigurations"] == rules
+    return inbox
+
+
+@pytest.mark.parametrize("name", ["plain", "secured"])
+def test_a_message_describes_the_change(s3, bucket, name):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    inbox = notify(s3, bucket, name)
+    assert inbox.tests == 1
+    version = s3.put_object(Bucket=bucket, Key="a b/+é", Body=b"abc")["VersionId"]
+    s3.delete_object(Bucket=bucket, Key="k")
+    inbox.wait_for("ObjectCreated:Put a+b/%2B%C3%A9", "ObjectRemoved:DeleteMarkerCreated k")
+    first, second = inbox.records
+    assert first["s3"]["object"].items() >= {"size": 3, "eTag": md5(b"abc"), "versionId": version}.items()
+    assert first["s3"]["object"]["sequencer"] < second["s3"]["object"]["sequencer"]
+    assert first["s3"]["configurationId"] == "rule"
+    assert first["userIdentity"] == {"principalId": "main:admin"}
+    assert first["requestParameters"] == {"sourceIPAddress": "127.0.0.1"}
+
+
+def test_touches_send_their_events(store, s3, bucket):
+    def touch_bucket(status):
+        def check():
+            assert (status, 1, 3) in inbox.states
+        inbox.status = status
+        store.cairn("container", "touch", bucket, "--account", "main")
+        eventually(check, 120)
+
+    s3.put_object(Bucket=bucket, Key="a", Body=b"abc")
+    inbox = notify(s3, bucket)
+    store.cairn("object", "touch", bucket, "a", "--account", "main")
+    inbox.wait_for("ObjectCreated:Put a")
+    assert inbox.records[0]["s3"]["object"].items() >= {"size": 3, "eTag": md5(b"abc")}.items()
+    touch_bucket(500)
+    inbox.status = 200
+    store.cairn("object", "touch", bucket, "a", "--account", "main")
+    inbox.wait_for(*["ObjectCreated:Put a"] * 2)
+    touch_bucket(503)
+    inbox.fails_with(504)
+    touch_bucket(200)
+    assert [status for status, *_ in inbox.states].count(500) == 1
+
+
+def test_every_kind_of_write_and_delete_sends_an_event(main, s3, bucket):
+    inbox = notify(s3, bucket)
+    main.swift.put_object(bucket, "swift", b"x")
+    s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/swift")
+    upload = {"Bucket": bucket, "Key": "parts"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    etag = s3.upload_part(**upload, PartNumber=1, Body=b"x")["ETag"]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    with raises_s3_error(412):
+        s3.put_object(Bucket=bucket, Key="copy", IfNoneMatch="*")
+    s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "copy"}]})
+    rule = {"Status": "Enabled", "Prefix": "parts", "Expiration": {"Date": "2020-01-01"}}
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
+    inbox.wait_for("ObjectCreated:Put swift", "ObjectCreated:Copy copy", "ObjectCreated:CompleteMultipartUpload parts",
+                   "ObjectRemoved:Delete copy", "LifecycleExpiration:Delete parts")
+
+
+def test_only_the_events_that_a_rule_names_are_sent(s3, bucket):
+    inbox = notify(s3, bucket, Events=ALL[:1], Filter={"Key": {"FilterRules": [{"Name": "suffix", "Value": ".jpg"}]}})
+    for key in "a.jpg", "b.txt", "c.jpg":
+        s3.put_object(Bucket=bucket, Key=key)
+        s3.delete_object(Bucket=bucket, Key=key)
+    inbox.wait_for("ObjectCreated:Put a.jpg", "ObjectCreated:Put c.jpg")
+    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={})
+    assert "QueueConfigurations" not in s3.get_bucket_notification_configuration(Bucket=bucket)
+
+
+def test_events_wait_in_order_for_a_failing_webhook_and_hold_up_no_other_bucket(main, s3, bucket):
+    second = main.bucket()
+    failing, working = notify(s3, bucket), notify(s3, second)
+    failing.status = 500
+    for key in "cba":
+        s3.put_object(Bucket=bucket, Key=key)
+    failing.fails_with(500)
+    assert main.store.json("cluster", "status")["jobs"]["notifications"]["undelivered"] >= 3
+    assert b" notifications undelivered" in main.store.cairn("cluster", "status")
+    s3.put_object(Bucket=second, Key="k")
+    working.wait_for("ObjectCreated:Put k")
+    failing.fails_with(HANG_UP)
+    failing.status = 200
+    failing.wait_for(*(f"ObjectCreated:Put {key}" for key in "cba"))
+
+
+def test_a_hanging_webhook_leaves_workers_to_other_accounts(main, s3, other):
+    buckets, its_bucket, released = [main.bucket() for _ in range(20)], other.bucket(), threading.Event()
+    hanging, working = [notify(s3, bucket, skip=True) for bucket in buckets], notify(other.s3, its_bucket, "others")
+    for bucket, inbox in zip(buckets, hanging, strict=False):
+        inbox.hangs_until = released
+        s3.put_object(Bucket=bucket, Key="k")
+    other.s3.put_object(Bucket=its_bucket, Key="k")
+    working.wait_for("ObjectCreated:Put k")
+    tried = sum(bool(inbox.statuses) for inbox in hanging)
+    released.set()
+    assert tried < len(buckets), "the event waited for the older ones of another account"
+    for inbox in hanging:
+        inbox.wait_for("ObjectCreated:Put k")
+
+
+def test_a_webhook_must_be_allowed_to_the_account(s3, bucket, other):
+    for client, its_bucket, name in (s3, bucket, "unknown"), (other.s3, other.bucket(), "plain"):
+        for skip in False, True:
+            with raises_s3_error(400, "InvalidArgument"):
+                notify(client, its_bucket, name, skip)
+        assert not INBOXES[its_bucket].statuses
+
+
+def test_a_webhook_must_accept_the_test_event(s3, bucket):
+    INBOXES[bucket].status = 307
+    for name, why in ("untrusted", "cannot be reached"), ("plain", "responded with 307"):
+        with raises_s3_error(400, "InvalidArgument") as response:
+            notify(s3, bucket, name)
+        assert why in response["Error"]["Message"]
+    assert "QueueConfigurations" not in s3.get_bucket_notification_configuration(Bucket=bucket)
+    assert notify(s3, bucket, skip=True).statuses == [307]

@@ -1,0 +1,480 @@
+"""A whole account at two sites. CAIRN_TEST_MIRROR_BUCKETS and CAIRN_TEST_MIRROR_USERS set the size of the first test."""
+
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import shutil
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
+
+import pytest
+from botocore.exceptions import ClientError
+from support.store import MIB, Store, User, content, eventually, raises_s3_error
+from support.sites import two_sites
+
+BUCKETS = int(os.environ.get("CAIRN_TEST_MIRROR_BUCKETS", 50))
+USERS = int(os.environ.get("CAIRN_TEST_MIRROR_USERS", 20))
+ACCOUNT = "acme"
+
+
+@pytest.fixture
+def sites():
+    with two_sites() as both:
+        yield both
+
+
+@pytest.fixture
+def mirrored(sites, tmp_path):
+    """Both sites, and the account's admin at A. The account has the bucket `data` with one object."""
+    a, b = sites
+    admin = a.user(f"{ACCOUNT}:admin")
+    admin.s3.create_bucket(Bucket="data")
+    admin.s3.put_object(Bucket="data", Key="first", Body=b"1")
+    set_up(a, b, tmp_path / "sites.toml")
+    catch_up(a)
+    return a, b, admin
+
+
+def replication(site, *arguments, code=0):
+    output = site.cairn("replication", *arguments, "-a", ACCOUNT, "--json", code=code)
+    return json.loads(output)["error"]["message"] if code else json.loads(output)
+
+
+def add_remote(site, other, key_file, *options):
+    site.cairn("remote", "add", "other", other.url, "--key-file", key_file, "--new-key", "-a", ACCOUNT, *options)
+
+
+def set_up(a, b, key_file):
+    add_remote(b, a, key_file)
+    replication(b, "accept", "--all", "--from", "other")
+    add_remote(a, b, key_file)
+    replication(a, "start", "--all", "--to", "other")
+
+
+def catch_up(site):
+    return replication(site, "status", "--all", "--wait", "90s")
+
+
+def at(site, user):
+    """The same credentials at another site."""
+    return User(site, user.name, user.password, user.access_key, user.secret_key)
+
+
+def soon(check, seconds=30):
+    """Retries a call of boto3 until it succeeds."""
+    def attempt():
+        try:
+            return check()
+        except ClientError as error:
+            raise AssertionError(error) from error
+
+    return eventually(attempt, seconds)
+
+
+def is_rejected(user, bucket="data"):
+    assert user.send("GET", f"/{bucket}").status == 403
+
+
+def as_user(site, user, *arguments):
+    """Runs the command line as a user, and returns the exit code."""
+    credentials = os.path.join(site.directory, "user.toml")
+    with open(os.open(credentials, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
+        file.write(f'address = "{site.address}"\nuser = "{user.name}"\nkey = "{user.password}"\n')
+    environment = site.environment | {"CAIRN_CREDENTIALS": credentials}
+    return subprocess.run([site.binary, *arguments], env=environment, capture_output=True).returncode
+
+
+@contextlib.contextmanager
+def load(endpoints, users, buckets):
+    """Writers that try each endpoint in turn. Yields the acknowledged writes as (time, bucket, name, data)."""
+    log, stop, run = [], threading.Event(), time.time_ns()
+
+    def write(writer):
+        for step in itertools.takewhile(lambda _: not stop.wait(0.05), itertools.count(writer, 4)):
+            bucket, name, data = buckets[step * 7 % len(buckets)], f"{run}/{step}", content(step, 2000)
+            for site in endpoints:
+                with contextlib.suppress(OSError, http.client.HTTPException):
+                    if at(site, users[step % len(users)]).send("PUT", f"/{bucket}/{name}", data).status == 200:
+                        log.append((time.time(), bucket, name, data))
+                        break
+
+    with ThreadPoolExecutor(4) as pool:
+        writers = [pool.submit(write, writer) for writer in range(4)]
+        try:
+            yield log
+        finally:
+            stop.set()
+    for writer in writers:
+        writer.result()
+
+
+def wait_for_writes(log, count):
+    goal = len(log) + count
+
+    def has_enough():
+        assert len(log) >= goal
+
+    eventually(has_enough, 120)
+
+
+def test_lose_a_site_and_switch_back_in_eight_commands(sites, tmp_path):
+    (a, b), key_file = sites, tmp_path / "sites.toml"
+    admin = a.user(f"{ACCOUNT}:admin")
+    users = [a.user(f"{ACCOUNT}:user{number}", "writer") for number in range(USERS)]
+    buckets = [f"bucket{number}" for number in range(BUCKETS)]
+    for bucket in buckets:
+        admin.s3.create_bucket(Bucket=bucket)
+
+    def restic(site, *arguments):
+        keys = {"AWS_ACCESS_KEY_ID": admin.access_key, "AWS_SECRET_ACCESS_KEY": admin.secret_key}
+        return subprocess.check_output(["restic", "--no-cache", "-r", f"s3:{site.url}/backups", *arguments],
+                                       env=os.environ | keys | {"RESTIC_PASSWORD": "x"}, cwd=tmp_path, timeout=300)
+
+    def back_up(site):
+        (tmp_path / "file").write_bytes(data := os.urandom(3 * MIB))
+        restic(site, "backup", "file")
+        return data
+
+    with load([a], users, buckets) as before:
+        set_up(a, b, key_file)  # four commands
+        restic(a, "init")
+        saved = back_up(a)
+        promised = time.time()
+        catch_up(a)
+        wait_for_writes(before, 50)
+        a.kill()
+    shutil.rmtree(a.data)
+
+    steps = replication(b, "failover")["steps"]  # 5
+    assert "NOT fenced" in steps[-1]
+    reported = datetime.fromisoformat(steps[1].split()[-1]).timestamp()
+    assert restic(b, "dump", "latest", "file") == saved
+    saved = back_up(b)
+
+    a.start()
+    with load([b, a], users, buckets) as after:
+        add_remote(a, b, key_file)  # 6
+        replication(a, "accept", "--all", "--from", "other")  # 7
+        wait_for_writes(after, 50)
+        began = time.time()
+        pause = replication(b, "switch")["pause_seconds"]  # 8
+        took = time.time() - began
+        wait_for_writes(after, 50)
+    times = sorted(when for when, *_ in after if when > began)
+    gap = max(later - earlier for earlier, later in itertools.pairwise([began, *times]))
+    print(f"the switch took {took:.1f} s and stopped the writes for {pause:.1f} s; the writers waited {gap:.1f} s")
+    assert pause < 10 and gap < 10
+
+    catch_up(a)
+    for site in a, b:
+        reader = at(site, users[-1])
+        for _, bucket, name, data in [write for write in before if write[0] < max(promised, reported)] + after:
+            assert reader.send("GET", f"/{bucket}/{name}").body == data
+    restic(a, "check", "--read-data")
+    assert restic(a, "dump", "latest", "file") == saved
+
+
+def test_settings_and_identities_follow_but_the_replica_keeps_its_own(mirrored, tmp_path):
+    a, b, admin = mirrored
+    own = b.user(f"{ACCOUNT}:own", "reader")
+    allow = {"Effect": "Allow", "Action": "s3:*", "Resource": ["arn:aws:s3:::data", "arn:aws:s3:::data/*"]}
+    (tmp_path / "policy.json").write_text(json.dumps({"Version": "2012-10-17", "Statement": [allow]}))
+    a.cairn("iam", "policy", "put", f"{ACCOUNT}:use-data", tmp_path / "policy.json")
+    a.cairn("iam", "group", "create", f"{ACCOUNT}:staff")
+    a.cairn("iam", "group", "set", f"{ACCOUNT}:staff", "--attach", "use-data")
+    member = a.user(f"{ACCOUNT}:member", "member")
+    a.cairn("iam", "user", "set", member.name, "--join", "staff")
+    rules = [{"ID": "old", "Status": "Enabled", "Filter": {"Prefix": ""}, "Expiration": {"Days": 30}}]
+    admin.s3.create_bucket(Bucket="future")
+    admin.s3.put_bucket_lifecycle_configuration(Bucket="future", LifecycleConfiguration={"Rules": rules})
+    a.cairn("bucket", "create", "Swift's name?", "-a", ACCOUNT, "--quota", "1GiB")
+    a.cairn("object", "put", "Swift's name?", "x", "-", "-a", ACCOUNT, input=b"x")
+    catch_up(a)
+    assert at(b, member).read("data", "first") == b"1"
+    assert at(b, admin).s3.get_bucket_lifecycle_configuration(Bucket="future")["Rules"] == rules
+    assert b.cairn("object", "get", "Swift's name?", "x", "-", "-a", ACCOUNT) == b"x"
+    with raises_s3_error(409):
+        at(b, admin).s3.delete_bucket_lifecycle(Bucket="future")
+
+    a.cairn("key", "delete", member.access_key)
+    eventually(lambda: is_rejected(at(b, member)))
+    b.cairn("key", "set", admin.access_key, "--disable")
+    a.cairn("key", "set", admin.access_key, "--expires", "+30d")
+    admin.s3.delete_bucket(Bucket="future")
+    catch_up(a)
+    eventually(lambda: is_rejected(at(b, admin)))
+    assert own.keys("future") == []
+
+    a.user(f"{ACCOUNT}:own", "admin")
+    a.user(f"{ACCOUNT}:reaches-further", "service")
+    problems = replication(a, "start", "--all", "--to", "other", code=1)
+    assert "its own user own" in problems and "role service" in problems
+    assert "account_mirror_failed" in str(a.json("cluster", "health", "--wait", "60s")["warnings"])
+    assert "called off" in replication(a, "switch", code=1)
+    admin.s3.put_object(Bucket="data", Key="still the source")
+    assert b.json("user", "show", own.name)["role"] == "reader"
+
+    assert "bucket future was deleted at the source" in str(replication(b, "failover")["steps"])
+    assert b.json("bucket", "show", "Swift's name?", "-a", ACCOUNT)["quota"] == 1 << 30
+
+
+def test_only_operators_order_a_mirror(mirrored):
+    a, b, admin = mirrored
+    assert as_user(a, admin, "replication", "status", "data") == 0
+    for site, command in [(a, "stop data --discard"), (a, "stop --all"), (a, "switch"), (a, "unfence data"),
+                          (b, "failover"), (b, "promote data"), (b, "accept data --user admin --discard")]:
+        assert as_user(site, admin, "replication", *command.split()) == 4, command
+    assert as_user(a, admin, "remote", "remove", "other") == 4
+    with raises_s3_error(403):
+        admin.s3.delete_bucket_replication(Bucket="data")
+    # No user's key signs for the other site.
+    assert at(b, admin).send("POST", "/data?cairn-replica=account", b"", {"x-cairn-site": "1"}).status == 403
+    assert "stop --all" in a.cairn("remote", "remove", "other", code=6).decode()
+
+    replication(a, "stop", "--all")
+    assert a.rows("replication", "status", "-a", ACCOUNT) == []
+
+
+def test_a_mirror_needs_policies_that_bind_every_api(mirrored):
+    a, b, _ = mirrored
+    only_s3 = ("cluster", "set", "--policies-bind", "s3")
+    assert b"bind every API" in b.cairn(*only_s3, code=2)
+    replication(a, "stop", "--all")
+    a.cairn(*only_s3)
+    assert "--policies-bind all" in replication(a, "start", "--all", "--to", "other", code=2)
+
+
+def test_a_mirrored_account_is_not_flushed_or_deleted(mirrored):
+    a, b, admin = mirrored
+    for site in a, b:
+        assert b"stop --all" in site.cairn("account", "flush", ACCOUNT, code=6)
+    admin.s3.delete_object(Bucket="data", Key="first")
+    admin.s3.delete_bucket(Bucket="data")
+    assert b"stop --all" in a.cairn("account", "delete", ACCOUNT, code=6)
+
+
+def test_a_mirror_finds_the_buckets_of_a_flushed_account(sites, tmp_path):
+    a, b = sites
+    admin = a.user(f"{ACCOUNT}:admin")
+    admin.s3.create_bucket(Bucket="data")
+    a.cairn("account", "flush", ACCOUNT)
+    set_up(a, b, tmp_path / "sites.toml")
+    catch_up(a)
+    assert soon(lambda: at(b, admin).keys("data")) == []
+
+
+def test_the_name_of_a_deleted_account_is_mirrored_only_with_its_grants(sites, tmp_path):
+    a, b = sites
+    for action in "create", "delete", "create":
+        a.cairn("account", action, ACCOUNT)
+    add_remote(b, a, tmp_path / "sites.toml")
+    replication(b, "accept", "--all", "--from", "other")
+    add_remote(a, b, tmp_path / "sites.toml")
+    assert "--inherit-grants" in replication(a, "start", "--all", "--to", "other", code=2)
+    a.cairn("account", "set", ACCOUNT, "--inherit-grants")
+    replication(a, "start", "--all", "--to", "other")
+
+
+def test_sites_with_different_buckets_of_one_name_are_not_complete(mirrored):
+    a, b, admin = mirrored
+    a.cairn("worker", "set", "replication", "--pause", "1h")
+
+    def is_paused():
+        assert "paused" in str(replication(a, "status", "--all")["problems"])
+
+    eventually(is_paused)
+    admin.s3.delete_object(Bucket="data", Key="first")
+    admin.s3.delete_bucket(Bucket="data")
+    admin.s3.create_bucket(Bucket="data")
+    admin.s3.put_object(Bucket="data", Key="new", Body=b"new")
+    a.cairn("worker", "set", "replication", "--resume")
+
+    def is_refused():
+        assert "another bucket data" in str(replication(a, "status", "--all")["problems"])
+
+    eventually(is_refused, 60)
+    replication(b, "failover")
+    replication(a, "accept", "--all", "--from", "other")
+    refusal = b.cairn("replication", "status", "--all", "--wait", "5s", "-a", ACCOUNT, code=1)
+    assert b"each site has a bucket data" in refusal
+
+    b.cairn("replication", "promote", "data", "-a", ACCOUNT)
+    catch_up(b)
+    assert at(a, admin).keys("data") == at(b, admin).keys("data")
+    [saved] = replication(a, "status", "--all")["saved"]
+    assert a.cairn("object", "get", saved, "new", "-", "-a", ".cairn") == b"new"
+
+
+def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
+    a, b, admin = mirrored
+    b.stop()
+    admin.s3.put_object(Bucket="data", Key="first", Body=b"unsent")
+    admin.s3.create_bucket(Bucket="unknown")
+    admin.s3.put_object(Bucket="unknown", Key="only here", Body=b"2")
+    a.kill()
+    b.start()
+    assert "would make 1 bucket writable" in replication(b, "failover", "--plan")["steps"]
+    replication(b, "failover")
+    at(b, admin).s3.put_object(Bucket="data", Key="second", Body=b"2")
+    a.start()
+
+    def is_fenced():
+        status = replication(a, "status", "--all")
+        assert (status["role"], status["settled"]) == ("fenced", True)
+
+    eventually(is_fenced, 60)
+    for write in lambda: admin.s3.put_object(Bucket="data", Key="x"), lambda: admin.s3.create_bucket(Bucket="new"):
+        with raises_s3_error(409):
+            write()
+    assert admin.read("data", "first") == b"unsent"
+    result = replication(b, "failover")
+    assert "remote other is fenced" in result["steps"] and not result["problems"]
+
+    replication(a, "unfence", "--all")
+    admin.s3.put_object(Bucket="data", Key="at both sites", Body=b"3")
+    assert "both sites take writes" in replication(a, "start", "--all", "--to", "other", code=1)
+
+    assert "2 objects queued" in str(replication(a, "accept", "--all", "--from", "other", "--plan")["steps"])
+    replication(a, "accept", "--all", "--from", "other")
+    catch_up(b)
+    for site in a, b:
+        assert (at(site, admin).keys("data"), at(site, admin).read("data", "first")) == (["first", "second"], b"1")
+    data, unknown = replication(a, "status", "--all")["saved"]
+    assert a.cairn("object", "get", data, "first", "-", "-a", ".cairn") == b"unsent"
+    assert a.cairn("object", "get", data, "at both sites", "-", "-a", ".cairn") == b"3"
+    assert a.cairn("object", "get", unknown, "only here", "-", "-a", ".cairn") == b"2"
+
+
+def test_a_bucket_that_is_created_during_the_fence_takes_no_writes(mirrored):
+    a, b, admin = mirrored
+    a.stop()
+    replication(b, "failover")
+    a.start()
+
+    def create_until_fenced(writer):
+        created = []
+        with raises_s3_error(409):
+            for number in itertools.count():
+                admin.s3.create_bucket(Bucket=f"late-{writer}-{number}")
+                created.append(f"late-{writer}-{number}")
+        return created
+
+    with ThreadPoolExecutor(4) as pool:
+        created = sum(pool.map(create_until_fenced, range(4)), [])
+
+    def is_settled():
+        assert replication(a, "status", "--all")["settled"]
+
+    eventually(is_settled, 60)
+    for bucket in created:
+        with raises_s3_error(409):
+            admin.s3.put_object(Bucket=bucket, Key="x")
+
+
+def test_a_bucket_that_the_fence_has_passed_over_is_fenced_later(mirrored):
+    a, b, admin = mirrored
+    a.cairn("worker", "set", "replication", "--pause", "1h")
+
+    def is_paused():
+        assert "paused" in str(replication(a, "status", "--all")["problems"])
+
+    eventually(is_paused)
+    admin.s3.create_bucket(Bucket="apart")
+    a.cairn("replication", "accept", "apart", "--user", admin.name, "-a", ACCOUNT)
+    replication(b, "failover")
+
+    def is_settled():
+        status = replication(a, "status", "--all")
+        assert (status["role"], status["settled"]) == ("fenced", True)
+
+    eventually(is_settled, 60)
+    a.cairn("replication", "promote", "apart", "-a", ACCOUNT)
+
+    def takes_no_writes():
+        assert admin.send("PUT", "/apart/x", b"").status == 409
+
+    eventually(takes_no_writes, 60)
+    replication(a, "unfence", "--all")
+    soon(lambda: admin.s3.put_object(Bucket="apart", Key="x"))
+
+
+def test_a_bucket_that_a_switch_has_passed_over_is_fenced_later(mirrored):
+    a, _, admin = mirrored
+    replication(a, "switch")
+    # The property passes the check of a new bucket, as a request does that began before the switch.
+    a.cairn("bucket", "create", "late", "-a", ACCOUNT, "--property", "cairn-new-replica=true")
+
+    def takes_no_writes():
+        assert admin.send("PUT", "/late/x", b"").status == 409
+
+    eventually(takes_no_writes, 60)
+
+
+def test_a_fence_refuses_snapshots_and_is_lifted_also_after_a_flush(mirrored):
+    a, b, admin = mirrored
+    snapshot = ("bucket", "snapshot", "data", "copy", "-a", ACCOUNT)
+    assert b"read-only replica" in b.cairn(*snapshot, code=6)
+    assert "remote other is fenced" in replication(b, "failover")["steps"]
+    assert b"is fenced" in a.cairn(*snapshot, code=6)
+    replication(a, "stop", "--all")
+    a.cairn("account", "flush", ACCOUNT)
+    replication(a, "unfence", "--all")
+    soon(lambda: admin.s3.put_object(Bucket="data", Key="x"))
+
+
+def test_a_drill_stops_nothing_and_a_switch_survives_a_crash(mirrored):
+    a, b, admin = mirrored
+    replication(b, "failover", "--drill")
+    at(b, admin).s3.put_object(Bucket="data", Key="test")
+    assert "drill" in replication(a, "start", "--all", "--to", "other", code=1)
+    admin.s3.put_object(Bucket="data", Key="real")
+    replication(b, "accept", "--all", "--from", "other", "--discard")
+    catch_up(a)
+    assert at(b, admin).keys("data") == ["first", "real"]
+
+    assert "run `cairn replication switch" in replication(a, "accept", "--all", "--from", "other", code=6)
+    assert "timed out" in replication(a, "switch", "--wait", "0s", "--max-pause", "1m", code=1)
+    a.kill()
+    a.start()
+    soon(lambda: at(b, admin).s3.put_object(Bucket="data", Key="at B"), 90)
+    catch_up(b)
+    assert admin.keys("data") == ["at B", "first", "real"]
+    replication(b, "switch")
+    admin.s3.put_object(Bucket="data", Key="back at A")
+    assert replication(a, "status", "--all")["saved"] == replication(b, "status", "--all")["saved"] == []
+
+
+def test_a_restored_source_revives_no_key(mirrored):
+    a, b, admin = mirrored
+    a.back_up()
+    a.cairn("key", "delete", admin.access_key)
+    eventually(lambda: is_rejected(at(b, admin)))
+    a.restore()
+    assert "newer users or buckets" in replication(a, "start", "--all", "--to", "other", code=1)
+    is_rejected(at(b, admin))
+
+    replication(b, "accept", "--all", "--from", "other", "--discard")
+    replication(a, "resume", "--all", "--discard")
+    catch_up(a)
+    assert soon(lambda: at(b, admin).keys("data")) == ["first"]
+
+
+def test_a_remote_needs_tls_with_a_trusted_certificate(tmp_path):
+    key_file = tmp_path / "sites.toml"
+    with Store(tls=True) as a, Store(tls=True) as b:
+        admin = a.user(f"{ACCOUNT}:admin")
+        admin.s3.create_bucket(Bucket="data")
+        plain = "remote", "add", "other", "http://b.example:9000", "--key-file", key_file, "--new-key"
+        assert b"only for localhost" in a.cairn(*plain, code=2)
+        add_remote(b, a, key_file, "--ca-file", a.certificate)
+        replication(b, "accept", "--all", "--from", "other")
+        add_remote(a, b, key_file, "--ca-file", a.certificate)
+        assert "certificate" in replication(a, "start", "--all", "--to", "other", code=1)
+        add_remote(a, b, key_file, "--ca-file", b.certificate)
+        replication(a, "start", "--all", "--to", "other")
+        assert at(b, admin).keys("data") == []
