@@ -37,7 +37,8 @@ done
 target=${CARGO_TARGET_DIR:-$root/target}
 if $is_quick; then
     # With one small test among the targets, cargo selects the same features as for tests/run.
-    cargo build --workspace --bin cairn --test dependencies --locked --manifest-path "$root/Cargo.toml"
+    cargo build --config "$root/tests/cargo-config.toml" --workspace --bin cairn --test dependencies --locked \
+        --manifest-path "$root/Cargo.toml"
     binary=$target/debug/cairn
     echo "This build is not optimised, so the server is several times slower than without --quick." >&2
 else

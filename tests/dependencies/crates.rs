@@ -15,7 +15,7 @@ const PURE: [&str; 9] = [
 ];
 const RUNTIMES: [&str; 6] = ["tokio", "hyper", "tonic", "openraft", "disk", "transport"];
 
-/// The dependencies of each crate of the workspace, without those of its tests and build script.
+/// The dependencies of each crate of the product, without those of its tests and build script.
 fn dependencies() -> BTreeMap<String, Vec<String>> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--no-deps", "--format-version", "1", "--offline", "--manifest-path"])
@@ -28,6 +28,7 @@ fn dependencies() -> BTreeMap<String, Vec<String>> {
     let list = |v: &serde_json::Value| v.as_array().expect("a list").clone();
     list(&metadata["packages"])
         .iter()
+        .filter(|package| name(package) != "simulation")
         .map(|package| {
             let normal = list(&package["dependencies"]).into_iter().filter(|d| d["kind"].is_null());
             (name(package), normal.map(|d| name(&d)).collect())

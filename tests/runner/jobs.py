@@ -20,6 +20,9 @@ CARGO_TEST = ["cargo", "test", "--config", str(TESTS / "cargo-config.toml"), "--
 # Most tests of the crates wait more than they compute.
 CRATE_THREADS = 4
 
+# The simulation's tests in CI. The others are too slow without optimisation, and belong to the long suite.
+SIMULATION_MODULES = ("fixed_seeds::", "regressions::", "linearizability::", "responses::")
+
 
 class Kind(enum.Enum):
     RUST = enum.auto()
@@ -87,12 +90,7 @@ def declared_tools(*files: Path) -> tuple[str, ...]:
 
 
 def test_names(program: Program) -> list[str]:
-    """Ignored tests are left out: they belong to a long suite."""
-    def listed(*options: str) -> list[str]:
-        return re.findall(r"(?m)^(.*): test$", subprocess.check_output([program.path, "--list", *options], text=True))
-
-    ignored = listed("--ignored")
-    return [name for name in listed() if name not in ignored]
+    return re.findall(r"(?m)^(.*): test$", subprocess.check_output([program.path, "--list"], text=True))
 
 
 def matches(name: str, texts: list[str]) -> bool:
@@ -133,10 +131,10 @@ def quick_tests(cluster: list[Job]) -> set[str]:
 
 
 def simulation_jobs(built: Build, texts: list[str]) -> list[Job]:
-    """A process for each test, because only then does a seed repeat exactly."""
+    """Any test of the simulation can be chosen by its name."""
     return [Job("simulation", name, Kind.SIMULATION, (program.path, "--exact", name), program.directory)
             for program in built.programs if program.crate == "simulation"
-            for name in test_names(program) if matches(name, texts)]
+            for name in test_names(program) if (matches(name, texts) if texts else name.startswith(SIMULATION_MODULES))]
 
 
 def pytest_jobs(suite: str, texts: list[str]) -> list[Job]:

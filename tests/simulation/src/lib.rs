@@ -26,9 +26,6 @@
 //! | `sites` | two clusters: the link between them, their bucket after each log entry, its writers and operator |
 //! | `invariant` | the checkers, one file per invariant |
 
-#[cfg(not(tokio_unstable))]
-compile_error!("build in tests/simulation, whose .cargo/config.toml sets what turmoil needs");
-
 pub mod buckets;
 pub mod cluster;
 pub mod contents;

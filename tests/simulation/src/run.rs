@@ -245,6 +245,11 @@ pub struct RunResult {
 
 /// Runs one seed on a new thread, so that no thread-local state is left from another run.
 pub fn run(seed: u64, options: &Options) -> RunResult {
+    if !cfg!(tokio_unstable) {
+        panic!(
+            "turmoil needs the flag in tests/cargo-config.toml: use tests/run or tests/simulate"
+        );
+    }
     std::thread::scope(|scope| {
         let running = std::thread::Builder::new().name(format!("seed-{seed}"));
         let running = running.spawn_scoped(scope, || run_here(seed, options));

@@ -5,6 +5,7 @@ mod buckets;
 mod checkers;
 mod clocks;
 mod disk;
+mod fixed_seeds;
 mod linearizability;
 mod network;
 mod reencode;

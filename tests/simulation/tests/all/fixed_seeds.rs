@@ -1,0 +1,50 @@
+//! The seeds that CI runs. Each has a process of its own, so that `tests/simulate --seed` repeats it exactly.
+
+use std::process::Command;
+
+/// The simulation's output names the violations, and the command that repeats the seed.
+fn run_seed(seed: u64, scenario: &str) {
+    let output = Command::new(env!("CARGO_BIN_EXE_simulation"))
+        .args(["1", "--from", &seed.to_string()])
+        .args(scenario.split_whitespace())
+        .output()
+        .expect("the simulation starts");
+    let printed = [output.stderr, output.stdout].concat();
+    assert!(output.status.success(), "the seed has failed\n{}", String::from_utf8_lossy(&printed));
+}
+
+macro_rules! seeds {
+    ($($name:ident: $seed:literal $scenario:literal,)*) => {
+        $(
+            #[test]
+            fn $name() {
+                run_seed($seed, $scenario);
+            }
+        )*
+    };
+}
+
+seeds! {
+    default_1: 1 "",
+    default_2: 2 "",
+    small_1: 1 "--small",
+    small_2: 2 "--small",
+    health_1: 1 "--health",
+    health_2: 2 "--health",
+    members_1: 1 "--members",
+    members_2: 2 "--members",
+    steps_1: 1 "--steps",
+    steps_2: 2 "--steps",
+    reencode_1: 1 "--reencode",
+    reencode_2: 2 "--reencode",
+    rights_1: 1 "--rights",
+    rights_2: 2 "--rights",
+    clocks_1: 1 "--clocks",
+    clocks_2: 2 "--clocks",
+    network_1: 1 "--network",
+    network_2: 2 "--network",
+    replication_7: 7 "--replication",
+    replication_13: 13 "--replication",
+    sets_1: 1 "--sets",
+    sets_2: 2 "--sets",
+}
