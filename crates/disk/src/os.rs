@@ -1,7 +1,7 @@
 //! The operating system's file systems.
 
 use crate::{DirEntry, Disk, DiskSpace, File, FileSize, InodeCounts, OpenMode, mounts};
-use rustix::fs::OFlags;
+use rustix::fs::{OFlags, StatVfs, StatVfsMountFlags};
 use std::{
     fs, io,
     os::{
@@ -24,8 +24,24 @@ const MAX_SLICES: usize = 1024;
 /// The alignment that `O_DIRECT` needs on common devices.
 const DIRECT_ALIGNMENT: usize = 4096;
 
-/// The magic numbers of ext4, XFS, Btrfs and tmpfs, from statfs(2).
-const LOCAL_FILE_SYSTEMS: [u32; 4] = [0xef53, 0x5846_5342, 0x9123_683e, 0x0102_1994];
+/// The magic number of tmpfs, from statfs(2).
+const TMPFS: u32 = 0x0102_1994;
+
+/// The magic numbers of ext4, XFS, Btrfs and tmpfs.
+const LOCAL_FILE_SYSTEMS: [u32; 4] = [0xef53, 0x5846_5342, 0x9123_683e, TMPFS];
+
+/// The source of every capacity, and so of every share of a disk that Cairn reports or compares with a threshold.
+fn space_of(stat: &StatVfs) -> DiskSpace {
+    let used = stat.f_blocks.saturating_sub(stat.f_bfree);
+    DiskSpace {
+        total: used.saturating_add(stat.f_bavail).saturating_mul(stat.f_frsize),
+        free: stat.f_bavail.saturating_mul(stat.f_frsize),
+        read_only: stat.f_flag.contains(StatVfsMountFlags::RDONLY),
+        // Linux reserves no inodes.
+        inodes: (stat.f_files > 0)
+            .then_some(InodeCounts { total: stat.f_files, free: stat.f_favail }),
+    }
+}
 
 impl File for OsFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
@@ -259,14 +275,7 @@ impl Disk for OsDisk {
     }
 
     fn space(&self, path: &Path) -> io::Result<DiskSpace> {
-        let stat = rustix::fs::statvfs(path)?;
-        Ok(DiskSpace {
-            total: stat.f_blocks * stat.f_frsize,
-            free: stat.f_bavail * stat.f_frsize,
-            read_only: stat.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY),
-            inodes: (stat.f_files > 0)
-                .then_some(InodeCounts { total: stat.f_files, free: stat.f_favail }),
-        })
+        Ok(space_of(&rustix::fs::statvfs(path)?))
     }
 
     fn file_system(&self, path: &Path) -> io::Result<Option<u64>> {
@@ -314,16 +323,53 @@ impl Disk for OsDisk {
 mod tests {
     use super::*;
     use crate::{read_file, replace_file};
+    use std::io::Write;
+    use tempfile::TempDir;
+
+    /// A directory in `TMPDIR`, and where the machine allows it, one on a disk and one in memory.
+    fn directories() -> Vec<TempDir> {
+        let others = ["/var/tmp", "/dev/shm"].into_iter().flat_map(tempfile::tempdir_in);
+        others.chain([tempfile::tempdir().unwrap()]).collect()
+    }
+
+    fn is_in_memory(dir: &TempDir) -> bool {
+        rustix::fs::statfs(dir.path()).unwrap().f_type as u32 == TMPFS
+    }
+
+    #[test]
+    fn reserved_blocks_count_as_neither_used_nor_free() {
+        let space = |f_bfree, f_bavail| {
+            let space = space_of(&StatVfs {
+                f_bsize: 1 << 20,
+                f_frsize: 4096,
+                f_blocks: 1000,
+                f_bfree,
+                f_bavail,
+                f_files: 0,
+                f_ffree: 0,
+                f_favail: 0,
+                f_fsid: 0,
+                f_flag: StatVfsMountFlags::empty(),
+                f_namemax: 255,
+            });
+            (space.total / 4096, space.free / 4096)
+        };
+        // With 600 of the 1000 blocks reserved, `df` shows 80 used ones as 20 %, not as 68 %.
+        assert_eq!(space(920, 320), (400, 320));
+        assert_eq!(space(1000, 400), (400, 400), "an empty disk");
+        assert_eq!(space(600, 0), (400, 0), "a full disk");
+        assert_eq!(space(500, 0), (500, 0), "root has used reserved blocks");
+        assert_eq!(space(920, 920), (1000, 920), "no blocks are reserved");
+    }
 
     #[test]
     fn a_cached_read_returns_all_bytes_or_none() {
-        for (parent, in_memory) in [(std::env::temp_dir(), false), ("/dev/shm".into(), true)] {
-            let dir = tempfile::tempdir_in(parent).unwrap();
+        for dir in directories() {
             let file = OsDisk.open(&dir.path().join("f"), OpenMode::CreateNew).unwrap();
             file.write_all_at(&[io::IoSlice::new(b"granite")], 0).unwrap();
             let mut buf = [0; 4];
             // Some file systems do not support non-blocking reads.
-            if file.read_cached(&mut buf, 3) || in_memory {
+            if file.read_cached(&mut buf, 3) || is_in_memory(&dir) {
                 assert_eq!(&buf, b"nite");
             }
             assert!(!file.read_cached(&mut buf, 4));
@@ -332,7 +378,10 @@ mod tests {
 
     #[test]
     fn a_cached_open_finds_only_regular_files_that_exist() {
-        let dir = tempfile::tempdir_in("/dev/shm").unwrap();
+        let Some(dir) = directories().into_iter().find(is_in_memory) else {
+            let line = b"skipped for lack of tmpfs: neither TMPDIR nor /dev/shm is one\n";
+            return io::stderr().write_all(line).unwrap();
+        };
         assert!(OsDisk.can_open_cached(dir.path()) && !OsDisk.can_open_cached(Path::new("/proc")));
         let path = dir.path().join("f");
         fs::write(&path, b"granite").unwrap();
@@ -358,8 +407,7 @@ mod tests {
             &aligned[..9000],
             &aligned[..4096],
         ];
-        for parent in [std::env::temp_dir(), "/dev/shm".into()] {
-            let dir = tempfile::tempdir_in(parent).unwrap();
+        for dir in directories() {
             let path = dir.path().join("f");
             let file = OsDisk.open(&path, OpenMode::CreateNew).unwrap();
             for pair in pieces.map(io::IoSlice::new).chunks(2) {

@@ -24,7 +24,8 @@ fn queue_in(pool: &Arc<Pool>) -> Arc<DiskQueue> {
 
 async fn read(queue: &Arc<DiskQueue>) {
     let work = crate::run_blocking(Some(queue.clone()), General, Box::new(|| Box::new(())));
-    tokio::time::timeout(Duration::from_secs(60), work).await.expect("the read gets a thread");
+    let read = tokio::time::timeout(Duration::from_secs(60), work).await;
+    read.expect("not within 60 s: the read gets a thread");
 }
 
 #[tokio::test]
