@@ -1,8 +1,8 @@
 //! Cairn's interface to the file system.
 //!
-//! All code that accesses a disk takes a [`Disk`]. Production uses [`OsDisk`]; the simulator supplies its own, which
-//! can tear writes, lose unsynced data, fill up or slow down. The calls are small and blocking; [`offload`] runs them
-//! where blocking is allowed.
+//! All code that accesses a disk takes a [`Disk`]. Production uses [`OsDisk`]. The feature `testing` adds a disk in
+//! memory, which can tear writes, lose unsynced data, fill up or slow down. The calls are small and blocking;
+//! [`offload`] runs them where blocking is allowed.
 //!
 //! The crate has no formats, retries or caches. A failed sync is reported and never retried, because a retried fsync
 //! can report success for lost pages.
@@ -13,6 +13,8 @@ mod hardware;
 mod mounts;
 mod os;
 mod queue;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 
 pub use foreign::{is_foreign, remove_own};
 pub use hardware::{DeviceCounters, DiskHardware};
@@ -41,7 +43,8 @@ pub enum OpenMode {
 /// The size and the free space of a file system.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// Size of the file system in bytes.
+    /// The used plus the free bytes. Blocks that are reserved for root count as neither, so `total - free` and its
+    /// share of `total` are what `df` shows as used.
     pub total: u64,
     /// Bytes that an unprivileged process can still write.
     pub free: u64,
