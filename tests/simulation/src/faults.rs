@@ -7,7 +7,8 @@ mod targeted;
 
 pub use targeted::{FaultKind, TargetedFault};
 
-use crate::{cluster::Cluster, disk::DiskFaults, machine::MachineCopy, random::Rng};
+use crate::{cluster::Cluster, machine::MachineCopy, random::Rng};
+use disk::testing::DiskFaults;
 use model::BlobId;
 use std::{collections::BTreeSet, time::Duration};
 use targeted::PendingTargets;

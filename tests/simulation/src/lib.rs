@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `run` | runs one seed through a scenario, and returns the result |
 //! | `cluster`, `machine` | the machines, and the daemons on them |
-//! | `disk`, `state_stores`, `network` | the simulated environment of the code under test |
+//! | `state_stores`, `network` | with `disk::testing`, the simulated environment of the code under test |
 //! | `workload`, `faults` | client operations, and fault injection |
 //! | `history`, `contents`, `observer` | the record of everything that happened |
 //! | `object_model` | a sequential model of one object, which the history must match |
@@ -29,7 +29,6 @@
 pub mod buckets;
 pub mod cluster;
 pub mod contents;
-pub mod disk;
 pub mod faults;
 pub mod gateway_http;
 pub mod history;

@@ -3,7 +3,6 @@
 mod daemons;
 
 use crate::{
-    disk::{DiskCopy, DiskDevice},
     invariant::Invariant,
     network::{Flakiness, RequestDropper},
     observer::Observer,
@@ -11,8 +10,10 @@ use crate::{
     sets::SetsPlan,
     sites::link::SiteLink,
     small::{delayed_puts::DelayedPuts, settings::Settings},
+    stage::Stage,
     state_stores::{SimStores, StoresCopy},
 };
+use disk::testing::{DiskCopy, DiskDevice, SyncStop};
 use model::{Method, Policy, SetId};
 use parking_lot::Mutex;
 use std::{
@@ -228,7 +229,7 @@ impl Machine {
         let rng = rng.fork(name);
         Self(Arc::new(Inner {
             name: name.to_owned(),
-            device: DiskDevice::new(name, rng.fork("disk"), observer.clone()),
+            device: DiskDevice::watched(rng.fork("disk").into(), observer.disk_watcher(name)),
             clock: Clock::new(observer.clone()),
             role,
             rng: Mutex::new(rng),
@@ -243,6 +244,13 @@ impl Machine {
     /// The machine's disk.
     pub fn device(&self) -> &DiskDevice {
         &self.0.device
+    }
+
+    /// Stops the disk when the write-ahead log is about to sync `marker`. The stop counts as `stage`.
+    pub fn stop_before_sync_of(&self, marker: Option<Vec<u8>>, stage: Stage) {
+        let observer = self.0.clock.observer.clone();
+        let on_stop = Box::new(move || observer.reach(stage));
+        self.device().stop_before_sync(marker.map(|marker| SyncStop { marker, on_stop }));
     }
 
     /// The machine's clock.
@@ -294,8 +302,8 @@ impl Machine {
     /// The disk has faults.
     pub fn receive_backup(&self, bytes: &[u8]) {
         let (disk, file) = (self.device().boot(), Path::new(BACKUP_FILE));
-        let created = ::disk::Disk::create_dir_all(&disk, file.parent().unwrap_or(file));
-        let written = created.and_then(|()| ::disk::replace_file(&disk, file, bytes));
+        let created = disk::Disk::create_dir_all(&disk, file.parent().unwrap_or(file));
+        let written = created.and_then(|()| disk::replace_file(&disk, file, bytes));
         written.unwrap_or_else(|error| panic!("cannot write the backup to a new disk: {error}"));
     }
 

@@ -1,6 +1,7 @@
 //! Watches a simulation from outside. Every event passes through here, and is added to a hash on which two runs of a
 //! seed must agree. The checkers that do not need the clients' history run here too.
 
+mod disks;
 mod groups;
 mod health;
 mod layouts;
@@ -8,7 +9,6 @@ mod small;
 
 use crate::{
     cluster::LONG_TICK,
-    disk::DiskDevice,
     invariant::{
         Invariant, Violation,
         convergence::{DIRECTORY, partition_id},
@@ -26,6 +26,7 @@ use crate::{
     versions::ledger::Ledger,
 };
 use chunk::files::VolumePaths;
+use disk::testing::DiskDevice;
 use kvstore::Read;
 use model::{ChunkName, VolumeId};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
@@ -372,7 +373,7 @@ impl Observer {
     /// Reads a chunk directly from its volume's disk.
     pub fn read_chunk(&self, volume: VolumeId, chunk: &ChunkName) -> Result<Vec<u8>, String> {
         let place = self.locate_chunk(volume, chunk).ok_or("the volume is unknown")?;
-        ::disk::read_file(&place.0.inspect(), &place.1, MAX_CHUNK_BYTES).map_err(|e| e.to_string())
+        disk::read_file(&place.0.inspect(), &place.1, MAX_CHUNK_BYTES).map_err(|e| e.to_string())
     }
 
     /// The chunks that committed metadata references, with their volumes.

@@ -57,3 +57,10 @@ impl Rng {
         }
     }
 }
+
+/// Hands the rest of the stream to a disk.
+impl From<Rng> for disk::testing::Rng {
+    fn from(rng: Rng) -> Self {
+        Self(rng.0)
+    }
+}

@@ -1,10 +1,8 @@
 //! Targeted faults: each waits for a small object or a conversion to reach a given stage, and is injected in the same tick.
 
 use super::{FaultSchedule, LossKind, UndoAction};
-use crate::{
-    cluster::Cluster, disk::DiskFaults, machine::Machine, random::Rng, small::DATA_MARKER,
-    stage::Stage,
-};
+use crate::{cluster::Cluster, machine::Machine, random::Rng, small::DATA_MARKER, stage::Stage};
+use disk::testing::DiskFaults;
 use std::time::Duration;
 
 /// A fault that can be targeted at a stage.
@@ -147,7 +145,7 @@ impl FaultSchedule {
             _ => return,
         };
         for meta in cluster.metas() {
-            meta.device().stop_before_sync_of(marker.clone().map(|marker| (marker, stage)));
+            meta.stop_before_sync_of(marker.clone(), stage);
         }
     }
 
@@ -158,7 +156,7 @@ impl FaultSchedule {
             if meta.device().has_stopped() {
                 self.crash(cluster, now, meta.name(), true);
             }
-            meta.device().stop_before_sync_of(None);
+            meta.device().stop_before_sync(None);
         }
     }
 

@@ -149,7 +149,7 @@ fn on_disk(volumes: &mut [VolumeLocation], extent: &Extent, (id, name): Chunk) -
         volumes.iter_mut().find_map(|volume| (volume.id() == Some(id)).then_some(volume));
     let bytes = location.and_then(|location| {
         let file = VolumePaths::new(&location.root, VolumePaths::DIGITS).chunk(&name);
-        ::disk::read_file(&location.device.inspect(), &file, MAX_CHUNK_BYTES).ok()
+        disk::read_file(&location.device.inspect(), &file, MAX_CHUNK_BYTES).ok()
     });
     match bytes.map(|bytes| redundancy::verify(&name, extent, bytes)) {
         None => OnDisk::Missing,

@@ -1,9 +1,10 @@
 //! The part of the observer that tracks small objects and packs, and counts events to show coverage.
 
 use super::{MAX_CHUNK_BYTES, Observer, State, VolumeLocation, chunk_at};
-use crate::{disk::DiskDevice, invariant::Invariant, stage::Stage};
+use crate::{invariant::Invariant, stage::Stage};
 use bytes::Bytes;
 use chunk::files::VolumePaths;
+use disk::testing::DiskDevice;
 use kvstore::Read;
 use model::{ChunkName, VolumeId};
 use std::{collections::BTreeMap, path::Path};
@@ -104,5 +105,5 @@ pub(super) fn read_if_durable(
 }
 
 fn read(device: &DiskDevice, path: &Path) -> Option<Bytes> {
-    ::disk::read_file(&device.inspect(), path, MAX_CHUNK_BYTES).ok().map(Bytes::from)
+    disk::read_file(&device.inspect(), path, MAX_CHUNK_BYTES).ok().map(Bytes::from)
 }

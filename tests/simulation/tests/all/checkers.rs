@@ -1,13 +1,12 @@
 //! Tests that each checker detects a planted bug. Bugs are planted where the simulation meets the code under test: in
 //! disks, state stores and clients.
 
-use ::disk::Disk;
 use chunk::files::VolumePaths;
+use disk::{Disk, testing::DiskFaults};
 use kvstore::Change;
 use parking_lot::Mutex;
 use simulation::{
     cluster::Cluster,
-    disk::DiskFaults,
     faults::FaultSet,
     invariant::Invariant,
     run::{Options, RunPhase, run},
@@ -341,7 +340,7 @@ fn detects_an_orphan_chunk_that_is_never_collected() {
             model::ChunkName { blob: model::BlobId([7; 16]), metachunk: 0, position: 0, write };
         for machine in cluster.chunk_servers().iter().filter(|_| phase == RunPhase::Up) {
             let paths = VolumePaths::new(&machine.volumes()[0], VolumePaths::DIGITS);
-            ::disk::replace_file(&machine.device().boot(), &paths.chunk(&stray), b"")
+            disk::replace_file(&machine.device().boot(), &paths.chunk(&stray), b"")
                 .expect("the file can be written");
         }
     });

@@ -4,7 +4,6 @@
 mod buckets;
 mod checkers;
 mod clocks;
-mod disk;
 mod fixed_seeds;
 mod linearizability;
 mod network;

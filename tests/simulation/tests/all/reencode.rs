@@ -1,12 +1,11 @@
 //! Tests that conversions survive a fault at each stage, and that their checkers detect planted bugs.
 
 use crate::checkers::{assert_fires_with, has_kind, ignore_syncs, with_hook};
-use ::disk::Disk;
+use disk::{Disk, testing::DiskFaults};
 use kvstore::Change;
 use model::Extent;
 use simulation::{
     cluster::{Cluster, ClusterSize},
-    disk::DiskFaults,
     faults::{FaultKind, FaultSet, TargetedFault},
     invariant::Invariant,
     observer::Observer,
@@ -158,7 +157,7 @@ fn forge_chunks(cluster: &mut Cluster<'_>) {
         let mut bytes = observer.read_chunk(volume, &chunk).expect("the chunk exists");
         bytes.iter_mut().zip(POLYNOMIAL).for_each(|(byte, mask)| *byte ^= mask);
         let (device, file) = observer.locate_chunk(volume, &chunk).expect("the volume is known");
-        ::disk::replace_file(&device.boot(), &file, &bytes).expect("the file can be written");
+        disk::replace_file(&device.boot(), &file, &bytes).expect("the file can be written");
     }
 }
 

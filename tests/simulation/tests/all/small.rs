@@ -1,13 +1,12 @@
 //! Tests that small objects survive a fault at each stage, and that their checkers detect planted bugs.
 
 use crate::checkers::{assert_fires_with, has_kind, ignore_syncs, tampered, with_hook};
-use ::disk::Disk;
+use disk::{Disk, testing::DiskFaults};
 use kvstore::Change;
 use model::Version;
 use parking_lot::Mutex;
 use simulation::{
     cluster::ClusterSize,
-    disk::DiskFaults,
     faults::{FaultKind, FaultSet, TargetedFault},
     invariant::Invariant,
     run::{Options, RunPhase, run},

@@ -2,11 +2,11 @@
 
 use super::{DoneCounter, SECOND_SET, SetsRunner};
 use crate::{
-    disk::DiskFaults,
     invariant::convergence::set_of,
     sets::{MoveStep, MoveVictim, tracker::GroupTracker},
 };
 use client::SetOrder;
+use disk::testing::DiskFaults;
 use model::{Holder, PartitionId, SetId};
 use std::time::Duration;
 
