@@ -1,19 +1,15 @@
 //! The individual calls, group commit, and the lifecycle of segments.
-#![allow(clippy::unwrap_used)]
 
-mod support;
-
+use crate::support::model::observe;
+use crate::support::{entries, new_disk, open, segments, slow_disk, small_config};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
-use support::disk::FaultDisk;
-use support::model::observe;
-use support::{entries, open, small_config};
 use wal::{Config, Error, LogEntry, Wal};
 
 #[tokio::test]
 async fn entries_are_visible_before_they_are_durable_and_bounded_in_bytes() {
-    let wal = open(&FaultDisk::default(), small_config()).await.unwrap();
+    let wal = open(&new_disk(), small_config()).await.unwrap();
     let (send, done) = tokio::sync::oneshot::channel();
     let done_call = Box::new(move |result| drop(send.send(result)));
     wal.append(3, entries(5, 4, 100), done_call).await.unwrap();
@@ -33,7 +29,7 @@ async fn entries_are_visible_before_they_are_durable_and_bounded_in_bytes() {
 
 #[tokio::test]
 async fn gaps_and_oversized_calls_are_rejected_and_change_nothing() {
-    let wal = open(&FaultDisk::default(), small_config()).await.unwrap();
+    let wal = open(&new_disk(), small_config()).await.unwrap();
     wal.append_synced(1, entries(10, 2, 1)).await.unwrap();
     let assert_gap = |result, expected_index, given_index| match result {
         Err(Error::Gap { group: 1, expected, found }) => {
@@ -64,7 +60,7 @@ async fn gaps_and_oversized_calls_are_rejected_and_change_nothing() {
 
 #[tokio::test]
 async fn a_close_is_final_and_releases_the_directory() {
-    let disk = FaultDisk::default();
+    let disk = new_disk();
     let wal = open(&disk, small_config()).await.unwrap();
     assert!(matches!(open(&disk, small_config()).await, Err(Error::Locked { .. })));
     wal.append_synced(1, entries(0, 3, 4)).await.unwrap();
@@ -83,55 +79,56 @@ async fn a_close_is_final_and_releases_the_directory() {
 
 #[tokio::test(start_paused = true)]
 async fn put_later_waits_for_the_next_sync_or_for_idleness() {
-    let disk = FaultDisk::default();
+    let disk = new_disk();
     let wal = open(&disk, small_config()).await.unwrap();
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let before = disk.state().syncs;
+    let before = disk.file_syncs();
     for value in 0..10u8 {
         wal.put_later(1, 0, Bytes::from(vec![value])).await.unwrap();
     }
     tokio::time::sleep(Duration::from_millis(10)).await;
-    assert_eq!(disk.state().syncs, before);
+    assert_eq!(disk.file_syncs(), before);
     assert_eq!(wal.get(1, 0), Some(Bytes::from(vec![9])));
     wal.append_synced(1, entries(1, 1, 1)).await.unwrap();
-    assert_eq!(disk.state().syncs, before + 1);
+    assert_eq!(disk.file_syncs(), before + 1);
     wal.put_later(1, 0, Bytes::from_static(b"last")).await.unwrap();
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let syncs = disk.state().syncs;
+    let syncs = disk.file_syncs();
     assert_eq!(syncs, before + 3, "one sync for the value, and one for a mark");
     tokio::time::sleep(Duration::from_secs(500)).await;
-    assert_eq!(disk.state().syncs, syncs, "an idle log does nothing");
+    assert_eq!(disk.file_syncs(), syncs, "an idle log does nothing");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+/// On one thread, so that the number of waiting appends does not depend on the machine's speed.
+#[tokio::test]
 async fn many_appends_share_few_syncs() {
-    let disk = FaultDisk::slow(Duration::from_millis(3));
+    let disk = slow_disk(Duration::from_millis(3));
     let wal = open(&disk, Config { segment_bytes: 1 << 20, ..small_config() }).await.unwrap();
-    let before = disk.state().syncs;
+    let before = disk.file_syncs();
     let mut tasks = tokio::task::JoinSet::new();
     for group in 0..100 {
         let wal = wal.clone();
         tasks.spawn(async move { wal.append_synced(group, entries(1, 1, 100)).await });
     }
     tasks.join_all().await.into_iter().for_each(|result| result.unwrap());
-    let syncs = disk.state().syncs - before;
+    let syncs = disk.file_syncs() - before;
     assert!(syncs < 20, "{syncs} syncs for 100 appends");
     wal.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_queue_is_bounded_in_bytes() {
-    let disk = FaultDisk::slow(Duration::from_millis(250));
+    let disk = slow_disk(Duration::from_millis(250));
     let wal = open(&disk, Config { queue_bytes: 4096, ..small_config() }).await.unwrap();
     let append = |index| wal.append(1, entries(index, 1, 3000), Box::new(|_| ()));
-    let before = disk.state().syncs;
+    let before = disk.file_syncs();
     append(1).await.unwrap();
     // The call is cancelled while it waits, unless this thread stalls for as long as the sync takes.
     match tokio::time::timeout(Duration::from_millis(20), append(2)).await {
         Ok(appended) => appended.unwrap(),
         Err(_) => append(2).await.unwrap(),
     }
-    assert!(disk.state().syncs > before, "the queue has no space before the first sync");
+    assert!(disk.file_syncs() > before, "the queue has no space before the first sync");
     // A call that is larger than the queue is accepted once the queue is empty.
     wal.append_synced(1, entries(3, 1, 100_000)).await.unwrap();
     assert_eq!(wal.bounds(1), Some((1, 3)));
@@ -139,11 +136,11 @@ async fn the_queue_is_bounded_in_bytes() {
 
 #[tokio::test]
 async fn space_below_the_reserve_is_reported_as_low() {
-    let disk = FaultDisk::default();
+    let disk = new_disk();
     let config = Config { reserve_bytes: 1000, ..small_config() };
     let wal = open(&disk, config).await.unwrap();
     for (free, low) in [(999, true), (1000, false)] {
-        disk.state().free = free;
+        disk.faults_mut().free = Some(free);
         let space = wal.space().await.unwrap();
         assert_eq!((space.free, space.low), (free, low));
     }
@@ -151,7 +148,7 @@ async fn space_below_the_reserve_is_reported_as_low() {
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_group_does_not_pin_old_segments() {
-    let disk = FaultDisk::default();
+    let disk = new_disk();
     let wal = open(&disk, small_config()).await.unwrap();
     wal.append_synced(9, entries(1, 3, 30)).await.unwrap();
     wal.put(9, 0, Bytes::from_static(b"vote")).await.unwrap();
@@ -165,8 +162,8 @@ async fn an_idle_group_does_not_pin_old_segments() {
     }
     tokio::time::sleep(Duration::from_secs(5)).await;
     let stats = wal.stats();
-    assert_eq!(stats.segments, disk.segments().len());
-    assert_eq!(stats.bytes, disk.segments().iter().map(|(_, b)| b.len() as u64).sum::<u64>());
+    assert_eq!(stats.segments, segments(&disk).len());
+    assert_eq!(stats.bytes, segments(&disk).iter().map(|(_, b)| b.len() as u64).sum::<u64>());
     assert!(stats.segments <= 3, "{stats:?}");
     assert_eq!((stats.groups, stats.entries), (3, 3 + 499 - 485));
     let before = observe(&wal).await.unwrap();
@@ -180,7 +177,7 @@ async fn an_idle_group_does_not_pin_old_segments() {
 
 #[tokio::test(start_paused = true)]
 async fn restarts_do_not_pile_up_segments() {
-    let disk = FaultDisk::default();
+    let disk = new_disk();
     for index in 1..50 {
         let wal = open(&disk, small_config()).await.unwrap();
         wal.append_synced(1, entries(index, 1, 20)).await.unwrap();
@@ -194,7 +191,7 @@ async fn restarts_do_not_pile_up_segments() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_are_correct_during_rotation_and_compaction() {
-    let disk = FaultDisk::slow(Duration::from_micros(50));
+    let disk = slow_disk(Duration::from_micros(50));
     let wal = open(&disk, Config { cache_bytes: 0, ..small_config() }).await.unwrap();
     let mut tasks = tokio::task::JoinSet::new();
     for group in 0..4u64 {
@@ -253,8 +250,8 @@ async fn the_log_works_on_a_real_file_system() {
 #[tokio::test(start_paused = true)]
 async fn segments_grow_with_the_log_and_shrink_after_a_purge() {
     const MIB: u64 = 1 << 20;
-    let disk = FaultDisk::default();
-    disk.state().free = 1 << 40;
+    let disk = new_disk();
+    disk.faults_mut().free = Some(1 << 40);
     let config = || Config { segment_bytes: 16 * MIB, ..small_config() };
     let wal = open(&disk, config()).await.unwrap();
     assert!(wal.stats().bytes < 3 * MIB);

@@ -1,16 +1,14 @@
 //! Random calls against a naive model, with closes, kills and power cuts at random points.
-#![allow(clippy::unwrap_used)]
 
-mod support;
-
+use crate::support::model::{Model, SLOTS, Step, observe};
+use crate::support::{open, seeded_disk, small_config};
+use bytes::Bytes;
+use disk::testing::{DiskDevice, Rng};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Waker};
-use support::disk::FaultDisk;
-use support::model::{Model, SLOTS, Step, observe};
-use support::{Rng, open, small_config};
 use wal::{Config, Error, LogEntry, Wal};
 
 /// All calls so far. The log must hold a prefix of the steps that includes the acknowledged ones.
@@ -54,6 +52,12 @@ impl CallHistory {
     }
 }
 
+/// Fewer than `limit` bytes, and mostly far fewer.
+fn random_bytes(rng: &mut Rng, limit: u64) -> Bytes {
+    let length = if rng.one_in(8) { rng.below(limit) } else { rng.below(limit / 8) };
+    (0..length).map(|_| rng.next() as u8).collect()
+}
+
 /// The power is off.
 struct PowerLoss;
 
@@ -75,12 +79,12 @@ fn start_random_call(
         }
         1 | 2 => {
             let upto = next.saturating_sub(rng.below(12)) + rng.below(4);
-            let marker = rng.bytes(64);
+            let marker = random_bytes(rng, 64);
             history.steps.push(Step::Purge(group, upto, marker.clone()));
             (Box::pin(async move { wal.purge(group, upto, marker).await }), before + 1)
         }
         kind @ 3..=5 => {
-            let (slot, value) = (rng.below(SLOTS.into()) as u8, rng.bytes(64));
+            let (slot, value) = (rng.below(SLOTS.into()) as u8, random_bytes(rng, 64));
             history.steps.push(Step::Put(group, slot, value.clone()));
             if kind == 5 {
                 let put = async move { wal.put_later(group, slot, value).await };
@@ -89,13 +93,13 @@ fn start_random_call(
                 (Box::pin(async move { wal.put(group, slot, value).await }), before + 1)
             }
         }
-        6 if rng.chance(4) => {
+        6 if rng.one_in(4) => {
             history.steps.push(Step::Drop(group));
             (Box::pin(async move { wal.drop_group(group).await }), before + 1)
         }
         _ => {
             let count = 1 + rng.below(4);
-            let entry = |index| LogEntry { index, payload: rng.bytes(700) };
+            let entry = |index| LogEntry { index, payload: random_bytes(rng, 700) };
             let entries: Vec<LogEntry> = (next..next + count).map(entry).collect();
             let step = |e: &LogEntry| Step::Entry(group, e.index, e.payload.clone());
             history.steps.extend(entries.iter().map(step));
@@ -126,7 +130,7 @@ fn poll(pending: &mut PendingCall) -> Poll<Result<(), Error>> {
 
 /// Runs calls until the power goes off, or until the round ends in a close or a kill.
 async fn run_round(
-    disk: &FaultDisk,
+    disk: &DiskDevice,
     config: Config,
     rng: &mut Rng,
     history: &mut CallHistory,
@@ -151,7 +155,7 @@ async fn run_round(
         for _ in 0..rng.below(4) {
             tokio::task::yield_now().await;
         }
-        if rng.chance(40) {
+        if rng.one_in(40) {
             tokio::time::sleep(std::time::Duration::from_millis(700)).await;
         }
         pending.retain_mut(|call| match poll(call) {
@@ -162,21 +166,21 @@ async fn run_round(
             Poll::Ready(Err(_)) => false,
             Poll::Pending => true,
         });
-        if rng.chance(16) {
+        if rng.one_in(16) {
             match observe(&wal).await {
                 Ok(observed) => assert_eq!(observed, history.latest_model(), "seed {seed}"),
                 Err(error) => assert!(matches!(error, Error::Failed(_)), "seed {seed}: {error}"),
             }
         }
     }
-    if rng.chance(3) && wal.close().await.is_ok() {
+    if rng.one_in(3) && wal.close().await.is_ok() {
         history.acknowledged.store(history.steps.len(), Ordering::SeqCst);
     }
 }
 
 fn run(seed: u64, cuts_power: bool) {
     let mut rng = Rng(seed);
-    let disk = FaultDisk::default();
+    let disk = seeded_disk(rng.next());
     let mut history = CallHistory::default();
     for _ in 0..8 {
         let config = Config {
@@ -186,7 +190,7 @@ fn run(seed: u64, cuts_power: bool) {
             ..small_config()
         };
         if cuts_power {
-            disk.state().changes_left = Some(1 + rng.below(120));
+            disk.faults_mut().changes_left = Some(1 + rng.below(120));
         }
         // Dropping the runtime simulates killing the process.
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -197,7 +201,7 @@ fn run(seed: u64, cuts_power: bool) {
         runtime.block_on(run_round(&disk, config, &mut rng, &mut history, seed));
         drop(runtime);
         if cuts_power {
-            disk.state().power_cut(&mut rng);
+            disk.lose_power();
         }
     }
 }
@@ -209,6 +213,7 @@ fn the_log_matches_the_model_across_closes_and_kills() {
 
 #[test]
 fn a_power_cut_keeps_what_was_acknowledged_and_a_prefix_of_the_rest() {
-    let seeds = std::env::var("WAL_SEEDS").ok().and_then(|n| n.parse().ok()).unwrap_or(600);
+    let seeds =
+        std::env::var("CAIRN_TEST_WAL_SEEDS").ok().and_then(|n| n.parse().ok()).unwrap_or(600);
     (1000..1000 + seeds).for_each(|seed| run(seed, true));
 }

@@ -1,17 +1,16 @@
 //! A failed write or sync stops the log, and nothing is acknowledged afterwards.
-#![allow(clippy::unwrap_used)]
 
-mod support;
-
+use crate::support::{
+    self, entries, new_disk, open, run_then_drop_runtime, segments, small_config,
+};
 use bytes::Bytes;
+use disk::testing::DiskDevice;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use support::disk::FaultDisk;
-use support::{Rng, entries, open, run_then_drop_runtime, small_config};
 use wal::{Config, Error};
 
-async fn assert_log_stops(break_disk: impl FnOnce(&FaultDisk), action: &str) {
-    let disk = FaultDisk::default();
+async fn assert_log_stops(break_disk: impl FnOnce(&DiskDevice), action: &str) {
+    let disk = new_disk();
     let wal = open(&disk, small_config()).await.unwrap();
     wal.append_synced(1, entries(1, 3, 10)).await.unwrap();
     break_disk(&disk);
@@ -28,8 +27,8 @@ async fn assert_log_stops(break_disk: impl FnOnce(&FaultDisk), action: &str) {
     assert!(matches!(&*cause, Error::Io { action: a, .. } if *a == action), "{cause}");
     assert_eq!(calls.load(Ordering::SeqCst), 4);
     // The disk is fine again, but its contents are not known.
-    disk.state().fail_syncs = false;
-    disk.state().fail_writes = false;
+    disk.faults_mut().syncs_fail = false;
+    disk.faults_mut().writes_land_and_fail = false;
     let assert_failed =
         |result: Result<(), Error>| assert!(matches!(result, Err(Error::Failed(_))));
     assert_failed(wal.append_synced(1, entries(8, 1, 1)).await);
@@ -43,40 +42,40 @@ async fn assert_log_stops(break_disk: impl FnOnce(&FaultDisk), action: &str) {
     assert_failed(wal.close().await);
     assert_failed(wal.entries(1, 1..2, 10).await.map(drop));
     wal.failed().await;
-    disk.state().power_cut(&mut Rng(5));
+    disk.lose_power();
     let wal = open(&disk, small_config()).await.unwrap();
     assert!(wal.bounds(1).is_some_and(|(first, last)| first == 1 && last >= 3));
 }
 
 #[tokio::test]
 async fn a_failed_write_stops_the_log() {
-    assert_log_stops(|disk| disk.state().fail_writes = true, "write").await;
+    assert_log_stops(|disk| disk.faults_mut().writes_land_and_fail = true, "write").await;
 }
 
 #[tokio::test]
 async fn a_failed_sync_stops_the_log() {
-    assert_log_stops(|disk| disk.state().fail_syncs = true, "sync").await;
+    assert_log_stops(|disk| disk.faults_mut().syncs_fail = true, "sync").await;
 }
 
 #[tokio::test]
 async fn entries_read_back_after_a_failed_sync_are_written_again() {
-    let disk = FaultDisk::default();
+    let disk = new_disk();
     let wal = open(&disk, small_config()).await.unwrap();
     wal.append_synced(1, entries(1, 3, 10)).await.unwrap();
-    disk.state().fail_syncs = true;
+    disk.faults_mut().syncs_fail = true;
     assert!(wal.append_synced(1, entries(4, 2, 10)).await.is_err());
     drop(wal);
-    disk.state().fail_syncs = false;
+    disk.faults_mut().syncs_fail = false;
     // The process starts again and reads its writes from the page cache. Their pages count as clean, so another sync
     // of that file would succeed and write nothing. Recovery must copy these entries to a new segment.
-    let old = disk.segments().pop().unwrap().0;
+    let old = segments(&disk).pop().unwrap().0;
     let wal = open(&disk, small_config()).await.unwrap();
     assert_eq!(wal.bounds(1), Some((1, 5)));
     wal.close().await.unwrap();
-    let mut bytes = disk.segments().into_iter().find(|(path, _)| *path == old).unwrap().1;
+    let mut bytes = segments(&disk).into_iter().find(|(path, _)| *path == old).unwrap().1;
     let payload_offset = bytes.windows(10).position(|bytes| *bytes == [4; 10]).unwrap();
     bytes.truncate(payload_offset - support::HEADER_BYTES);
-    disk.overwrite(&old, bytes);
+    disk.overwrite_silently(&old, bytes);
     let wal = open(&disk, small_config()).await.unwrap();
     let read_back = wal.entries(1, 0..9, 1 << 20).await.unwrap();
     assert_eq!(read_back, entries(1, 5, 10));
@@ -84,7 +83,7 @@ async fn entries_read_back_after_a_failed_sync_are_written_again() {
 
 #[tokio::test]
 async fn pending_callbacks_get_an_error_when_the_runtime_stops() {
-    let disk = FaultDisk::default();
+    let disk = new_disk();
     let callbacks = Arc::new(AtomicU32::new(0));
     let (task_disk, task_callbacks) = (disk.clone(), callbacks.clone());
     let wal = run_then_drop_runtime(async move {
@@ -105,15 +104,15 @@ async fn pending_callbacks_get_an_error_when_the_runtime_stops() {
 
 #[tokio::test(start_paused = true)]
 async fn a_quota_causes_small_segments_and_reports_low_space() {
-    let disk = FaultDisk::default();
-    disk.state().free = 1 << 40;
+    let disk = new_disk();
+    disk.faults_mut().free = Some(1 << 40);
     let config = || Config { segment_bytes: 16 << 20, ..small_config() };
-    disk.state().quota = Some(4 << 20);
+    disk.faults_mut().quota = Some(4 << 20);
     let wal = open(&disk, config()).await.unwrap();
     assert!(wal.space().await.unwrap().low, "the quota leaves little space");
     wal.append_synced(1, entries(1, 3, 10)).await.unwrap();
     wal.close().await.unwrap();
-    disk.state().quota = None;
+    disk.faults_mut().quota = None;
     let wal = open(&disk, config()).await.unwrap();
     assert!(!wal.space().await.unwrap().low);
     assert_eq!(wal.bounds(1), Some((1, 3)));
@@ -121,12 +120,12 @@ async fn a_quota_causes_small_segments_and_reports_low_space() {
 
 #[tokio::test]
 async fn segments_leave_the_reserve_free() {
-    let disk = FaultDisk::default();
+    let disk = new_disk();
     let config = || Config { segment_bytes: 16 << 20, reserve_bytes: 100 << 20, ..small_config() };
     for (free, is_full_size) in [(110 << 20, false), (120 << 20, true)] {
-        disk.state().free = free;
+        disk.faults_mut().free = Some(free);
         let wal = open(&disk, config()).await.unwrap();
-        let longest = disk.segments().into_iter().map(|(_, bytes)| bytes.len()).max();
+        let longest = segments(&disk).into_iter().map(|(_, bytes)| bytes.len()).max();
         assert_eq!(longest.unwrap() >= 2 << 20, is_full_size, "{free} bytes are free");
         wal.close().await.unwrap();
     }
