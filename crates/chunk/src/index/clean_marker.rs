@@ -29,27 +29,20 @@ pub(super) fn write(disk: &dyn Disk, marker: &Path, chunks: u64) -> io::Result<(
 }
 
 #[cfg(test)]
-#[path = "../../tests/support/memory.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod memory;
-
-#[cfg(test)]
 mod tests {
-    use super::{
-        memory::{MemoryDisk, SurvivingChanges},
-        *,
-    };
+    use super::*;
+    use disk::testing::{DiskDevice, Rng, SurvivingChanges};
 
     #[test]
     fn a_removed_marker_stays_removed_after_a_power_loss() {
-        let disk = MemoryDisk::default();
+        let device = DiskDevice::new(Rng(0));
         let marker = Path::new("/index/clean");
-        assert_eq!(take(&disk, marker).unwrap(), None, "there is no directory yet");
-        disk.create_dir_all(Path::new("/index")).unwrap();
-        write(&disk, marker, 7).unwrap();
-        disk.restart(SurvivingChanges { names: false, data: false });
-        assert_eq!(take(&disk, marker).unwrap(), Some(7));
-        disk.restart(SurvivingChanges { names: false, data: false });
-        assert_eq!(take(&disk, marker).unwrap(), None);
+        assert_eq!(take(&device.boot(), marker).unwrap(), None, "there is no directory yet");
+        device.boot().create_dir_all(Path::new("/index")).unwrap();
+        write(&device.boot(), marker, 7).unwrap();
+        device.lose_power_keeping(SurvivingChanges { names: false, data: false });
+        assert_eq!(take(&device.boot(), marker).unwrap(), Some(7));
+        device.lose_power_keeping(SurvivingChanges { names: false, data: false });
+        assert_eq!(take(&device.boot(), marker).unwrap(), None);
     }
 }

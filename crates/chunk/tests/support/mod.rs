@@ -4,7 +4,6 @@
 
 pub mod disk;
 pub mod index;
-pub mod memory;
 
 use self::disk::FaultyDisk;
 use bytes::Bytes;

@@ -1,8 +1,9 @@
 //! Registration and heartbeats, against a directory that misbehaves.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{
+    self, CLUSTER, ServerFixture,
+    disk::{DiskCall, EDQUOT, EIO, ENOMEM, ENOSPC, HANG},
+};
 use async_trait::async_trait;
 use bytes::Bytes;
 use chunk::{
@@ -17,10 +18,6 @@ use std::{
     collections::VecDeque,
     sync::{Arc, atomic::Ordering},
     time::Duration,
-};
-use support::{
-    CLUSTER, ServerFixture,
-    disk::{DiskCall, EDQUOT, EIO, ENOMEM, ENOSPC, HANG},
 };
 use tokio::time::Instant;
 use transport::{CAPABILITY, Verbs};

@@ -1,8 +1,6 @@
 //! Which directories become volumes, and which are rejected.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{CLUSTER, config, disk::FaultyDisk, make_volume, names_in};
 use chunk::{
     ChunkDependencies, ChunkServer, Config, VolumeOpenError,
     identity::{KnownVolumes, VolumeIdentity},
@@ -10,7 +8,6 @@ use chunk::{
 use disk::OsDisk;
 use model::{ClusterId, VolumeId};
 use std::{fs, path::Path, sync::Arc, time::Duration};
-use support::{CLUSTER, config, disk::FaultyDisk, make_volume, names_in};
 
 async fn open(config: Config) -> Result<ChunkServer, VolumeOpenError> {
     ChunkServer::open(config, Arc::new(OsDisk)).await

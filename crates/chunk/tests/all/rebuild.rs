@@ -1,8 +1,6 @@
 //! A rebuild produces exactly the lost chunk from the remaining ones, or stores nothing.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{self, BufferedResponse, make_volume, names_in};
 use bytes::Bytes;
 use chunk::{ChunkDependencies, ChunkServer};
 use disk::OsDisk;
@@ -19,7 +17,6 @@ use std::{
     time::Duration,
 };
 use stripe::{BlockSeed, StoredFooter, StripeGeometry, StripeHasher, StripesHash};
-use support::{BufferedResponse, make_volume, names_in};
 use tokio::sync::oneshot;
 use tonic::{Code, Request, Status};
 use transport::{App, Body, HttpHandler, serve};

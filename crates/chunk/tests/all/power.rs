@@ -1,9 +1,7 @@
 //! Cuts the power before each change that a run makes to its disk, with and without losing unsynced data. Every
 //! acknowledged chunk survives, and no chunk is partial.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{self, CLUSTER, chunk, name, put_with_origin, request};
 use bytes::Bytes;
 use chunk::{
     ChunkDependencies, ChunkServer, Config, VolumeConfig,
@@ -12,20 +10,26 @@ use chunk::{
     identity::{VOLUME_FORMAT, VolumeIdentity},
     index::MemoryIndexes,
 };
-use disk::Disk;
+use disk::{
+    Disk,
+    testing::{DiskDevice, Rng, SurvivingChanges},
+};
 use http_body_util::Full;
 use model::{ChunkName, VolumeId};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
-use support::{
-    CLUSTER, chunk,
-    memory::{MemoryDisk, SurvivingChanges},
-    name, put_with_origin, request,
-};
 
 const ROOT: &str = "/v1";
 
-fn formatted_disk() -> MemoryDisk {
-    let disk = MemoryDisk::default();
+fn empty_disk() -> DiskDevice {
+    let device = DiskDevice::new(Rng(0));
+    device.faults_mut().splits_renames = true;
+    device.boot().create_dir_all(Path::new("/")).unwrap();
+    device
+}
+
+fn formatted_disk() -> DiskDevice {
+    let device = empty_disk();
+    let disk = device.boot();
     let paths = VolumePaths::new(Path::new(ROOT), 1);
     for n in 0..paths.chunk_dir_count() {
         disk.create_dir_all(&paths.nth_chunk_dir(n)).unwrap();
@@ -39,15 +43,15 @@ fn formatted_disk() -> MemoryDisk {
         id: Some(VolumeId(1)),
     };
     identity.write(&disk, &paths.identity()).unwrap();
-    disk
+    device
 }
 
-async fn open(disk: &MemoryDisk) -> Result<ChunkServer, chunk::VolumeOpenError> {
+async fn open(disk: &DiskDevice) -> Result<ChunkServer, chunk::VolumeOpenError> {
     open_or_format(disk, false).await
 }
 
 async fn open_or_format(
-    disk: &MemoryDisk,
+    disk: &DiskDevice,
     format: bool,
 ) -> Result<ChunkServer, chunk::VolumeOpenError> {
     let config = Config {
@@ -63,7 +67,7 @@ async fn open_or_format(
     let indexes = Arc::new(MemoryIndexes);
     ChunkServer::open_with(
         config,
-        ChunkDependencies { indexes, ..ChunkDependencies::new(Arc::new(disk.clone())) },
+        ChunkDependencies { indexes, ..ChunkDependencies::new(Arc::new(disk.boot())) },
     )
     .await
 }
@@ -91,7 +95,7 @@ async fn send(
 }
 
 /// Runs puts, a copy and deletes, and returns what their responses promised.
-async fn run(disk: &MemoryDisk) -> BTreeMap<ChunkName, PromisedState> {
+async fn run(disk: &DiskDevice) -> BTreeMap<ChunkName, PromisedState> {
     let mut promised = BTreeMap::new();
     let Ok(server) = open(disk).await else { return promised };
     let handler = server.http_handler(support::capabilities());
@@ -122,11 +126,11 @@ async fn acknowledged_changes_survive_a_power_loss_at_any_moment() {
         let survives = SurvivingChanges { names: survives.0, data: survives.1 };
         for cut_at in 0.. {
             let disk = formatted_disk();
-            disk.restart(SurvivingChanges { names: true, data: true });
-            disk.cut_power_after(cut_at);
+            disk.lose_power_keeping(SurvivingChanges { names: true, data: true });
+            disk.faults_mut().changes_left = Some(cut_at);
             let promised = run(&disk).await;
             let was_cut = disk.is_power_cut();
-            disk.restart(survives);
+            disk.lose_power_keeping(survives);
             check(&disk, &promised, cut_at, survives).await;
             cuts += 1;
             if !was_cut {
@@ -139,7 +143,7 @@ async fn acknowledged_changes_survive_a_power_loss_at_any_moment() {
 }
 
 async fn check(
-    disk: &MemoryDisk,
+    disk: &DiskDevice,
     promised: &BTreeMap<ChunkName, PromisedState>,
     cut_at: u64,
     survives: SurvivingChanges,
@@ -160,13 +164,14 @@ async fn check(
         }
     }
     let paths = VolumePaths::new(Path::new(ROOT), 1);
-    assert!(disk.read_dir(&paths.temporaries()).unwrap().is_empty(), "cut at {cut_at}");
+    assert!(disk.inspect().read_dir(&paths.temporaries()).unwrap().is_empty(), "cut at {cut_at}");
 }
 
 /// Starts a server, cuts the power, and expects the same volume with all its directories.
-async fn assert_start_leaves_a_durable_volume(disk: &MemoryDisk, context: &str) {
+async fn assert_start_leaves_a_durable_volume(disk: &DiskDevice, context: &str) {
     let server = open_or_format(disk, true).await.expect(context);
-    disk.restart(SurvivingChanges { names: false, data: false });
+    disk.lose_power_keeping(SurvivingChanges { names: false, data: false });
+    let disk = &disk.inspect();
     let paths = VolumePaths::new(Path::new(ROOT), VolumePaths::DIGITS);
     let stored = VolumeIdentity::read(disk, &paths.identity()).expect(context);
     assert_eq!(stored, Some(server.volumes().all()[0].identity()), "{context}");
@@ -181,14 +186,14 @@ async fn formatting_resumes_after_a_kill_or_a_power_loss_at_any_moment() {
     for survives in [None, power_loss(false), power_loss(true)] {
         // The changes in between only create further chunk directories.
         for cut_at in (0..16).chain(256..) {
-            let disk = MemoryDisk::default();
-            disk.cut_power_after(cut_at);
+            let disk = empty_disk();
+            disk.faults_mut().changes_left = Some(cut_at);
             drop(open_or_format(&disk, true).await);
             let was_cut = disk.is_power_cut();
             match survives {
-                Some(survives) => disk.restart(survives),
+                Some(survives) => disk.lose_power_keeping(survives),
                 // After a kill, the unsynced changes are visible and still not durable.
-                None => disk.cut_power_after(1 << 32),
+                None => disk.kill(),
             }
             let context = format!("cut at {cut_at}, {survives:?}");
             assert_start_leaves_a_durable_volume(&disk, &context).await;
@@ -204,16 +209,16 @@ async fn formatting_resumes_with_any_subset_of_the_names_that_share_a_sync() {
     let names = ["volume.json", "standing.json", "chunks", "tmp"];
     let root = Path::new(ROOT);
     for subset in 0..16_u32 {
-        let disk = MemoryDisk::default();
+        let disk = empty_disk();
         drop(open_or_format(&disk, true).await.unwrap());
-        disk.restart(SurvivingChanges { names: false, data: false });
-        disk.remove_file(Path::new("/data/volumes.json")).unwrap();
+        disk.lose_power_keeping(SurvivingChanges { names: false, data: false });
+        disk.boot().remove_file(Path::new("/data/volumes.json")).unwrap();
         for (bit, name) in names.iter().enumerate() {
             if subset & (1 << bit) == 0 {
-                disk.rename(&root.join(name), Path::new("/lost")).unwrap();
+                assert!(disk.inspect().exists(&root.join(name)).unwrap(), "{name}");
+                disk.lose(&root.join(name));
             }
         }
-        disk.sync_dir(root).unwrap();
         assert_start_leaves_a_durable_volume(&disk, &format!("subset {subset:04b}")).await;
     }
 }

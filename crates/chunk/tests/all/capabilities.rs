@@ -1,13 +1,12 @@
 //! A caller without a capability gets nothing; a capability grants exactly its operations.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{
+    BufferedResponse, ServerFixture, anonymous_request, capabilities, chunk, name,
+};
 use bytes::Bytes;
 use http::{StatusCode, request::Builder};
 use http_body_util::Full;
 use model::{ChunkName, VolumeId};
-use support::{BufferedResponse, ServerFixture, anonymous_request, capabilities, chunk, name};
 use transport::{CAPABILITY, DESTINATION_CAPABILITY, Secret, Verbs};
 
 const METHODS: [&str; 5] = ["PUT", "GET", "HEAD", "DELETE", "COPY"];

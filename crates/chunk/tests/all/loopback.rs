@@ -1,18 +1,15 @@
 //! A server on a real socket, with HTTP and gRPC on one port.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{
+    self, ServerFixture, chunk,
+    disk::{DiskCall, EIO},
+    name,
+};
 use bytes::Bytes;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, StreamBody};
 use proto::v1::{self, volumes_client::VolumesClient};
 use std::{sync::Arc, time::Duration};
-use support::{
-    ServerFixture, chunk,
-    disk::{DiskCall, EIO},
-    name,
-};
 use tokio::io::AsyncWriteExt;
 use transport::{AccessKey, App, HttpPool, Secret, TcpConnector, full_body, serve};
 

@@ -1,8 +1,6 @@
 //! The HTTP API, called in process: what it stores, what it rejects, and that it leaves no stray files.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{self, ServerFixture, chunk, name, put_with_origin, request};
 use bytes::Bytes;
 use futures::stream;
 use http::StatusCode;
@@ -10,7 +8,6 @@ use http_body::Frame;
 use http_body_util::{Full, StreamBody};
 use model::{BlobId, ChunkName};
 use std::convert::Infallible;
-use support::{ServerFixture, chunk, name, put_with_origin, request};
 
 #[tokio::test]
 async fn get_returns_the_bytes_of_a_put() {

@@ -1,17 +1,14 @@
 //! The gRPC control service, and the index behind its listings.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{
+    self, ServerFixture, chunk,
+    disk::{DiskCall, EIO},
+    name, put_with_origin,
+};
 use http::StatusCode;
 use model::ChunkName;
 use proto::v1::{self, verify_chunk_response::Verdict, volumes_server::Volumes as _};
 use std::{fs, sync::atomic::Ordering, time::Duration};
-use support::{
-    ServerFixture, chunk,
-    disk::{DiskCall, EIO},
-    name, put_with_origin,
-};
 use tonic::{Code, Request, Status};
 
 fn service(fixture: &ServerFixture) -> chunk::grpc::ControlService {

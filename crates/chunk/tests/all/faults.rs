@@ -1,8 +1,11 @@
 //! Failing disks: which writes are acknowledged, which files remain, and which volumes keep working.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod support;
-
+use crate::support::{
+    self, BufferedResponse, ServerFixture, chunk,
+    disk::{DiskCall, EIO, EMFILE, EMLINK, ENOMEM, ENOSPC, HANG},
+    index::PanickingIndexes,
+    make_volume, name, request,
+};
 use ::chunk::{ChunkDependencies, ChunkServer, VolumeError, volume::Volume};
 use bytes::Bytes;
 use disk::OsDisk;
@@ -11,12 +14,6 @@ use http_body_util::Full;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
-};
-use support::{
-    BufferedResponse, ServerFixture, chunk,
-    disk::{DiskCall, EIO, EMFILE, EMLINK, ENOMEM, ENOSPC, HANG},
-    index::PanickingIndexes,
-    make_volume, name, request,
 };
 
 async fn put(fixture: &ServerFixture, n: u32) -> BufferedResponse {

@@ -1,10 +1,8 @@
 //! Remote volumes, at providers that are full, reject deletions, or have unusual listings.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod provider;
-#[path = "../support/mod.rs"]
-mod support;
 
+use crate::support::{self, CLUSTER, name};
 use ::provider::{ProviderBucket, ProviderKey, ProviderSettings};
 use chunk::{ChunkServer, RemoteConfig, VolumeError, engine::StorageEngine};
 use futures::FutureExt;
@@ -13,7 +11,6 @@ use parking_lot::Mutex;
 use provider::{FakeProvider, VersionListing};
 use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
-use support::{CLUSTER, name};
 use tokio::time::{sleep, timeout};
 
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(100);
