@@ -1,6 +1,6 @@
 //! The guarantees of every engine, one function each.
 
-use crate::Engine;
+use super::Engine;
 use kvstore::{Change, Error, MAX_KEY_BYTES, MAX_VALUE_BYTES, Pair, Read, Store};
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,6 +1,6 @@
 //! Compares random sequences of operations with an ordered map.
 
-use crate::Engine;
+use super::Engine;
 use kvstore::{Change, Pair, Read};
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -1,13 +1,10 @@
 //! The example in FORMAT.md matches the code.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod common;
-
-use common::{ORIGIN, chunk, name};
+use crate::common::{ORIGIN, chunk, name};
 use model::Method;
 use stripe::ChunkVerifier;
 
-const FORMAT: &str = include_str!("../../chunk/FORMAT.md");
+const FORMAT: &str = include_str!("../../../chunk/FORMAT.md");
 
 #[test]
 fn the_worked_example_matches_the_code() {

@@ -1,5 +1,4 @@
 //! Lengths and offsets, compared with a naive computation.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use model::{BLOCK_BYTES, MAX_CHUNK_BLOCKS, Method, Policy};
 use proptest::prelude::*;

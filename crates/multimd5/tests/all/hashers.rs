@@ -1,5 +1,4 @@
 //! Streams that are hashed on threads have correct digests, use bounded memory, and leak nothing.
-#![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
 use futures::{FutureExt, executor::block_on, future::join_all};

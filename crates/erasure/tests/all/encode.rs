@@ -1,5 +1,4 @@
 //! Parity is byte-identical to that of `reed-solomon-erasure`, on every kernel of this processor.
-#![allow(clippy::unwrap_used)]
 
 use erasure::{Codec, Error, Kernel, MAX_FRAGMENTS};
 use proptest::prelude::*;

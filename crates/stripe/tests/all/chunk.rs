@@ -1,10 +1,7 @@
 //! Whole chunks: valid ones are accepted, and damaged ones rejected.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-mod common;
-
+use crate::common::{ORIGIN, chunk, name, test_data};
 use bytes::Bytes;
-use common::{ORIGIN, chunk, name, test_data};
 use model::{BlobId, ChunkName, Method};
 use proptest::prelude::*;
 use stripe::{

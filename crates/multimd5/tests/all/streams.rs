@@ -1,5 +1,4 @@
 //! Compares digests with those of the `md-5` crate, for any streams and any split into pieces.
-#![allow(clippy::unwrap_used)]
 
 use md5::Digest;
 use multimd5::{Kernel, Md5};

@@ -73,12 +73,12 @@ impl Engine for Fjall {
 macro_rules! conformance {
     ($($test:ident),* $(,)?) => {
         mod memory {
-            $(#[test] fn $test() { crate::suite::$test::<crate::Memory>(); })*
-            #[test] fn behaves_like_a_map() { crate::model::behaves_like_a_map::<crate::Memory>(256); }
+            $(#[test] fn $test() { super::suite::$test::<super::Memory>(); })*
+            #[test] fn behaves_like_a_map() { super::model::behaves_like_a_map::<super::Memory>(256); }
         }
         mod fjall {
-            $(#[test] fn $test() { crate::suite::$test::<crate::Fjall>(); })*
-            #[test] fn behaves_like_a_map() { crate::model::behaves_like_a_map::<crate::Fjall>(24); }
+            $(#[test] fn $test() { super::suite::$test::<super::Fjall>(); })*
+            #[test] fn behaves_like_a_map() { super::model::behaves_like_a_map::<super::Fjall>(24); }
         }
     };
 }

@@ -1,5 +1,4 @@
 //! Any `k` fragments rebuild any others, and only the requested ones are rebuilt.
-#![allow(clippy::unwrap_used)]
 
 use erasure::{Codec, Error, Kernel, MAX_FRAGMENTS};
 use proptest::prelude::*;

@@ -1,5 +1,4 @@
 //! Builds chunks naively, straight from FORMAT.md.
-#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use bytes::Bytes;
 use model::{BlobId, ChunkName, Method, WriteId};

@@ -1,0 +1,5 @@
+//! The integration tests share one program, because each program takes time to link.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+
+mod hashers;
+mod streams;
