@@ -31,10 +31,7 @@ async fn eventually(event: &str, condition: impl AsyncFn() -> bool) {
             sleep(RENEWAL_INTERVAL / 5).await;
         }
     };
-    assert!(
-        timeout(Duration::from_secs(60), wait).await.is_ok(),
-        "timed out waiting until {event}"
-    );
+    assert!(timeout(Duration::from_secs(60), wait).await.is_ok(), "not within 60 s: {event}");
 }
 
 impl RemoteFixture {

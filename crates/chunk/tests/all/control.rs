@@ -33,17 +33,13 @@ async fn list(
 
 /// Lists all chunks, once the index is complete.
 async fn list_all(fixture: &ServerFixture) -> Vec<String> {
-    for _ in 0..200 {
-        match list(fixture, "", 0).await {
-            Ok((chunks, truncated)) => {
-                assert!(!truncated);
-                return chunks;
-            }
-            Err(status) => assert_eq!(status.code(), Code::Unavailable),
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("the index never became complete");
+    let attempt = async || match list(fixture, "", 0).await {
+        Err(status) if status.code() == Code::Unavailable => None,
+        listed => Some(listed.unwrap()),
+    };
+    let (chunks, truncated) = support::eventually("the index is complete", attempt).await;
+    assert!(!truncated);
+    chunks
 }
 
 async fn verify(fixture: &ServerFixture, chunk: &ChunkName) -> (Verdict, String) {
@@ -283,7 +279,7 @@ async fn a_start_removes_temporaries_and_nothing_else() {
     fs::write(fixture.paths().temporaries().join("17"), "half a chunk").unwrap();
     fs::write(fixture.volume().join("chunks/0/README"), "not ours").unwrap();
     fixture = fixture.restart().await;
-    assert!(fixture.temporaries().await.is_empty());
+    fixture.wait_for_cleanup().await;
     assert!(fixture.volume().join("chunks/0/README").exists());
     assert_eq!(list_all(&fixture).await, [stored.to_string()]);
     assert_eq!(verify(&fixture, &stored).await.0, Verdict::Whole);

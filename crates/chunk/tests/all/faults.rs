@@ -54,7 +54,7 @@ async fn a_failed_write_or_sync_takes_the_volume_out_of_service() {
             assert!(result.text().contains("failed"), "{}", result.text());
         }
         assert!(fixture.server.health().unwrap_err().contains("os error"));
-        assert!(fixture.temporaries().await.is_empty());
+        fixture.wait_for_cleanup().await;
         assert_eq!(fixture.chunks(), [name(1).to_string()], "{call:?}");
     }
 }
@@ -69,7 +69,7 @@ async fn a_full_disk_rejects_the_chunk_and_stays_in_service() {
         let full = put(&fixture, 1).await;
         assert_eq!(full.status, StatusCode::INSUFFICIENT_STORAGE, "{call:?}");
         assert_eq!(full.header("x-cairn-kind"), "exhausted");
-        assert!(fixture.temporaries().await.is_empty(), "{call:?}");
+        fixture.wait_for_cleanup().await;
         assert!(fixture.chunks().is_empty(), "{call:?}");
         fixture.disk.fail(call, 0);
     }
@@ -126,7 +126,7 @@ async fn a_clone_copies_the_data_at_the_hard_link_limit() {
     assert_eq!(copied.status, StatusCode::CREATED, "{}", copied.text());
     let (a, b) = (fixture.get(&name(1)).await, fixture.get(&name(2)).await);
     assert_eq!(a.body.unwrap(), b.body.unwrap());
-    assert!(fixture.temporaries().await.is_empty());
+    fixture.wait_for_cleanup().await;
     assert_eq!(fixture.server.volumes().all()[0].chunks(), 2);
 }
 
@@ -184,6 +184,6 @@ fn a_hung_disk_does_not_exhaust_the_thread_pool() {
             fixture.disk.fail(DiskCall::Open, 0);
             result
         };
-        assert!(tokio::join!(stuck, other).1.is_ok());
+        assert!(tokio::join!(stuck, other).1.is_ok(), "not within 30 s: other work gets a thread");
     });
 }

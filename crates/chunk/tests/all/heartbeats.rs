@@ -265,7 +265,7 @@ async fn wait_for_report(directory: &FakeDirectory, condition: impl Fn(&VolumeRe
         if last.as_ref().is_some_and(&condition) {
             return;
         }
-        assert!(since.elapsed() < Duration::from_secs(60), "{last:?}");
+        assert!(since.elapsed() < Duration::from_secs(60), "not within 60 s: {last:?}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -402,11 +402,7 @@ async fn chunks_that_a_read_misses_or_cannot_read_are_reported() {
 
     let directory = Arc::new(FakeDirectory::default());
     let _sender = start_heartbeats(&fixture, &directory);
-    let deadline = Instant::now() + Duration::from_secs(120);
-    while directory.heartbeats.lock().is_empty() {
-        assert!(Instant::now() < deadline, "no heartbeat arrived");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    wait_for_report(&directory, |_| true).await;
     assert_eq!(directory.last_heartbeat().damaged, [bad_sector, bad_inode, missing]);
 }
 

@@ -21,7 +21,7 @@ async fn get_returns_the_bytes_of_a_put() {
         assert_eq!((response.status, response.body.as_ref().unwrap()), (StatusCode::OK, &body));
         assert_eq!(response.header("content-length"), body.len().to_string());
     }
-    assert!(fixture.temporaries().await.is_empty());
+    fixture.wait_for_cleanup().await;
     assert_eq!(fixture.server.volumes().all()[0].chunks(), 4);
     assert_eq!(fixture.server.volumes().all()[0].health().in_flight(), 0);
 }
@@ -110,7 +110,7 @@ async fn an_existing_chunk_is_never_overwritten() {
     let won = responses.iter().filter(|a| a.status == StatusCode::CREATED).count();
     let lost = responses.iter().filter(|a| a.status == StatusCode::CONFLICT).count();
     assert_eq!((won, lost), (1, 7));
-    assert!(fixture.temporaries().await.is_empty());
+    fixture.wait_for_cleanup().await;
 }
 
 #[tokio::test]
@@ -135,7 +135,7 @@ async fn corrupt_truncated_and_foreign_bodies_store_nothing() {
     other.position = 0;
     assert_eq!(fixture.put(&other, body.clone()).await.status, StatusCode::BAD_REQUEST);
     assert!(fixture.chunks().is_empty());
-    assert!(fixture.temporaries().await.is_empty());
+    fixture.wait_for_cleanup().await;
     assert_eq!(fixture.put(&name(1), body).await.status, StatusCode::CREATED);
 }
 
@@ -155,7 +155,7 @@ async fn an_oversized_body_is_rejected_by_its_length_or_while_streaming() {
         StatusCode::BAD_REQUEST,
         "the repeated block fails its checksum as block 1"
     );
-    assert!(fixture.temporaries().await.is_empty());
+    fixture.wait_for_cleanup().await;
 }
 
 #[tokio::test]
@@ -181,7 +181,7 @@ async fn a_client_that_disconnects_leaves_no_files() {
     }
     task.abort();
     assert!(task.await.unwrap_err().is_cancelled());
-    assert!(fixture.temporaries().await.is_empty());
+    fixture.wait_for_cleanup().await;
     assert!(fixture.chunks().is_empty());
     assert_eq!(fixture.server.volumes().all()[0].health().in_flight(), 0);
     assert_eq!(fixture.put(&name(1), body).await.status, StatusCode::CREATED);

@@ -119,7 +119,7 @@ async fn a_connection_that_breaks_in_a_put_leaves_nothing() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     drop(socket);
-    assert!(served.fixture.temporaries().await.is_empty());
+    served.fixture.wait_for_cleanup().await;
     assert!(served.fixture.chunks().is_empty());
 }
 

@@ -199,20 +199,16 @@ impl RebuildFixture {
         assert!(rebuilt == self.chunks[usize::from(position)].1, "{name} differs");
     }
 
-    /// Counts the chunks on the spare volume, and its temporary files once pending removals are done.
+    /// Counts the chunks on the spare volume, once its temporary files are removed.
     async fn files_on_spare(&self) -> usize {
         let paths = chunk::files::VolumePaths::new(
             &self.dir.path().join(format!("v{}", self.spare_volume())),
             1,
         );
-        for _ in 0..3000 {
-            if names_in(&paths.temporaries()).is_empty() {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let is_clean = || names_in(&paths.temporaries()).is_empty();
+        support::wait_for("the temporary files are removed", is_clean).await;
         let chunks = (0..paths.chunk_dir_count()).map(|n| names_in(&paths.nth_chunk_dir(n)).len());
-        chunks.sum::<usize>() + names_in(&paths.temporaries()).len()
+        chunks.sum()
     }
 }
 

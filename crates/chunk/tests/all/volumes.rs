@@ -161,7 +161,7 @@ async fn wait_fast(event: &str, is_done: impl Fn() -> bool) {
         std::thread::sleep(Duration::from_millis(5));
         tokio::time::advance(Duration::from_millis(50)).await;
     }
-    panic!("timed out waiting for {event}");
+    panic!("not within 30 s: {event}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -19,11 +19,30 @@ use model::{BlobId, ChunkName, ClusterId, Method, VolumeId, WriteId};
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
+    time::{Duration, Instant},
 };
 use stripe::{BlockSeed, StoredFooter, StripeGeometry, StripesHash, fragment_crc};
 use transport::{AccessKey, Body, Caller, CapabilityKey, HttpPool, Secret, TcpConnector};
 
 pub const CLUSTER: ClusterId = ClusterId([0xc1; 16]);
+
+/// Retries until `attempt` returns a value.
+pub async fn eventually<T>(event: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
+    // Real time, because other threads do the work even if the test's clock is paused.
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        if let Some(value) = attempt().await {
+            return value;
+        }
+        assert!(Instant::now() < deadline, "not within 60 s: {event}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// Waits until `condition` holds.
+pub async fn wait_for(event: &str, condition: impl Fn() -> bool) {
+    eventually(event, async || condition().then_some(())).await;
+}
 
 /// A chunk name whose blob depends on `n`.
 pub fn name(n: u32) -> ChunkName {
@@ -123,13 +142,9 @@ impl ServerFixture {
         let Self { dir, disk, server } = self;
         drop(server);
         // Retry until work on other threads has finished and released its locks.
-        for _ in 0..100 {
-            match open(dir.path(), disk.clone()).await {
-                Ok(server) => return Self { dir, disk, server },
-                Err(_) => tokio::time::sleep(std::time::Duration::from_millis(20)).await,
-            }
-        }
-        panic!("the locks were never released");
+        let reopen = async || open(dir.path(), disk.clone()).await.ok();
+        let server = eventually("the locks are released", reopen).await;
+        Self { dir, disk, server }
     }
 
     pub fn handler(&self) -> ChunkHandler {
@@ -160,15 +175,10 @@ impl ServerFixture {
         BufferedResponse::from(self.handler().respond(request).await).await
     }
 
-    /// Names of files in `tmp/`; waits a little for those being removed.
-    pub async fn temporaries(&self) -> Vec<String> {
-        for _ in 0..100 {
-            if names_in(&self.paths().temporaries()).is_empty() {
-                break;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-        }
-        names_in(&self.paths().temporaries())
+    /// Waits until `tmp/` is empty. Its files are removed on other threads.
+    pub async fn wait_for_cleanup(&self) {
+        let temporaries = self.paths().temporaries();
+        wait_for("the temporary files are removed", || names_in(&temporaries).is_empty()).await;
     }
 
     /// Names of all chunks on the disk.
