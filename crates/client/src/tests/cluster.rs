@@ -137,6 +137,15 @@ impl HttpHandler for FaultyHandler {
     }
 }
 
+/// Waits until a condition holds.
+pub(super) async fn wait_for(event: &str, condition: impl Fn() -> bool) {
+    let deadline = std::time::Instant::now() + Duration::from_secs(60);
+    while !condition() {
+        assert!(std::time::Instant::now() < deadline, "not within 60 s: {event}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
 pub(super) const BLOB: BlobId = BlobId([0xb1; 16]);
 
 /// The chunk server, and a client for it.

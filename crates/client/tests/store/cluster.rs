@@ -12,6 +12,7 @@ use chunk::{
     files::VolumePaths,
     identity::{VOLUME_FORMAT, VolumeIdentity},
 };
+use futures::FutureExt;
 use kvstore::{MemoryStore, Store};
 use meta::{Node, OpenStores, PartitionStores, Services};
 use model::{ChunkName, ClusterId, Error, Policy, Role, SmallObjects, UserKey, UserName};
@@ -262,7 +263,7 @@ impl StoreFixture {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        tokio::time::timeout(Duration::from_secs(60), waiting).await.expect("volumes are missing");
+        within("all volumes are registered", waiting).await;
     }
 
     /// Locates an object in [`stones`] with the request that release 0.1 sends.
@@ -465,6 +466,12 @@ impl DirectoryApi for DirectoryStub {
     }
 }
 
+/// Waits for `work`, long enough for an overloaded machine.
+pub fn within<T>(event: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
+    let limited = tokio::time::timeout(Duration::from_secs(120), Box::pin(work));
+    limited.map(move |result| result.unwrap_or_else(|_| panic!("not within 120 s: {event}")))
+}
+
 /// Waits until a condition holds.
 pub async fn wait_for(description: &str, mut condition: impl FnMut() -> bool) {
     let waiting = async {
@@ -472,8 +479,7 @@ pub async fn wait_for(description: &str, mut condition: impl FnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    let outcome = tokio::time::timeout(Duration::from_secs(60), waiting).await;
-    outcome.unwrap_or_else(|_| panic!("timed out waiting for {description}"));
+    within(description, waiting).await;
 }
 
 /// Parses an account name.

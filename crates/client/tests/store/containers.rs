@@ -1,9 +1,11 @@
 //! Refreshed counters, frozen containers, listings with properties, and uploads into re-created containers.
 
-use crate::cluster::{StoreFixture, account, container, object, test_data, wait_for};
-use cairn_client::{Error, ListedName, Source};
+use crate::cluster::{
+    StoreFixture, account, container, object, secret, test_data, wait_for, within,
+};
+use cairn_client::{Client, Error, ListedName, Source};
 use futures::TryStreamExt;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 
 #[tokio::test]
@@ -64,22 +66,25 @@ async fn frozen_container_rejects_writes_immediately() {
     client.put_object(&acme, &stones, &name, test_data(1000)).await.unwrap();
     let files = cluster.chunk_file_count();
     client.freeze_container(&acme, &stones).await.unwrap();
-    let started = Instant::now();
-    let outcomes = [
-        client.put_object(&acme, &stones, &object("o"), test_data(1000)).await.map(drop),
-        client.append_object(&acme, &stones, &name, test_data(1000)).await.map(drop),
-        client.truncate_object(&acme, &stones, &name, 1).await.map(drop),
-        client.delete_object(&acme, &stones, &name).await.map(drop),
-        client.drain_object(&acme, &stones, &name).await.map(drop),
-        client.update_object(&acme, &stones, &name).set("a", "1").await.map(drop),
-        client.link_object(&acme, &stones, &name).to(&acme, &stones, &name).await.map(drop),
-        client.flush_container(&acme, &stones).fast(true).await.map(drop),
-        client.purge_container(&acme, &stones).await.map(drop),
-    ];
-    for outcome in outcomes {
+    // With this deadline, a write that is retried outlasts the test's patience.
+    let builder = Client::builder().seed(&cluster.address).access_key(secret().keys().daemon);
+    let client = &builder.deadline(Duration::from_secs(3600)).connect().await.unwrap();
+    let writes = async {
+        [
+            client.put_object(&acme, &stones, &object("o"), test_data(1000)).await.map(drop),
+            client.append_object(&acme, &stones, &name, test_data(1000)).await.map(drop),
+            client.truncate_object(&acme, &stones, &name, 1).await.map(drop),
+            client.delete_object(&acme, &stones, &name).await.map(drop),
+            client.drain_object(&acme, &stones, &name).await.map(drop),
+            client.update_object(&acme, &stones, &name).set("a", "1").await.map(drop),
+            client.link_object(&acme, &stones, &name).to(&acme, &stones, &name).await.map(drop),
+            client.flush_container(&acme, &stones).fast(true).await.map(drop),
+            client.purge_container(&acme, &stones).await.map(drop),
+        ]
+    };
+    for outcome in within("the writes fail without retries", writes).await {
         assert!(matches!(outcome, Err(Error::Conflict(_))), "{outcome:?}");
     }
-    assert!(started.elapsed() < Duration::from_secs(10), "writes fail without retries");
     assert_eq!(crate::cluster::read(client, &acme, &stones, &name).await.unwrap(), test_data(1000));
     wait_for("deletion of the rejected writes' chunks", || cluster.chunk_file_count() == files)
         .await;

@@ -1,6 +1,6 @@
 //! Packs: verification, repair, lost volumes, and unrecoverable packs.
 
-use crate::cluster::{StoreFixture, object, stones, test_data};
+use crate::cluster::{StoreFixture, object, stones, test_data, within};
 use cairn_client::{InContainer, LocatedChunk};
 use proto::v1::{self, metadata_client::MetadataClient, pack_chunk::State};
 use std::time::Duration;
@@ -40,7 +40,7 @@ async fn wait_until(condition: impl AsyncFn() -> bool) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), waiting).await.unwrap();
+    within("the condition holds", waiting).await;
 }
 
 #[tokio::test]

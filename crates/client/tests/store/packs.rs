@@ -4,7 +4,9 @@ mod blobs;
 mod ids;
 mod rewrites;
 
-use crate::cluster::{StoreFixture, manual_packer, object, policy, stones, test_data, wait_for};
+use crate::cluster::{
+    StoreFixture, manual_packer, object, policy, stones, test_data, wait_for, within,
+};
 use bytes::Bytes;
 use cairn_client::{BlobId, Client, Located, Role};
 use model::SmallPlace;
@@ -63,9 +65,7 @@ async fn wait_for_next_pack(
             tokio::time::sleep(SHORT_INTERVAL).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), moving)
-        .await
-        .expect("the object was never moved");
+    within("the object is moved", moving).await;
     pack_of(cluster, size).await
 }
 

@@ -1,7 +1,7 @@
 //! Multipart objects.
 
 use crate::{
-    cluster::{StoreFixture, container, object, read, stones, tomorrow, wait_for},
+    cluster::{StoreFixture, container, object, read, stones, tomorrow, wait_for, within},
     uploads::UploadFixture,
 };
 use cairn_client::{Condition, Error, LocatedChunk, TrustLevel, UploadsQuery};
@@ -81,7 +81,7 @@ async fn a_reader_reports_lost_chunks_and_finds_rebuilt_ones() {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), reading).await.expect("no chunk was rebuilt");
+    within("the chunk is rebuilt", reading).await;
     // Of the chunks in the slow reader's map, three remain; it needs four.
     last[1..3].iter().for_each(|chunk| remove_chunk(&cluster, chunk));
     assert!([first_bytes, slow_download.bytes().await.unwrap()].concat() == data);

@@ -5,7 +5,7 @@ mod recovery;
 use crate::{
     cluster::{
         StoreFixture, account, container, manual_packer, object, policy, revisions, stones,
-        test_data, wait_for,
+        test_data, wait_for, within,
     },
     uploads::UploadFixture,
 };
@@ -63,7 +63,7 @@ async fn eventually(description: &str, condition: impl AsyncFn() -> bool) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(TIMEOUT, Box::pin(waiting)).await.expect(description);
+    within(description, waiting).await;
 }
 
 async fn set_free(cluster: &StoreFixture, free: u64) {

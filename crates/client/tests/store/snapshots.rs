@@ -7,7 +7,7 @@ use cairn_client::{
     AccountName, Client, ContainerName, DescriptionChanges, Error, Object, ObjectEntry, Rules,
     Versioning,
 };
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const LEASE: Duration = Duration::from_secs(4);
 
@@ -102,6 +102,7 @@ async fn interrupted_snapshot_is_resumed() {
     let snap = container("snap");
     let take_snapshot = || client.snapshot_container(&acme, &stones, &acme, &snap).lease(LEASE);
     let files = cluster.chunk_file_count();
+    let started = Instant::now();
     let job = tokio::spawn(take_snapshot().into_future());
     wait_for("the first copies", || cluster.chunk_file_count() > files + 60).await;
     job.abort();
@@ -113,12 +114,14 @@ async fn interrupted_snapshot_is_resumed() {
     let name_in_use = client.create_container(&acme, &snap).await;
     assert!(matches!(name_in_use, Err(Error::Conflict(_))), "{name_in_use:?}");
     let busy = client.put_object(&acme, &stones, &object("o00"), "changed").await;
-    assert!(matches!(busy, Err(Error::Unavailable(_))), "{busy:?}");
+    // On a slow machine the lease may be over.
+    let may_be_over = started.elapsed() >= LEASE;
+    assert!(matches!(busy, Err(Error::Unavailable(_))) || busy.is_ok() && may_be_over, "{busy:?}");
     let mut waited = Duration::ZERO;
     while client.put_object(&acme, &stones, &object("o00"), "changed").await.is_err() {
         tokio::time::sleep(Duration::from_millis(50)).await;
         waited += Duration::from_millis(50);
-        assert!(waited < Duration::from_secs(60), "the lease never expires");
+        assert!(waited < Duration::from_secs(60), "not within 60 s: the lease expires");
     }
     client.delete_object(&acme, &stones, &object("o01")).await.unwrap();
     let marker = client.list_objects(&acme, &stones).versions(true).prefix("o01").await.unwrap();

@@ -1,4 +1,4 @@
-//! The disk of the volumes, whose free space a test can set.
+//! The disk of the volumes, whose free space a test can set. Until then it is half full, whatever the real disk is.
 
 use disk::{DirEntry, Disk, DiskSpace, File, FileSize, OpenMode, OsDisk};
 use parking_lot::Mutex;
@@ -15,8 +15,9 @@ impl VolumeDisk {
 }
 
 impl Disk for VolumeDisk {
-    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
-        self.0.lock().map_or_else(|| OsDisk.space(path), Ok)
+    fn space(&self, _: &Path) -> io::Result<DiskSpace> {
+        let half_full = DiskSpace { total: 1 << 40, free: 1 << 39, read_only: false, inodes: None };
+        Ok(self.0.lock().unwrap_or(half_full))
     }
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         OsDisk.open(path, mode)

@@ -115,7 +115,7 @@ async fn full_cluster_compacts_packs_into_half_of_the_reserve() {
             tokio::time::sleep(SHORT_INTERVAL).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), rejection).await.unwrap();
+    within("a narrower pack is rejected", rejection).await;
     operator.unlock_volume(VolumeId(1)).await.unwrap();
     operator.unlock_volume(VolumeId(2)).await.unwrap();
     assert!(wait_for_next_pack(&cluster, 3000, old_pack).await.unwrap().makes_room());

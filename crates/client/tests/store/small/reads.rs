@@ -1,7 +1,7 @@
 //! Reads of inline and packed objects, with damage and moves.
 
 use super::{network::LossyNetwork, place, read};
-use crate::cluster::{StoreFixture, object, stones, test_data};
+use crate::cluster::{StoreFixture, object, stones, test_data, within};
 use cairn_client::{ByteRange, Error, Role, Rules, TrustLevel, Which};
 use std::{fs, path::PathBuf, time::Duration};
 
@@ -78,7 +78,7 @@ async fn read_triggers_the_repair_of_a_missing_pack_chunk() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), repaired).await.unwrap();
+    within("the chunk is rebuilt", repaired).await;
     cluster.stop().await;
 }
 
