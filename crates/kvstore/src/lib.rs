@@ -1,6 +1,6 @@
 //! Ordered key-value stores that hold a partition's state.
 //!
-//! The conformance suite (`tests/conformance`) checks this contract for every engine: batches are
+//! The conformance suite (`tests/all/conformance`) checks this contract for every engine: batches are
 //! atomic and immediately visible to later reads; a snapshot never changes; after a crash the store
 //! is an exact prefix of the batches written, or it does not open. A batch is *not* durable until
 //! [`Store::sync`] has returned. Acknowledgements rely on the Raft log, which is replayed from the

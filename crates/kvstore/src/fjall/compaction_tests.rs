@@ -109,7 +109,10 @@ impl LargePartition {
 fn wait_until(holds: impl Fn() -> bool) {
     let began = Instant::now();
     while !holds() {
-        assert!(began.elapsed() < Duration::from_secs(120), "timed out");
+        assert!(
+            began.elapsed() < Duration::from_secs(120),
+            "not within 120 s: the condition holds"
+        );
         thread::sleep(Duration::from_millis(2));
     }
 }

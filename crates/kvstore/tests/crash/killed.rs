@@ -92,7 +92,7 @@ fn a_killed_process_leaves_a_prefix() {
     let (mut cycle, mut total) = (0, 0);
     // On a busy machine the writer needs more runs to write enough.
     while cycle < CYCLES || total <= CYCLES * 100 {
-        assert!(cycle < 20 * CYCLES, "the writer hardly wrote: {total} batches");
+        assert!(cycle < 20 * CYCLES, "not within {cycle} runs: more than {total} batches");
         let millis = 80 + RandomState::new().hash_one(cycle) % 500;
         let durable = run(directory.path(), Duration::from_millis(millis));
         let database = open(directory.path());

@@ -108,7 +108,7 @@ fn a_clear_without_its_journal_is_all_or_nothing() {
     let deadline = Instant::now() + Duration::from_secs(60);
     while directory.path().join("0.jnl").exists() {
         put(4 << 20);
-        assert!(Instant::now() < deadline, "the engine keeps its first journal");
+        assert!(Instant::now() < deadline, "not within 60 s: the engine drops its first journal");
     }
     put(100);
     let before = journals(directory.path());

@@ -233,7 +233,9 @@ mod tests {
     fn block_on_new_task() -> String {
         let (sender, receiver) = mpsc::channel();
         tokio::spawn(async move { sender.send(thread::current().name().unwrap().to_owned()) });
-        receiver.recv_timeout(Duration::from_secs(60)).expect("the scan holds up other tasks")
+        receiver
+            .recv_timeout(Duration::from_secs(60))
+            .expect("not within 60 s: another task runs beside the scan")
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -272,7 +274,7 @@ mod tests {
         let longest = longest_turn();
         end_of_scans.set(()).unwrap();
         assert!(longest > Duration::ZERO, "health cannot see the long scans");
-        assert_eq!(other.expect("the long scans hold all threads"), Ok(7));
+        assert_eq!(other.expect("not within 60 s: a thread beside the long scans"), Ok(7));
         assert!(calls.join_all().await.iter().all(Result::is_ok));
 
         // In the same test, because the pool is shared by the process.
@@ -288,7 +290,7 @@ mod tests {
         let other = run_scan(Some(Tenant::account(AccountTag::of("other"))), Box::pin(async { 7 }));
         let other = tokio::time::timeout(Duration::from_secs(60), other).await;
         end_of_purges.set(()).unwrap();
-        assert_eq!(other.expect("one account's purges hold all threads"), Ok(7));
+        assert_eq!(other.expect("not within 60 s: a thread beside the purges"), Ok(7));
         assert!(purges.join_all().await.iter().any(Result::is_ok));
     }
 }

@@ -1,15 +1,14 @@
 //! Nodes that restart at another address, and copies of a node that start beside it.
 
 use super::harness::{
-    NodeCluster, RunningNode, TEST_TIMEOUT, account_count, close_all, copy_dir, create_accounts,
-    leader, wait_for,
+    NodeCluster, RunningNode, account_count, close_all, copy_dir, create_accounts, leader,
+    wait_for, within,
 };
 use crate::storage::boot_records::{AdmissionRequest, Boot};
-use tokio::time::timeout;
 
 async fn bootstrap_error(node: &RunningNode) -> String {
     let error =
-        timeout(TEST_TIMEOUT, node.bootstrap()).await.unwrap().expect_err("the node is rejected");
+        within("the bootstrap ends", node.bootstrap()).await.expect_err("the node is rejected");
     assert!(!node.admission.is_admitted());
     error.to_string()
 }
@@ -24,7 +23,7 @@ async fn a_node_can_move_to_another_address_and_back() {
     cluster.addresses[2] = NodeCluster::new(1).addresses[0].clone();
 
     let moved = cluster.open(2).await;
-    timeout(TEST_TIMEOUT, moved.bootstrap()).await.unwrap().unwrap();
+    within("the bootstrap ends", moved.bootstrap()).await.unwrap();
     nodes.push(moved);
     create_accounts(&leader(&nodes).await, 5..10).await;
     wait_for("the node catches up", || account_count(&nodes[2]) == 10).await;
@@ -32,7 +31,7 @@ async fn a_node_can_move_to_another_address_and_back() {
 
     cluster.addresses[2] = known;
     let restarted = cluster.open(2).await;
-    timeout(TEST_TIMEOUT, restarted.bootstrap()).await.unwrap().unwrap();
+    within("the bootstrap ends", restarted.bootstrap()).await.unwrap();
     // The node may now be elected like the others.
     nodes.push(restarted);
     create_accounts(&leader(&nodes).await, 10..15).await;
@@ -46,7 +45,7 @@ async fn a_node_may_announce_another_name_for_its_address() {
     let mut nodes = cluster.start().await;
     nodes.pop().unwrap().close().await;
     let restarted = cluster.open_as(2, "another-name:7801").await;
-    timeout(TEST_TIMEOUT, restarted.bootstrap()).await.unwrap().unwrap();
+    within("the bootstrap ends", restarted.bootstrap()).await.unwrap();
     nodes.push(restarted);
     create_accounts(&leader(&nodes).await, 0..5).await;
     wait_for("the node catches up", || account_count(&nodes[2]) == 5).await;

@@ -1,11 +1,10 @@
 //! Nodes whose data directory was wiped, rolled back or mixed up are rejected.
 
 use super::harness::{
-    NodeCluster, TEST_TIMEOUT, account_count, close_all, copy_dir, create_accounts, keys, leader,
-    purge_log, take_snapshot, test_seams, wait_for,
+    NodeCluster, account_count, close_all, copy_dir, create_accounts, keys, leader, purge_log,
+    take_snapshot, test_seams, wait_for, within,
 };
 use crate::{Config, Node};
-use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_node_does_not_bootstrap_a_second_cluster() {
@@ -19,7 +18,7 @@ async fn a_wiped_node_does_not_bootstrap_a_second_cluster() {
 
     let wiped = cluster.open(2).await;
     assert_ne!(wiped.id(), id, "a wiped directory is a new node");
-    let error = timeout(TEST_TIMEOUT, wiped.bootstrap()).await.unwrap().unwrap_err().to_string();
+    let error = within("the bootstrap ends", wiped.bootstrap()).await.unwrap_err().to_string();
     assert!(error.contains("not a member"), "{error}");
     assert!(!wiped.is_initialized().await.unwrap());
     create_accounts(&leader(&nodes).await, 0..5).await;
@@ -82,7 +81,7 @@ async fn roll_back(moment: CopyMoment, peers_restart: bool) -> String {
     }
 
     let restarted = cluster.open(2).await;
-    let error = timeout(TEST_TIMEOUT, restarted.bootstrap()).await.unwrap().unwrap_err();
+    let error = within("the bootstrap ends", restarted.bootstrap()).await.unwrap_err();
     assert!(restarted.ready().is_err() && !restarted.admission.is_admitted());
     restarted.close().await;
     let config = Config::new(cluster.path(2), "any:1".into(), "EC42".parse().unwrap());
@@ -138,7 +137,7 @@ async fn a_stopped_cluster_restarts_with_all_nodes_or_a_majority() {
             nodes.push(cluster.open(n).await);
         }
         let bootstraps = nodes.iter().map(|n| n.node.bootstrap());
-        let results = timeout(TEST_TIMEOUT, futures::future::join_all(bootstraps)).await.unwrap();
+        let results = within("the bootstrap ends", futures::future::join_all(bootstraps)).await;
         for result in results {
             result.unwrap();
         }
@@ -273,8 +272,7 @@ async fn a_node_with_peers_of_another_cluster_is_rejected() {
     mixed_cluster.dir = other.dir;
     mixed_cluster.addresses.push(ours.addresses[0].clone());
     let node = mixed_cluster.open(0).await;
-    let error =
-        timeout(TEST_TIMEOUT, node.bootstrap()).await.unwrap().expect_err("another cluster");
+    let error = within("the bootstrap ends", node.bootstrap()).await.expect_err("another cluster");
     assert!(error.to_string().contains("check the data directory"), "{error}");
     close_all(ours_nodes).await;
 }

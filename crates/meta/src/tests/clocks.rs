@@ -1,7 +1,7 @@
 //! A node whose clock was ahead for a while, and has been corrected. Its log time stays ahead.
 
 use super::harness::{
-    NodeCluster, RunningNode, TEST_TIMEOUT, clock, close_all, data_partition, leader, wait_for,
+    NodeCluster, RunningNode, clock, close_all, data_partition, leader, wait_for, within,
 };
 use crate::{Node, Services, consensus::partition::RequestError, worker};
 use model::{ContainerId, ErrorKind, ObjectName, Precondition, Properties, RequestId};
@@ -10,7 +10,6 @@ use state::{
     Command, CommandResponse, Commit, CommitMode, Expire, PropertyChanges, UpdateObject, read,
 };
 use std::sync::atomic::Ordering;
-use tokio::time::timeout;
 
 const HOUR: u64 = 3600;
 
@@ -180,7 +179,7 @@ async fn a_container_can_be_frozen_for_a_while_and_thaws() {
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     };
-    timeout(TEST_TIMEOUT, thawed).await.expect("the container thaws");
+    within("the container thaws", thawed).await;
     drop((services, node));
     close_all(nodes).await;
 }

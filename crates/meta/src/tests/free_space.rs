@@ -3,8 +3,8 @@
 use super::{
     disk::{FreeSpaceControl, NodeDisk, WriteGate},
     harness::{
-        NodeCluster, RunningNode, TEST_TIMEOUT, allow_elections, close_all, create_accounts,
-        data_partition, leader, pinned_leader, read_view, take_snapshot, wait_for,
+        NodeCluster, RunningNode, allow_elections, close_all, create_accounts, data_partition,
+        leader, pinned_leader, read_view, take_snapshot, wait_for, within,
     },
 };
 use crate::{
@@ -16,7 +16,6 @@ use crate::{
 use model::{ErrorKind, VolumeId};
 use proto::v1;
 use std::sync::Arc;
-use tokio::time::timeout;
 
 const MIB: u64 = 1 << 20;
 
@@ -30,7 +29,7 @@ async fn set_free(cluster: &NodeCluster, node: &Node, bytes: u64) {
             tokio::task::yield_now().await;
         }
     };
-    timeout(TEST_TIMEOUT, noticed).await.expect("the node measures the free space");
+    within("the node measures the free space", noticed).await;
 }
 
 fn exhausted_message<T: std::fmt::Debug>(reply: Result<T, RequestError>) -> String {
@@ -185,9 +184,7 @@ async fn a_quota_that_is_used_up_frees_the_ballast_for_deletes() {
                 space.maintain_ballast(is_busy).await;
             }
         };
-        timeout(TEST_TIMEOUT, maintaining)
-            .await
-            .expect("the ballast reaches the expected number of files");
+        within("the ballast reaches the expected number of files", maintaining).await;
         space.measure().await.unwrap();
     };
     maintain_until(false, 256).await;

@@ -1,7 +1,7 @@
 //! Setting a redundancy goal, and the census's proof that it is met.
 
 use super::{
-    harness::{TEST_TIMEOUT, data_partition},
+    harness::{data_partition, within},
     small::fixture::{InlineFixture, request_id},
 };
 use crate::service::objects::archive::Writer;
@@ -101,7 +101,7 @@ impl GoalFixture {
                 self.census.step(&WorkMeter::default()).await.unwrap();
             }
         };
-        tokio::time::timeout(TEST_TIMEOUT, counting).await.unwrap();
+        within("the census is valid", counting).await;
         let report = self.leader.report().unwrap();
         let message = v1::upkeep_report::Partition::from(report.clone());
         assert_eq!(message.try_into(), Ok(report.clone()));

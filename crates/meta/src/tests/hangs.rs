@@ -1,15 +1,15 @@
 //! Metadata nodes whose disks hang, are busy or are slow.
 
 use super::harness::{
-    NodeCluster, RunningNode, TEST_TIMEOUT, account_count, allow_elections, close_all,
-    create_accounts, data_partition, leader, pinned_leader, read_view, retry, wait_for,
+    NodeCluster, RunningNode, account_count, allow_elections, close_all, create_accounts,
+    data_partition, leader, pinned_leader, read_view, retry, wait_for, within,
 };
 use crate::{Node, consensus::partition::RequestError};
 use futures::FutureExt;
 use model::{ErrorCondition, ErrorKind, Properties};
 use state::{Command, CommandResponse};
 use std::time::Duration;
-use tokio::{task::JoinHandle, time::timeout};
+use tokio::task::JoinHandle;
 
 /// Starts a command. It has passed the leadership and disk checks when this returns, however late its task runs.
 fn propose(node: &Node, account: &str) -> JoinHandle<Result<CommandResponse, RequestError>> {
@@ -28,7 +28,7 @@ fn propose(node: &Node, account: &str) -> JoinHandle<Result<CommandResponse, Req
 async fn result_of(
     command: JoinHandle<Result<CommandResponse, RequestError>>,
 ) -> Result<CommandResponse, RequestError> {
-    timeout(TEST_TIMEOUT, command).await.expect("the command finishes").unwrap()
+    within("the command finishes", command).await.unwrap()
 }
 
 /// Runs disk checks until the node detects the hang.
@@ -177,7 +177,7 @@ async fn a_leader_with_slow_syncs_hands_over_until_its_disk_recovers() {
         gate.delay_syncs(Duration::ZERO);
         write_until(&|| slow.offers_to_lead()).await;
     };
-    let end = timeout(TEST_TIMEOUT, scenario).map(Result::unwrap).shared();
+    let end = within("the leader hands over and recovers", scenario).shared();
     futures::future::join_all(nodes.iter().map(|node| node.run(end.clone()))).await;
     close_all(nodes).await;
 }

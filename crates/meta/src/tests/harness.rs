@@ -6,6 +6,7 @@ use crate::{
     consensus::partition::{Partition, RequestError, Timers},
     node::NodeState,
 };
+use futures::FutureExt;
 use model::{AccountName, ErrorKind, PartitionId, Properties};
 use parking_lot::Mutex;
 use state::{Command, read};
@@ -163,7 +164,7 @@ impl NodeCluster {
             nodes.push(self.open(n).await);
         }
         let bootstraps = nodes.iter().map(|n| n.node.bootstrap());
-        let results = timeout(TEST_TIMEOUT, futures::future::join_all(bootstraps)).await.unwrap();
+        let results = within("the nodes bootstrap", futures::future::join_all(bootstraps)).await;
         for result in results {
             result.unwrap();
         }
@@ -185,7 +186,7 @@ pub(super) fn data_partition(node: &Node) -> Partition {
 }
 
 pub(super) async fn leader<'a>(nodes: impl IntoIterator<Item = &'a RunningNode> + Clone) -> Node {
-    let search = timeout(TEST_TIMEOUT, async {
+    let search = async {
         loop {
             if let Some(running) = nodes.clone().into_iter().find(|n| data_partition(n).is_leader())
             {
@@ -193,8 +194,8 @@ pub(super) async fn leader<'a>(nodes: impl IntoIterator<Item = &'a RunningNode> 
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-    });
-    search.await.expect("no node leads")
+    };
+    within("a node leads", search).await
 }
 
 /// Keeps each partition's leadership where it is, and returns the data partition's leader. On a busy machine,
@@ -207,7 +208,7 @@ pub(super) async fn pinned_leader(nodes: &[RunningNode]) -> Node {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        timeout(TEST_TIMEOUT, pinning).await.expect("the replicas agree on a leader");
+        within("the replicas agree on a leader", pinning).await;
     }
     leader(nodes).await
 }
@@ -254,7 +255,8 @@ where
         // `NotLeader` converts to `Indeterminate`.
         let kind = model::Error::from(error.clone()).kind;
         let is_transient = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
-        assert!(is_transient && started.elapsed() < TEST_TIMEOUT, "{error:?}");
+        assert!(is_transient, "{error:?}");
+        assert!(started.elapsed() < TEST_TIMEOUT, "not within {TEST_TIMEOUT:?}: {error:?}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -301,15 +303,20 @@ pub(super) fn account_count(node: &Node) -> usize {
     read::list_accounts(&*view, "", 10_000).unwrap().0.len()
 }
 
+/// Waits for `work`, at most for [`TEST_TIMEOUT`].
+pub(super) fn within<T>(event: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
+    timeout(TEST_TIMEOUT, work).map(move |result| {
+        result.unwrap_or_else(|_| panic!("not within {TEST_TIMEOUT:?}: {event}"))
+    })
+}
+
 pub(super) async fn wait_for(description: &str, mut holds: impl FnMut() -> bool) {
     let waiting = async {
         while !holds() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(TEST_TIMEOUT, waiting)
-        .await
-        .unwrap_or_else(|_| panic!("timed out waiting for: {description}"));
+    within(description, waiting).await;
 }
 
 /// Takes a snapshot of the data partition and waits for it.

@@ -1,14 +1,13 @@
 //! Leaders that yield or lose their quorum, and the commands in flight meanwhile.
 
 use super::harness::{
-    NodeCluster, RunningNode, TEST_TIMEOUT, account_count, allow_elections, clock, close_all,
-    create_accounts, data_partition, leader, pinned_leader, read_view, wait_for,
+    NodeCluster, RunningNode, account_count, allow_elections, clock, close_all, create_accounts,
+    data_partition, leader, pinned_leader, read_view, wait_for, within,
 };
 use crate::{Services, consensus::partition::RequestError};
 use model::Properties;
 use state::{Command, read};
 use std::sync::atomic::Ordering;
-use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_with_a_skewed_clock_rejects_writes_and_yields() {
@@ -79,10 +78,10 @@ async fn requests_time_out_without_a_quorum_and_resume_with_one() {
         async move { partition.propose(now, None, command).await }
     };
     let proposals = futures::future::join_all((0..10_000).map(propose));
-    let (replies, read) =
-        timeout(TEST_TIMEOUT, async { tokio::join!(proposals, partition.linearizable_view()) })
-            .await
-            .expect("no request waits forever");
+    let (replies, read) = within("all requests end", async {
+        tokio::join!(proposals, partition.linearizable_view())
+    })
+    .await;
     assert!(replies.iter().all(Result::is_err));
     assert!(read.is_err());
 
@@ -92,9 +91,7 @@ async fn requests_time_out_without_a_quorum_and_resume_with_one() {
         nodes.push(cluster.open(n).await);
     }
     let leader_node = leader(&nodes).await;
-    timeout(TEST_TIMEOUT, create_accounts(&leader_node, 0..20))
-        .await
-        .expect("commands are accepted again");
+    within("commands are accepted again", create_accounts(&leader_node, 0..20)).await;
     close_all(nodes).await;
 }
 

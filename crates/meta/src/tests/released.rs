@@ -8,7 +8,7 @@ use crate::{
 use kvstore::{MemoryStore, Store};
 use model::PartitionId;
 use state::read;
-use std::{process::Command, sync::Arc};
+use std::{io::Write, process::Command, sync::Arc};
 use tokio::sync::watch;
 use wal::Wal;
 
@@ -17,6 +17,11 @@ const ARCHIVES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/release
 /// While a cluster is upgraded, replicas of both releases apply the same log.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_each_release_makes_the_state_that_it_made_then() {
+    let probe = Command::new("python3").args(["-c", "import lzma"]).output();
+    if !probe.is_ok_and(|probe| probe.status.success()) {
+        let line = b"skipped for lack of python3: its module lzma unpacks the released stores\n";
+        return std::io::stderr().write_all(line).unwrap();
+    }
     for (store, server) in [
         ("9e4b56e", "store"),
         ("ba7f173", "store"),

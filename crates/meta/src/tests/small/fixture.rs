@@ -5,7 +5,7 @@ use crate::{
     Services,
     consensus::partition::RequestError,
     packs::{PackerAttachment, PackerBackend, PartitionHandle, SmallObjectInfo},
-    tests::harness::{NodeCluster, RunningNode, TEST_TIMEOUT, close_all, data_partition, wait_for},
+    tests::harness::{NodeCluster, RunningNode, close_all, data_partition, wait_for, within},
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -155,7 +155,7 @@ impl InlineFixture {
                 change();
             }
         };
-        tokio::time::timeout(TEST_TIMEOUT, noticed).await.expect(reason);
+        within(reason, noticed).await;
     }
 
     /// Reports the score of a volume; 0 if it is full.
