@@ -27,10 +27,8 @@ const NEVER_EMPTY: [&str; 2] = ["CAIRN_JOIN", "CAIRN_PEERS"];
 /// Commands read these, and they run in a daemon's container.
 const FOR_COMMANDS: &str = "ACCOUNT CREDENTIALS CREDENTIALS_DIRS TIMEOUT TOKEN";
 
-/// The project's tests and scripts set these. A name with `_` at an end is a prefix or a suffix.
-const FOR_TESTS: &str = "TEST_ UPDATE_ REALLIFE_ _TOOLS BIN STATIC_BIN BACKLOG CHECKER FULL \
-    CHAOS_ISOLATED CLIENTS FUNCTIONAL MINIO OPENIO S3_CLIENTS SERVER_PID SHOTS SKIP_POWER_CUTS \
-    STORE_CRASH_DIRECTORY SWIFT SWIFT_SOURCE";
+/// The prefix of the variables that the project's tests and scripts set.
+const FOR_TESTS: &str = "CAIRN_TEST_";
 
 /// The names that MinIO's variables suggest, with the real ones.
 const GUESSES: [(&str, &str); 5] = [
@@ -282,15 +280,11 @@ fn unknown_warning(name: &str, meant: Option<&str>) -> String {
 /// `cairn`.
 fn is_for_others(name: &str, value: &str) -> bool {
     let Some(rest) = name.strip_prefix(PREFIX) else { return false };
-    let is_listed = |listed: &str| {
-        listed == rest
-            || listed.ends_with('_') && rest.starts_with(listed)
-            || listed.starts_with('_') && rest.ends_with(listed)
-    };
+    let is_for_command = FOR_COMMANDS.split(' ').any(|listed| listed == rest);
     let is_service = name.ends_with("_SERVICE_HOST") || name.contains("_SERVICE_PORT");
     let is_link = name.ends_with("_PORT") && value.contains("://")
         || name.split("_PORT_").skip(1).any(|end| end.starts_with(|c: char| c.is_ascii_digit()));
-    is_service || is_link || FOR_COMMANDS.split(' ').chain(FOR_TESTS.split(' ')).any(is_listed)
+    is_service || is_link || is_for_command || name.starts_with(FOR_TESTS)
 }
 
 /// The name with the fewest edits, if it needs at most `limit`.
@@ -317,4 +311,19 @@ fn edit_distance(one: &str, other: &str) -> usize {
         }
     }
     row[other.len()]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_for_others;
+
+    #[test]
+    fn variables_of_commands_and_tests_are_not_unknown() {
+        for name in ["CAIRN_TEST_BIN", "CAIRN_ACCOUNT"] {
+            assert!(is_for_others(name, "value"), "{name}");
+        }
+        for name in ["CAIRN_BIN", "CAIRN_TEST", "CAIRN_ACCOUNTS"] {
+            assert!(!is_for_others(name, "value"), "{name}");
+        }
+    }
 }
