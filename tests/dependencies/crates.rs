@@ -1,5 +1,6 @@
 //! Which crate may depend on which.
 
+use serde_json::Value;
 use std::{collections::BTreeMap, path::Path, process::Command};
 
 const PURE: [&str; 9] = [
@@ -15,25 +16,46 @@ const PURE: [&str; 9] = [
 ];
 const RUNTIMES: [&str; 6] = ["tokio", "hyper", "tonic", "openraft", "disk", "transport"];
 
-/// The dependencies of each crate of the product, without those of its tests and build script.
-fn dependencies() -> BTreeMap<String, Vec<String>> {
+/// The packages of the product, as `cargo metadata` describes them.
+fn packages() -> Vec<Value> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--no-deps", "--format-version", "1", "--offline", "--manifest-path"])
         .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"))
         .output()
         .expect("cargo runs");
-    let metadata: serde_json::Value =
+    let metadata: Value =
         serde_json::from_slice(&output.stdout).expect("cargo metadata prints JSON");
-    let name = |v: &serde_json::Value| v["name"].as_str().expect("a name").to_owned();
-    let list = |v: &serde_json::Value| v.as_array().expect("a list").clone();
-    list(&metadata["packages"])
-        .iter()
-        .filter(|package| name(package) != "simulation")
-        .map(|package| {
-            let normal = list(&package["dependencies"]).into_iter().filter(|d| d["kind"].is_null());
-            (name(package), normal.map(|d| name(&d)).collect())
-        })
-        .collect()
+    let all = list(&metadata["packages"]).iter();
+    all.filter(|package| name(package) != "simulation").cloned().collect()
+}
+
+fn name(value: &Value) -> String {
+    value["name"].as_str().expect("a name").to_owned()
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().expect("a list")
+}
+
+/// The dependencies of a package, without those of its tests and build script.
+fn normal_dependencies(package: &Value) -> impl Iterator<Item = &Value> {
+    list(&package["dependencies"]).iter().filter(|dependency| dependency["kind"].is_null())
+}
+
+/// The names of each crate's normal dependencies.
+fn dependencies() -> BTreeMap<String, Vec<String>> {
+    let packages = packages();
+    let names = packages.iter().map(|it| (name(it), normal_dependencies(it).map(name).collect()));
+    names.collect()
+}
+
+#[test]
+fn only_tests_enable_the_simulated_disk() {
+    for package in packages() {
+        for disk in normal_dependencies(&package).filter(|dependency| name(dependency) == "disk") {
+            assert!(list(&disk["features"]).is_empty(), "{}", name(&package));
+        }
+    }
 }
 
 #[test]
