@@ -109,7 +109,7 @@ fn every_command_in_the_manual_parses() {
     let mut failures = Vec::new();
     for page in pages.iter().filter(|page| !page.ends_with("reference/commands.md")) {
         let mut lines = shell_lines(&read(page));
-        // A line that ends in `# fails` may show a usage error on purpose. `tests/manual.py` runs those lines.
+        // A line that ends in `# fails` may show a usage error on purpose. `tests/run manual` runs those lines.
         lines.retain(|(_, line)| !line.ends_with("# fails"));
         for (number, line) in lines {
             for words in invocations(&line) {

@@ -1,4 +1,4 @@
-//! Which base role each API wants for an action. `tests/clients/s3/test_check.py` compares the answers with the APIs.
+//! Which base role each API wants for an action. `tests/rights/test_check.py` compares the answers with the APIs.
 
 use super::denied_because;
 use crate::service::auth::needs::{Need, Scope};
