@@ -1,8 +1,8 @@
 //! Disks that hang, and disks that are full.
 
 use crate::harness::{
-    DaemonId, Scene, Store, TestCluster, TestMount, chunk_files, eventually, get, read_volume_id,
-    seeded_bytes, server_arguments, server_arguments_with, volumes_of,
+    DaemonId, Scene, Store, TestCluster, TestMount, chunk_files, eventually, get, needs,
+    read_volume_id, seeded_bytes, server_arguments, server_arguments_with, volumes_of,
 };
 use serde_json::Value;
 use std::time::Duration;
@@ -24,8 +24,9 @@ fn chunk_volumes(store: &Store, object: &str) -> Vec<u64> {
 
 #[test]
 fn hung_disk_is_reported_and_gets_no_chunks_until_it_responds() {
+    needs!("mounts");
     let scene = Scene::new();
-    let Some(mount) = TestMount::new(&scene, "disk", 128) else { return };
+    let mount = TestMount::new(&scene, "disk", 128);
     let mut arguments = server_arguments(&scene, &scene.path("data"));
     let hanging = mount.path().join("volume");
     for path in (1..6).map(|n| scene.path(format!("v{n}"))).chain([hanging.clone()]) {
@@ -128,8 +129,9 @@ reserve = "64MiB"
 
 #[test]
 fn full_cluster_is_reported_and_accepts_writes_soon_after_deletes() {
+    needs!("mounts");
     let scene = Scene::new();
-    let Some(mount) = TestMount::new(&scene, "disk", 400) else { return };
+    let mount = TestMount::new(&scene, "disk", 400);
     let arguments = server_arguments_with(&scene, &mount.path().join("data"), SMALL_DISK_CONFIG);
     let mut server = scene.daemon("server", &arguments);
     let ready = server.ready();
@@ -172,8 +174,9 @@ fn full_cluster_is_reported_and_accepts_writes_soon_after_deletes() {
 
 #[test]
 fn a_server_starts_reads_and_deletes_on_a_disk_without_inodes_or_bytes() {
+    needs!("mounts");
     let scene = Scene::new();
-    let Some(mount) = TestMount::tmpfs(&scene, "disk", "size=200m,nr_inodes=4000") else { return };
+    let mount = TestMount::tmpfs(&scene, "disk", "size=200m,nr_inodes=4000");
     let (data, others) = (mount.path().join("data"), mount.path().join("others"));
     let arguments = server_arguments_with(&scene, &data, SMALL_DISK_CONFIG);
     let store = Store { credentials: data.join("credentials.toml") };

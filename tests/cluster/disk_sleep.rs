@@ -1,7 +1,7 @@
 //! `--disk-sleep-after`. A frozen file system stands for a disk that spins up.
 
 use crate::harness::{
-    Daemon, Scene, Store, TestMount, chunk_files, eventually, read_volume_id, seeded_bytes,
+    Daemon, Scene, Store, TestMount, chunk_files, eventually, needs, read_volume_id, seeded_bytes,
     server_arguments,
 };
 use std::{
@@ -51,10 +51,11 @@ fn a_proof_wakes_the_disks_and_finds_what_they_lost_while_asleep() {
 
 #[test]
 fn a_disk_that_spins_up_is_neither_down_nor_dropped_and_proofs_wait_for_it() {
+    needs!("mounts");
     // Longer than a disk may hang without the setting, and than a proof waits for its census.
     const SPIN_UP: Duration = Duration::from_secs(12);
     let scene = Scene::new();
-    let Some(mount) = TestMount::new(&scene, "disk", 128) else { return };
+    let mount = TestMount::new(&scene, "disk", 128);
     let path = mount.path().join("volume");
     let (mut server, store) = start_sleeping(&scene, &path);
     let volume = read_volume_id(&path).0;

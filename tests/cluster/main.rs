@@ -1,8 +1,11 @@
 //! End-to-end tests: the real binary runs as separate daemons on real files, and is killed with real signals.
 //!
-//! A test starts its daemons in a [`harness::Scene`], which limits the number of concurrent tests, keeps everything in
-//! a temporary directory, and prints the daemons' logs if the test fails. Daemons that a test leaves running are
-//! killed. Tests wait for conditions, with a timeout, and not for a fixed time.
+//! A test starts its daemons in a [`harness::Scene`], which keeps everything in a temporary directory, and prints the
+//! daemons' logs if the test fails. Daemons that a test leaves running are killed. A test that needs a program or a
+//! privilege declares it with [`harness::needs`].
+//!
+//! Tests wait for conditions, with a timeout, and not for a fixed time. Only a timeout fails with a message that starts
+//! with `not within`, because `tests/run` repeats such a test.
 #![allow(clippy::unwrap_used, clippy::print_stderr, reason = "allowed in tests")]
 #![forbid(unsafe_code)]
 

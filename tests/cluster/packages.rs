@@ -1,6 +1,6 @@
 //! The Debian package and the archive, each unpacked and run.
 
-use crate::harness::{CliOutput, Scene, program, server_arguments};
+use crate::harness::{CliOutput, Scene, needs, program, server_arguments};
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -49,6 +49,7 @@ fn assert_binary_works(scene: &Scene, name: &str, binary: &Path) {
 
 #[test]
 fn the_debian_package_and_the_archive_install_a_store_that_works() {
+    needs!("binutils", "dpkg");
     let scene = Scene::new();
     let (out, root, unpacked) = (scene.path("out"), scene.path("root"), scene.path("unpacked"));
     let mut pack = Command::new(format!("{ROOT}/deploy/package"));

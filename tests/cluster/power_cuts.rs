@@ -2,7 +2,7 @@
 
 use crate::harness::{
     Daemon, DaemonExit, DriveFormat, MixedWorkload, PowerCutDrive, Scene, Store, TestCluster,
-    eventually, names, server_arguments_with,
+    eventually, names, needs, server_arguments_with,
 };
 use client::{Client, LocatedChunk, TcpConnector};
 use proto::v1::{
@@ -175,7 +175,7 @@ impl<'a> ServerOnDrive<'a> {
 
 fn survive_cuts(format: DriveFormat, cuts: u64) {
     let scene = Scene::heavy();
-    let Some(drive) = PowerCutDrive::new(&scene, format) else { return };
+    let drive = PowerCutDrive::new(&scene, format);
     let (launcher, mut history) = (ServerOnDrive::new(&scene, &drive), PowerCutHistory::default());
     let (mut server, mut store) = launcher.start().unwrap();
     for cut in 1..=cuts {
@@ -193,19 +193,22 @@ fn survive_cuts(format: DriveFormat, cuts: u64) {
 
 #[test]
 fn server_survives_ten_power_cuts() {
+    needs!("mounts");
     survive_cuts(DriveFormat::Ext4, CUTS);
 }
 
 #[test]
 fn server_on_xfs_survives_power_cuts() {
+    needs!("mounts");
     survive_cuts(DriveFormat::Xfs, FEW_CUTS);
 }
 
 /// All daemons lose power at the same time.
 #[test]
 fn cluster_survives_power_cuts() {
+    needs!("mounts");
     let scene = Scene::heavy();
-    let Some(drive) = PowerCutDrive::new(&scene, DriveFormat::Ext4) else { return };
+    let drive = PowerCutDrive::new(&scene, DriveFormat::Ext4);
     let mut history = PowerCutHistory::default();
     let mut cluster = TestCluster::start_in(&scene, drive.path(), CONFIG, 3, &[2, 2, 2]);
     for cut in 1..=FEW_CUTS {
@@ -226,8 +229,9 @@ fn cluster_survives_power_cuts() {
 /// prove nothing.
 #[test]
 fn drive_that_does_not_flush_is_detected() {
+    needs!("mounts");
     let scene = Scene::heavy();
-    let Some(drive) = PowerCutDrive::new(&scene, DriveFormat::Ext4WithoutFlush) else { return };
+    let drive = PowerCutDrive::new(&scene, DriveFormat::Ext4WithoutFlush);
     let (launcher, mut history) = (ServerOnDrive::new(&scene, &drive), PowerCutHistory::default());
     let (server, store) = launcher.start().unwrap();
     let restored = history.run_round(&scene, &store, 1, || launcher.cut(server));

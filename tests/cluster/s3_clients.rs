@@ -1,6 +1,6 @@
 //! The README's commands for `aws`, rclone and restic. `tests/clients` has the thorough suites.
 
-use crate::harness::{CliOutput, Scene, TestShell, empty_volume, seeded_bytes, volumes_of};
+use crate::harness::{CliOutput, Scene, TestShell, empty_volume, needs, seeded_bytes, volumes_of};
 use std::process::{Command, Stdio};
 
 /// Runs programs in a scene, with nothing in their environment but the given variables.
@@ -16,7 +16,9 @@ impl Programs<'_> {
         let mut words = line.split_whitespace();
         let mut command = Command::new(words.next().unwrap());
         command.args(words).current_dir(self.scene.path("")).env_clear();
-        command.env("PATH", "/usr/bin:/bin:/usr/local/bin").env("HOME", self.scene.path(""));
+        // The system's programs come first, because a version manager's wrapper may not work without its variables.
+        let path = format!("/usr/bin:/bin:{}", std::env::var("PATH").unwrap());
+        command.env("PATH", path).env("HOME", self.scene.path(""));
         command.env("AWS_EC2_METADATA_DISABLED", "true").envs(self.variables.iter().cloned());
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = command.spawn().unwrap_or_else(|error| {
@@ -29,6 +31,7 @@ impl Programs<'_> {
 
 #[test]
 fn aws_rclone_and_restic_get_their_files_back_after_the_loss_of_two_volumes() {
+    needs!("aws", "rclone", "restic");
     let scene = Scene::new();
     let (mut server, shell) = TestShell::start_with(&scene, &["--pack-after", "1s"]);
     let (ready, key) = (server.ready(), shell.json("key create operator"));

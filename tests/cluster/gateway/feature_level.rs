@@ -1,7 +1,7 @@
 //! A gateway in a cluster whose feature level is too low for it.
 
 use super::TIMEOUT;
-use crate::harness::{Scene, eventually, get};
+use crate::harness::{Scene, eventually, get, needs};
 use client::Client;
 use std::process::Command;
 use transport::Secret;
@@ -10,6 +10,7 @@ const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/release
 
 #[test]
 fn gateway_waits_until_its_cluster_is_upgraded() {
+    needs!("xz");
     let scene = Scene::new();
     let mut tar = Command::new("tar");
     tar.args(["-xf", RELEASED, "store/meta", "store/secret"]).current_dir(scene.path(""));

@@ -2,7 +2,7 @@
 
 use super::{
     Scene, eventually,
-    power_cut_drive::{path_str, run, should_skip, try_run},
+    power_cut_drive::{path_str, run, try_run},
 };
 use std::{
     fs::File,
@@ -10,21 +10,15 @@ use std::{
     time::Duration,
 };
 
-/// An ext4 on a loop device, or a tmpfs. It is unmounted on drop.
+/// An ext4 on a loop device, or a tmpfs. It is unmounted on drop. The test needs `"mounts"`.
 pub struct TestMount {
     path: PathBuf,
 }
 
 impl TestMount {
-    /// Mounts a new ext4 of `mib` MiB. Returns `None` if `CAIRN_SKIP_POWER_CUTS` is set.
-    ///
-    /// # Panics
-    /// If loop devices cannot be mounted and that variable is not set.
+    /// Mounts a new ext4 of `mib` MiB.
     #[track_caller]
-    pub fn new(scene: &Scene, name: &str, mib: u64) -> Option<Self> {
-        if should_skip() {
-            return None;
-        }
+    pub fn new(scene: &Scene, name: &str, mib: u64) -> Self {
         let (image, path) = (scene.path(format!("{name}.img")), scene.path(name));
         // The loop device of an earlier disk at this path may still have its image open.
         let _ = std::fs::remove_file(&image);
@@ -32,19 +26,16 @@ impl TestMount {
         run("mkfs.ext4", &["-q", "-F", "-m", "0", path_str(&image)]);
         std::fs::create_dir_all(&path).unwrap();
         run("mount", &["-o", "loop", path_str(&image), path_str(&path)]);
-        Some(Self { path })
+        Self { path }
     }
 
-    /// Mounts a tmpfs with these options. Returns `None` if `CAIRN_SKIP_POWER_CUTS` is set.
+    /// Mounts a tmpfs with these options.
     #[track_caller]
-    pub fn tmpfs(scene: &Scene, name: &str, options: &str) -> Option<Self> {
-        if should_skip() {
-            return None;
-        }
+    pub fn tmpfs(scene: &Scene, name: &str, options: &str) -> Self {
         let path = scene.path(name);
         std::fs::create_dir(&path).unwrap();
         run("mount", &["-t", "tmpfs", "-o", options, "none", path_str(&path)]);
-        Some(Self { path })
+        Self { path }
     }
 
     /// Makes all further I/O fail, as on a dead disk.

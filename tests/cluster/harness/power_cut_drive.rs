@@ -22,9 +22,6 @@ use std::{
     time::Duration,
 };
 
-/// If this variable is set and not empty, tests that need loop devices are skipped.
-const SKIP_VARIABLE: &str = "CAIRN_SKIP_POWER_CUTS";
-
 /// Size of the drive.
 const DRIVE_BYTES: u64 = 768 << 20;
 
@@ -49,7 +46,7 @@ pub enum DriveFormat {
     Ext4WithoutFlush,
 }
 
-/// A drive and the file system on it. Both layers are unmounted on drop.
+/// A drive and the file system on it. Both layers are unmounted on drop. The test needs `"mounts"`.
 pub struct PowerCutDrive {
     image: PathBuf,
     lower: PathBuf,
@@ -58,15 +55,9 @@ pub struct PowerCutDrive {
 }
 
 impl PowerCutDrive {
-    /// Creates and mounts a drive. Returns `None` if `CAIRN_SKIP_POWER_CUTS` is set.
-    ///
-    /// # Panics
-    /// If loop devices cannot be mounted and that variable is not set.
+    /// Creates and mounts a drive.
     #[track_caller]
-    pub fn new(scene: &Scene, format: DriveFormat) -> Option<Self> {
-        if should_skip() {
-            return None;
-        }
+    pub fn new(scene: &Scene, format: DriveFormat) -> Self {
         let drive = Self {
             image: scene.path("drive.img"),
             lower: scene.path("lower"),
@@ -92,7 +83,7 @@ impl PowerCutDrive {
         }
         run("sync", &["-f", path_str(&medium)]);
         drive.mount_upper().unwrap();
-        Some(drive)
+        drive
     }
 
     /// The mount point of the daemons' file system.
@@ -165,15 +156,6 @@ impl Drop for PowerCutDrive {
     }
 }
 
-/// Whether tests that need loop devices must be skipped.
-pub(super) fn should_skip() -> bool {
-    let skipped = std::env::var_os(SKIP_VARIABLE).is_some_and(|value| !value.is_empty());
-    if skipped {
-        eprintln!("skipped: {SKIP_VARIABLE} is set");
-    }
-    skipped
-}
-
 pub(super) fn path_str(path: &Path) -> &str {
     path.to_str().unwrap()
 }
@@ -190,9 +172,6 @@ pub(super) fn try_run(program: &str, arguments: &[&str]) -> Result<(), String> {
 #[track_caller]
 pub(super) fn run(program: &str, arguments: &[&str]) {
     if let Err(reason) = try_run(program, arguments) {
-        panic!(
-            "{reason}\nthis test needs root, loop devices, and the packages that \
-             tests/prepare.sh installs; to skip it, set {SKIP_VARIABLE}=1"
-        );
+        panic!("{reason}\nthis test needs root and loop devices; tests/run skips it without them");
     }
 }

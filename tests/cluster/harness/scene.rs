@@ -1,57 +1,52 @@
 //! The environment of one test: its directory, ports, daemons and runtime.
 
 use super::{cli::command, daemon::Daemon, ports::Ports};
-use futures::executor::block_on;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::{
+    fs::File,
     net::Ipv4Addr,
     path::{Path, PathBuf},
     process::Command,
     sync::Arc,
 };
 use tempfile::TempDir;
-use tokio::sync::{Semaphore, SemaphorePermit};
-
-/// Limits the number of tests with daemons that run concurrently. They mostly wait for the product's timers, so two
-/// cores are enough for four.
-static SLOTS: Semaphore = Semaphore::const_new(4);
-
-/// Held by a test that writes hundreds of megabytes. Several of them would delay the syncs of all others by seconds.
-static HEAVY: Mutex<()> = Mutex::new(());
 
 /// How many bytes from the end of each log a failed test prints.
 const LOG_TAIL_BYTES: usize = 6000;
 
 /// A temporary directory and the daemons started in it.
 pub struct Scene {
-    // The order of the fields matters: logs are printed before the directory is removed, and the slot is freed last.
+    // The order of the fields matters: logs are printed before the directory is removed, and the lock is released last.
     logs: Mutex<Vec<PathBuf>>,
     dir: TempDir,
     ports: Arc<Ports>,
     runtime: Option<tokio::runtime::Runtime>,
-    heavy: Option<MutexGuard<'static, ()>>,
-    _slot: SemaphorePermit<'static>,
+    heavy_lock: Option<File>,
 }
 
 impl Scene {
-    /// An empty scene. Waits for a free slot.
+    /// An empty scene.
     pub fn new() -> Self {
-        let slot = block_on(SLOTS.acquire()).unwrap();
         Self {
             logs: Mutex::default(),
             dir: tempfile::Builder::new().prefix("cairn-cluster-").tempdir().unwrap(),
             ports: Arc::default(),
             runtime: Some(tokio::runtime::Runtime::new().unwrap()),
-            heavy: None,
-            _slot: slot,
+            heavy_lock: None,
         }
     }
 
-    /// The scene of a test that writes hundreds of megabytes. Only one of those runs at a time.
+    /// The scene of a test that writes hundreds of megabytes. Only one of those runs at a time, in all processes:
+    /// several would fill the stores' file system, or delay the syncs of all other tests by seconds.
     pub fn heavy() -> Self {
-        let heavy = HEAVY.lock();
+        let shared =
+            std::env::var_os("CAIRN_TEST_SCRATCH").map_or_else(std::env::temp_dir, PathBuf::from);
+        let path = shared.join("cairn-heavy-test.lock");
+        // The file may belong to another user. A lock needs no right to write.
+        let lock = File::open(&path).or_else(|_| File::create(&path)).unwrap();
+        lock.lock().unwrap();
         let mut scene = Self::new();
-        scene.heavy = Some(heavy);
+        scene.heavy_lock = Some(lock);
         scene
     }
 
@@ -118,9 +113,33 @@ impl Drop for Scene {
         }
         for path in self.logs.lock().iter() {
             let log = std::fs::read(path).unwrap_or_default();
-            let end = &log[log.len().saturating_sub(LOG_TAIL_BYTES)..];
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            eprintln!("--- end of {name} ---\n{}", String::from_utf8_lossy(end));
+            eprintln!("--- end of {name} ---\n{}", excerpt(&String::from_utf8_lossy(&log)));
         }
     }
+}
+
+/// The last lines of a log, preceded by its earlier panics.
+fn excerpt(log: &str) -> String {
+    let mut lines = Vec::new();
+    let mut remaining_bytes = log.len();
+    let mut follows_panic = false;
+    for line in log.split_inclusive('\n') {
+        remaining_bytes -= line.len();
+        let is_panic = line.contains("panicked at");
+        // A panic's message is on the next line.
+        if is_panic || follows_panic || remaining_bytes < LOG_TAIL_BYTES {
+            lines.push(line);
+        }
+        follows_panic = is_panic;
+    }
+    lines.concat()
+}
+
+#[test]
+fn the_excerpt_of_a_long_log_has_its_panics() {
+    let (panic, filler) = ("thread 'main' panicked at a.rs:1:1:\nthe reason\n", "123456789\n");
+    let log = [filler, panic, &filler.repeat(LOG_TAIL_BYTES)].concat();
+    let end = filler.repeat(LOG_TAIL_BYTES / filler.len());
+    assert_eq!(excerpt(&log), format!("{panic}{end}"));
 }

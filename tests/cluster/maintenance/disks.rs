@@ -1,7 +1,7 @@
 //! Disks are added, swapped, lost, reattached and replaced while their server runs.
 
 use super::*;
-use crate::harness::{Daemon, TestMount, copy, replace};
+use crate::harness::{Daemon, TestMount, copy, needs, replace};
 use rustix::process::Signal;
 
 /// A server whose volumes are listed in its configuration file.
@@ -96,6 +96,7 @@ fn reload_accepts_new_and_swapped_disks_and_rejects_foreign_ones() {
 
 #[test]
 fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
+    needs!("mounts");
     let scene = Scene::new();
     let volumes = paths(&scene, "a b c");
     let server = ReloadableServer::start(&scene, "server", &volumes);
@@ -131,7 +132,7 @@ fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
     );
 
     std::fs::remove_dir(&volumes[2]).unwrap();
-    let Some(disk) = TestMount::new(&scene, "c", 256) else { return };
+    let disk = TestMount::new(&scene, "c", 256);
     assert_eq!(disk.path(), volumes[2]);
     server.reload(&volumes);
     server.wait_until_up(3);
@@ -142,9 +143,9 @@ fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
 
 #[test]
 fn server_survives_dead_disks_and_one_command_replaces_them() {
+    needs!("mounts");
     let scene = Scene::new();
-    let disks = || Some([TestMount::new(&scene, "c", 128)?, TestMount::new(&scene, "d", 128)?]);
-    let Some([first, second]) = disks() else { return };
+    let [first, second] = ["c", "d"].map(|name| TestMount::new(&scene, name, 128));
     let volumes = paths(&scene, "a b c d");
     let mut server = ReloadableServer::start(&scene, "server", &volumes);
     let store = &server.store;
@@ -180,8 +181,9 @@ fn server_survives_dead_disks_and_one_command_replaces_them() {
 
 #[test]
 fn server_starts_after_its_only_disk_was_replaced() {
+    needs!("mounts");
     let scene = Scene::new();
-    let Some(old) = TestMount::new(&scene, "a", 128) else { return };
+    let old = TestMount::new(&scene, "a", 128);
     let volumes = paths(&scene, "a");
     // After a kill, the cluster map lists the volume as up at an address that the next start does not have.
     ReloadableServer::start(&scene, "server", &volumes).daemon.kill();

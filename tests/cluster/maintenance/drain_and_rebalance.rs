@@ -1,7 +1,7 @@
 //! Drains and rebalances, concurrent with writes, links and crashes.
 
 use super::*;
-use crate::harness::{TestMount, WriteLoad};
+use crate::harness::{TestMount, WriteLoad, needs};
 use std::io::Write;
 
 #[test]
@@ -180,8 +180,9 @@ fn upload_to_a_volume_that_is_removed_meanwhile_is_repaired() {
 
 #[test]
 fn space_reserved_for_repairs_is_usable_by_moves_but_not_uploads() {
+    needs!("mounts");
     let scene = Scene::new();
-    let Some(disk) = TestMount::new(&scene, "disk", 600) else { return };
+    let disk = TestMount::new(&scene, "disk", 600);
     let config =
         format!("{CONFIG}reserve = \"16MiB\"\nrepair_room = 50\ndefault_policy = \"SINGLE\"\n");
     let cluster = TestCluster::start_in(&scene, disk.path(), &config, 1, &[2]);

@@ -1,7 +1,7 @@
 //! Orphan chunks are moved to the trash and then deleted. Referenced chunks never are.
 
 use super::*;
-use crate::harness::{DriveFormat, PowerCutDrive, WriteLoad};
+use crate::harness::{DriveFormat, PowerCutDrive, WriteLoad, needs};
 use std::{io::Write, net::TcpStream, time::Instant};
 
 /// Creates `count` orphan chunks: hard links to a chunk file, with old write IDs that no metadata references.
@@ -158,8 +158,9 @@ fn referenced_chunk_in_the_trash_is_restored_and_stops_purging() {
 
 #[test]
 fn reconciliation_after_a_power_cut_keeps_committed_chunks() {
+    needs!("mounts");
     let scene = Scene::heavy();
-    let Some(drive) = PowerCutDrive::new(&scene, DriveFormat::Ext4) else { return };
+    let drive = PowerCutDrive::new(&scene, DriveFormat::Ext4);
     let config = format!(
         "{CONFIG}reserve = \"16MiB\"\nupload_limit = \"2s\"\ndefault_policy = \"SINGLE\"\n"
     );

@@ -2,7 +2,7 @@
 
 use crate::harness::{
     CHUNKED_BYTES, DaemonId, Scene, TestCluster, TestMount, WriteLoad, caught_up, eventually, get,
-    leader_of, leaders, seeded_bytes,
+    leader_of, leaders, needs, seeded_bytes,
 };
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
@@ -141,11 +141,12 @@ fn starved_daemons_keep_their_leaders_and_volumes() {
 
 #[test]
 fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
+    needs!("mounts");
     let scene = Scene::new();
     let mut disks = Vec::new();
     for node in 0..3 {
         // This mount point becomes the node's data directory.
-        let Some(disk) = TestMount::new(&scene, &format!("meta{node}"), 1024) else { return };
+        let disk = TestMount::new(&scene, &format!("meta{node}"), 1024);
         std::fs::remove_dir(disk.path().join("lost+found")).unwrap();
         disks.push(disk);
     }
