@@ -74,7 +74,10 @@ fn chunk_server_receives_many_uploads_within_80_mb_of_memory() {
     }
     let status = format!("/proc/{}/status", cluster.daemon(DaemonId::Chunk(0)).pid());
     // The program's code is not counted: it takes about 20 MB when optimized, and twice that in this build.
-    let code_kibibytes = kibibytes(&status, "RssFile:").unwrap();
+    // A binary on a tmpfs counts as shared memory.
+    let [on_disk, on_tmpfs] =
+        ["RssFile:", "RssShmem:"].map(|label| kibibytes(&status, label).unwrap());
+    let code_kibibytes = on_disk + on_tmpfs;
     let peak = (high_water(&status).unwrap() - code_kibibytes) * 1024;
     eprintln!("the chunk server had {} MB resident at most", peak / 1_000_000);
     assert!(peak <= BYTES, "the chunk server had {peak} bytes");

@@ -2,7 +2,7 @@
 
 use crate::harness::{
     CliOutput, Daemon, Scene, Store, TestCluster, TestShell, as_soon_as, chunk_files, eventually,
-    seeded_bytes, server_arguments, volumes_of,
+    names, program, seeded_bytes, server_arguments, volumes_of,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -15,7 +15,7 @@ use std::{
         fs::{FileExt, symlink},
     },
     path::{Path, PathBuf},
-    process::Child,
+    process::{Child, Stdio},
     sync::atomic::{AtomicBool, Ordering},
     time::{Duration, SystemTime},
 };
@@ -201,6 +201,15 @@ fn signal(child: &Child, signal: Signal) {
     kill_process(Pid::from_child(child), signal).unwrap();
 }
 
+/// Starts a command that SIGHUP reaches. Under `nohup`, it would inherit that the signal is ignored.
+fn spawn_with_default_sighup(store: &Store, arguments: &[&str]) -> Child {
+    let script = "import os, signal, sys\nsignal.signal(signal.SIGHUP, signal.SIG_DFL)\nos.execv(sys.argv[1], sys.argv[1:])";
+    let mut command = program(Path::new("python3"));
+    command.args(["-c", script, env!("CARGO_BIN_EXE_cairn")]).args(arguments);
+    command.arg("--credentials").arg(&store.credentials);
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+}
+
 #[test]
 fn interrupted_transfers_resume() {
     let scene = Scene::new();
@@ -208,20 +217,19 @@ fn interrupted_transfers_resume() {
     let (store, volumes) = (shell.store, volumes_of(&server.ready()));
     let (tree, download_dir) = (large_directory(&scene), scene.path("back"));
     let (tree_path, download_path) = (tree.to_str().unwrap(), download_dir.to_str().unwrap());
-    let count_listed =
-        || store.cli(&["object", "list", "c", "--json"]).stdout.split(|b| *b == b'\n').count();
+    let (client, (account, container, _)) = (store.client(TIMEOUT), names("c", "any"));
+    let count_listed = || match scene.run(client.list_objects(&account, &container).limit(1000)) {
+        Ok(page) => page.items.len(),
+        Err(error) if error.kind() == client::ErrorKind::NotFound => 0,
+        Err(error) => panic!("{error}"),
+    };
 
     let upload = ["object", "put", "-r", "c", tree_path, "--jobs", "2", "--json"];
-    let mut interruptions = vec![(Signal::KILL, 20), (Signal::INT, 60)];
-    // Under `nohup`, the command inherits an ignored SIGHUP.
-    let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
-    if u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 == 0 {
-        interruptions.push((Signal::HUP, 90));
-    }
-    for (stop_signal, at_least) in interruptions {
-        let child = store.spawn(&upload);
-        as_soon_as("some files are stored", TIMEOUT, || (count_listed() > at_least).then_some(()));
+    for (stop_signal, at_least) in [(Signal::KILL, 20), (Signal::INT, 60), (Signal::HUP, 90)] {
+        let child = spawn_with_default_sighup(&store, &upload);
+        // A file that this run has stored proves that the command has installed its signal handlers.
+        let at_least = at_least.max(count_listed() + 2);
+        eventually("some files are stored", TIMEOUT, || (count_listed() > at_least).then_some(()));
         signal(&child, stop_signal);
         let output = CliOutput::finish(child);
         assert_eq!(output.code, (stop_signal != Signal::KILL).then_some(130), "{}", output.stderr);
@@ -233,7 +241,7 @@ fn interrupted_transfers_resume() {
         400
     );
     assert!(summary["unchanged"].as_u64().unwrap() >= 60, "{summary}");
-    assert_eq!(count_listed(), 401);
+    assert_eq!(count_listed(), 400);
 
     // A file is always complete once it has its final name.
     let download = ["object", "save", "-r", "c", download_path, "--jobs", "2", "--json"];

@@ -13,7 +13,14 @@ use std::{
 /// How long a command may take.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// A command for the binary under test, without this process's `CAIRN_` variables.
+/// The only variables that commands inherit, so that no setting, home directory or locale of the caller matters.
+const INHERITED: [&str; 5] =
+    ["PATH", "TMPDIR", "LD_LIBRARY_PATH", "RUST_BACKTRACE", "LLVM_PROFILE_FILE"];
+
+/// Each thread has its own stack and heap, so the tests' bounds on memory hold only for a bounded number.
+const MAX_WORKER_THREADS: usize = 4;
+
+/// A command for the binary under test.
 pub fn command() -> Command {
     program(Path::new(env!("CARGO_BIN_EXE_cairn")))
 }
@@ -21,12 +28,10 @@ pub fn command() -> Command {
 /// Like [`command`], for another binary, such as an installed one.
 pub fn program(binary: &Path) -> Command {
     let mut command = Command::new(binary);
-    for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("CAIRN_") {
-            command.env_remove(name);
-        }
-    }
-    command.env_remove("RUST_LOG");
+    command.env_clear();
+    command.envs(std::env::vars_os().filter(|(name, _)| INHERITED.iter().any(|kept| name == kept)));
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    command.env("TOKIO_WORKER_THREADS", cores.min(MAX_WORKER_THREADS).to_string());
     command.env("CAIRN_S3_LISTEN", "127.0.0.1:0");
     command
 }
@@ -147,7 +152,7 @@ pub fn spawn_with_memory_limit<A: AsRef<OsStr>>(
     arguments: &[A],
     bytes: u64,
 ) -> Child {
-    let mut shell = Command::new("sh");
+    let mut shell = program(Path::new("sh"));
     // The shell counts in KiB.
     shell.args(["-c", "ulimit -d $0 && exec \"$@\""]).arg((bytes / 1024).to_string());
     shell.arg(env!("CARGO_BIN_EXE_cairn")).args(arguments);

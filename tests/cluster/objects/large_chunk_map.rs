@@ -5,9 +5,7 @@ use crate::harness::{
     Scene, Store, chunk_files, eventually, names, seeded_bytes, server_arguments_with,
 };
 use client::Source;
-use disk::{Disk, OsDisk};
-use std::{path::Path, time::Duration};
-use tempfile::TempDir;
+use std::time::Duration;
 
 const METACHUNKS: usize = 10_000;
 /// Bytes of a metachunk of the policy SHORT.
@@ -27,19 +25,10 @@ method = "plain/nb_copy=1"
 chunk_blocks = 1
 "#;
 
-/// A directory for the server's data, in memory if the object fits there. Each chunk needs three syncs, which are slow
-/// and not the subject of this test.
-fn data_directory() -> TempDir {
-    let memory = Path::new("/dev/shm");
-    let fits = OsDisk.space(memory).is_ok_and(|space| space.free > 4 * SIZE as u64);
-    if fits { tempfile::tempdir_in(memory).unwrap() } else { tempfile::tempdir().unwrap() }
-}
-
 #[test]
 fn object_with_ten_thousand_metachunks_is_read_truncated_and_deleted() {
-    let scene = Scene::new();
-    let temp_dir = data_directory();
-    let data = temp_dir.path().join("data");
+    let scene = Scene::heavy();
+    let data = scene.path("data");
     let mut server = scene.daemon("server", &server_arguments_with(&scene, &data, CONFIG));
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
