@@ -3,7 +3,7 @@
 use crate::harness::{CliOutput, Scene, needs, program, server_arguments};
 use std::{
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Command,
 };
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
@@ -37,8 +37,7 @@ fn assert_binary_works(scene: &Scene, name: &str, binary: &Path) {
     let cli = |arguments: &[&str]| {
         let mut command = program(binary);
         command.args(arguments).env("CAIRN_CREDENTIALS", ready["credentials"].as_str().unwrap());
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        CliOutput::finish(command.spawn().unwrap()).ok()
+        CliOutput::of(&mut command).ok()
     };
     cli(&["cluster", "status", "--wait", "60s"]);
     let file = scene.file("text", b"some text");

@@ -27,9 +27,10 @@ fn check(script: &str, file: &str) {
         .arg(format!("{TESTS}/{file}"))
         .output()
         .unwrap();
-    let said =
+    let [stdout, stderr] =
         [checked.stdout, checked.stderr].map(|out| String::from_utf8_lossy(&out).into_owned());
-    assert!(checked.status.success(), "{}", said.concat());
+    // The script's error comes first: its timeouts have the same words as those of the harness.
+    assert!(checked.status.success(), "{stderr}{stdout}");
 }
 
 #[test]

@@ -91,7 +91,7 @@ fn assert_fully_repaired(cluster: &TestCluster, containers: &[&str], live_volume
     let missing: Vec<_> = referenced.difference(&actual).collect();
     let orphaned: Vec<_> = actual.difference(&referenced).collect();
     assert!(missing.is_empty(), "missing: {missing:?}");
-    assert!(orphaned.is_empty(), "orphaned: {orphaned:?}");
+    assert!(orphaned.is_empty(), "not within {TIMEOUT:?}: these orphans are deleted: {orphaned:?}");
     for container in containers {
         for (object, version) in objects(cluster, container) {
             let repair = ["object", "repair", container, &object, "--version", &version, "--json"];

@@ -24,7 +24,7 @@ impl Programs<'_> {
         let child = command.spawn().unwrap_or_else(|error| {
             panic!("cannot start `{line}`: {error}; tests/run installs the program")
         });
-        let CliOutput { code, stdout: out, stderr: error } = CliOutput::finish(child);
+        let CliOutput { code, stdout: out, stderr: error, .. } = CliOutput::finish(child);
         assert_eq!(code, Some(0), "{line}\n{}{error}", String::from_utf8_lossy(&out));
     }
 }

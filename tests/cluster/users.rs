@@ -393,7 +393,8 @@ fn long_transfers_renew_their_capabilities() {
     }
     drop(output);
     assert!(downloaded == bytes);
-    assert_eq!(child.wait().unwrap().code(), Some(0));
+    let status = eventually("the command exits", TIMEOUT, || child.try_wait().unwrap());
+    assert_eq!(status.code(), Some(0));
     assert_eq!(server.stop().code(), Some(0));
 }
 

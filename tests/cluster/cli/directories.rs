@@ -16,7 +16,7 @@ use std::{
     },
     path::{Path, PathBuf},
     process::{Child, Stdio},
-    sync::atomic::{AtomicBool, Ordering},
+    sync::mpsc::{self, RecvTimeoutError},
     time::{Duration, SystemTime},
 };
 
@@ -331,21 +331,19 @@ fn while_file_changes<T>(
     write: impl Fn(&File, u64) + Sync,
     work: impl FnOnce() -> T,
 ) -> T {
-    let (stop, path) = (AtomicBool::new(false), path.to_path_buf());
+    let (file, write) = (File::options().write(true).open(path).unwrap(), &write);
     std::thread::scope(|scope| {
-        scope.spawn(|| {
-            let file = File::options().write(true).open(path).unwrap();
+        // The sender is dropped when `work` returns or panics.
+        let (_working, done) = mpsc::channel::<()>();
+        scope.spawn(move || {
             for number in 0.. {
-                if stop.load(Ordering::Relaxed) {
+                write(&file, number);
+                if done.recv_timeout(Duration::from_millis(1)) != Err(RecvTimeoutError::Timeout) {
                     break;
                 }
-                write(&file, number);
-                std::thread::sleep(Duration::from_millis(1));
             }
         });
-        let result = work();
-        stop.store(true, Ordering::Relaxed);
-        result
+        work()
     })
 }
 

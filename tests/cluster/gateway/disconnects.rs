@@ -3,9 +3,12 @@
 use super::{RawConnection, TIMEOUT, TestGateway};
 use crate::harness::{Scene, eventually, get, seeded_bytes};
 use rustix::process::Signal;
-use std::sync::{
-    Mutex,
-    atomic::{AtomicUsize, Ordering},
+use std::{
+    panic::{catch_unwind, resume_unwind},
+    sync::{
+        Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 fn aborted_upload_leaves_no_object_and_no_chunk(gateway: &TestGateway) {
@@ -187,10 +190,14 @@ fn uploads_are_atomic_and_durable_across_a_crash(scene: &Scene, mut gateway: Tes
             let (gateway, write) = (&gateway, &write);
             scope.spawn(move || write(gateway, writer));
         }
-        eventually("many are acknowledged", TIMEOUT, || {
-            (acknowledged.lock().unwrap().len() >= WRITERS * 4).then_some(())
+        let waited = catch_unwind(|| {
+            eventually("many are acknowledged", TIMEOUT, || {
+                (acknowledged.lock().unwrap().len() >= WRITERS * 4).then_some(())
+            })
         });
+        // Only this ends the writers, so it must also follow a timeout.
         gateway.server.signal(Signal::KILL);
+        waited.unwrap_or_else(|panic| resume_unwind(panic));
     });
     for connection in &mut partial_uploads {
         assert!(connection.read_response_or_eof().is_none());

@@ -1,5 +1,6 @@
 //! A minimal HTTP/1.1 client that sends arbitrary bytes.
 
+use crate::harness::unless_timed_out;
 use std::{
     io::{ErrorKind, Read, Write},
     net::{Shutdown, TcpStream},
@@ -81,10 +82,11 @@ impl RawConnection {
         }
     }
 
-    /// Sends bytes, or returns the error.
+    /// Sends bytes, or returns the error, unless that is a timeout.
+    #[track_caller]
     pub fn try_send(&mut self, bytes: impl AsRef<[u8]>) -> std::io::Result<()> {
-        self.stream.write_all(bytes.as_ref())?;
-        self.stream.flush()
+        let sent = self.stream.write_all(bytes.as_ref()).and_then(|()| self.stream.flush());
+        unless_timed_out(SOCKET_TIMEOUT, "the server reads the request", sent)
     }
 
     /// Returns the bare socket, which needs one file descriptor instead of two.
@@ -102,19 +104,12 @@ impl RawConnection {
     #[track_caller]
     fn receive_more(&mut self) -> Option<()> {
         let mut bytes = [0; 64 * 1024];
-        match self.stream.read(&mut bytes) {
-            Ok(0) => None,
+        match unless_timed_out(SOCKET_TIMEOUT, "the server responds", self.stream.read(&mut bytes))
+        {
+            Ok(0) | Err(_) => None,
             Ok(count) => {
                 self.received.extend_from_slice(&bytes[..count]);
                 Some(())
-            }
-            Err(error) => {
-                let timeout_kinds = [ErrorKind::WouldBlock, ErrorKind::TimedOut];
-                assert!(
-                    !timeout_kinds.contains(&error.kind()),
-                    "nothing was received within {SOCKET_TIMEOUT:?}"
-                );
-                None
             }
         }
     }

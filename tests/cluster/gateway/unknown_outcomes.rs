@@ -47,11 +47,13 @@ fn timed_out_commit_is_reported_as_unknown() {
     gateway.server.signal(Signal::CONT);
 
     // The commit that was in flight may be applied only now.
-    eventually("HEAD and the listing agree", RESPONSE_TIMEOUT, || {
+    eventually("HEAD has the same status before and after a listing", RESPONSE_TIMEOUT, || {
         let (head_status, listing) =
-            (gateway.head_status("c/o"), gateway.send("GET", "c", "", b"").body);
+            (gateway.head_status("c/o"), gateway.send("GET", "c", "", b""));
         assert!(head_status == 200 || head_status == 404, "{head_status}");
-        (listing == if head_status == 200 { b"o\n" } else { &b""[..] }).then_some(())
+        let expected: &[u8] = if head_status == 200 { b"o\n" } else { b"" };
+        let is_stable = listing.status < 300 && gateway.head_status("c/o") == head_status;
+        is_stable.then(|| assert_eq!(listing.body, expected))
     });
     gateway.assert_still_works();
 }

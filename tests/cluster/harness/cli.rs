@@ -7,7 +7,7 @@ use std::{
     path::Path,
     process::{Child, Command, Stdio},
     sync::mpsc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 /// How long a command may take.
@@ -45,21 +45,31 @@ pub struct CliOutput {
     pub stdout: Vec<u8>,
     /// Standard error.
     pub stderr: String,
+    /// The value of `--wait`, if the command ran for that long.
+    expired_wait: Option<Duration>,
 }
 
 impl CliOutput {
     /// Runs `cairn <arguments> --credentials <file>`.
     #[track_caller]
     pub fn with_credentials<A: AsRef<OsStr>>(credentials: &Path, arguments: &[A]) -> Self {
-        Self::finish(spawn(credentials, arguments, Stdio::null()))
+        Self::of(command().args(arguments).arg("--credentials").arg(credentials))
     }
 
     /// Runs `cairn <arguments>`.
     #[track_caller]
     pub fn without_credentials<A: AsRef<OsStr>>(arguments: &[A]) -> Self {
-        let mut command = command();
-        command.args(arguments).stdin(Stdio::null());
-        Self::finish(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap())
+        Self::of(command().args(arguments))
+    }
+
+    /// Runs a command without input.
+    #[track_caller]
+    pub fn of(command: &mut Command) -> Self {
+        let started = Instant::now();
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let output = Self::finish(command.spawn().unwrap());
+        let expired_wait = wait_of(command).filter(|wait| started.elapsed() >= *wait);
+        Self { expired_wait, ..output }
     }
 
     /// Waits for a command.
@@ -78,20 +88,31 @@ impl CliOutput {
             sender.send(error.read_to_string(&mut text).map(|_| text))
         });
         // Standard error closes when the command exits.
-        let Ok(error) = closed.recv_timeout(TIMEOUT) else {
+        let in_time = closed.recv_timeout(TIMEOUT);
+        let has_timed_out = in_time.is_err();
+        let stderr = in_time.unwrap_or_else(|_| {
             child.kill().unwrap();
-            panic!("not within {TIMEOUT:?}: the command exits; it printed {:?}", closed.recv());
-        };
+            closed.recv().unwrap()
+        });
+        let stderr = stderr.unwrap();
+        // A caller that retries the command must not hide this.
+        assert!(!stderr.contains("panicked at"), "the command has panicked: {stderr}");
+        assert!(!has_timed_out, "not within {TIMEOUT:?}: the command exits; it printed {stderr:?}");
         Self {
             code: child.wait().unwrap().code(),
             stdout: out.join().unwrap(),
-            stderr: error.unwrap(),
+            stderr,
+            expired_wait: None,
         }
     }
 
     /// Asserts that the command succeeded.
     #[track_caller]
     pub fn ok(self) -> Self {
+        if let Some(wait) = self.expired_wait.filter(|_| self.code != Some(0)) {
+            let stdout = String::from_utf8_lossy(&self.stdout);
+            panic!("not within {wait:?}: the command's `--wait` ends\n{stdout}{}", self.stderr);
+        }
         assert_eq!(self.code, Some(0), "{}", self.stderr);
         self
     }
@@ -135,15 +156,23 @@ impl CliOutput {
         for words in expected {
             assert!(self.stderr.contains(words), "{words:?} is not in {}", self.stderr);
         }
-        assert!(!self.stderr.contains("panicked"), "{}", self.stderr);
     }
 }
 
-/// Starts `cairn <arguments> --credentials <file>`; standard output and error are piped.
-pub fn spawn<A: AsRef<OsStr>>(credentials: &Path, arguments: &[A], input: Stdio) -> Child {
+/// The value of a command's `--wait`, in seconds or minutes. Longer waits end at [`TIMEOUT`].
+fn wait_of(command: &Command) -> Option<Duration> {
+    let value = command.get_args().skip_while(|word| *word != "--wait").nth(1)?.to_str()?;
+    match value.strip_suffix('m') {
+        Some(minutes) => minutes.parse().ok().map(Duration::from_mins),
+        None => value.strip_suffix('s')?.parse().ok().map(Duration::from_secs),
+    }
+}
+
+/// Starts `cairn <arguments> --credentials <file>`; its input and outputs are piped.
+pub fn spawn<A: AsRef<OsStr>>(credentials: &Path, arguments: &[A]) -> Child {
     let mut command = command();
     command.args(arguments).arg("--credentials").arg(credentials);
-    command.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
 /// Like [`spawn`], with the heap and stacks of the process limited to `bytes`.

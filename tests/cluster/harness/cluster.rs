@@ -12,7 +12,7 @@ use serde_json::Value;
 use std::{
     ffi::OsStr,
     path::{Path, PathBuf},
-    process::{Child, Stdio},
+    process::Child,
     time::Duration,
 };
 
@@ -47,7 +47,7 @@ impl Store {
 
     /// Starts a command that reads standard input.
     pub fn spawn<A: AsRef<OsStr>>(&self, arguments: &[A]) -> Child {
-        spawn(&self.credentials, arguments, Stdio::piped())
+        spawn(&self.credentials, arguments)
     }
 
     /// A client of the library.

@@ -1,6 +1,11 @@
 //! Writers that run while a test injects faults, and a check of their objects afterwards.
 
-use super::{CHUNKED_BYTES, scene::Scene, test_data::seeded_bytes, wait::eventually};
+use super::{
+    CHUNKED_BYTES,
+    scene::Scene,
+    test_data::seeded_bytes,
+    wait::{eventually, within},
+};
 use client::{Client, Error, ObjectName, PolicyName, Source};
 use parking_lot::Mutex;
 use std::{
@@ -142,7 +147,7 @@ impl WriteHistory {
                     let object: ObjectName = object.parse().unwrap();
                     client.get_object(&account, &container, &object).await?.bytes().await
                 };
-                tokio::time::timeout(READ_TIMEOUT, read).await.unwrap()
+                within(READ_TIMEOUT, "an object is read", read).await
             });
             let last = writes.iter().rposition(|w| w.acknowledged);
             match read {

@@ -37,5 +37,5 @@ pub use test_data::{CHUNKED_BYTES, seeded_bytes};
 pub use tools::missing_tool;
 pub(crate) use tools::needs;
 pub use volume::{chunk_files, chunk_path, empty_volume, read_volume_id, volumes_of};
-pub use wait::{as_soon_as, eventually, within};
+pub use wait::{as_soon_as, eventually, unless_timed_out, within};
 pub use writers::{NumberedObject, ObjectWriters};

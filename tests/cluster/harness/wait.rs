@@ -1,6 +1,11 @@
 //! Polling for conditions, with a timeout.
+//!
+//! A test that fails here may be repeated. So a check must itself assert whatever no amount of waiting can mend.
 
-use std::time::{Duration, Instant};
+use std::{
+    io,
+    time::{Duration, Instant},
+};
 
 /// The shortest and the longest pause between two checks.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
@@ -48,4 +53,17 @@ pub async fn within<T>(
         Ok(result) => result,
         Err(_) => panic!("not within {timeout:?}: {description}"),
     }
+}
+
+/// Fails the test if a socket's read or write has reached its timeout. Returns any other result.
+#[track_caller]
+pub fn unless_timed_out<T>(
+    timeout: Duration,
+    description: &str,
+    result: io::Result<T>,
+) -> io::Result<T> {
+    let kind = result.as_ref().err().map(io::Error::kind);
+    let has_timed_out = matches!(kind, Some(io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut));
+    assert!(!has_timed_out, "not within {timeout:?}: {description}");
+    result
 }

@@ -18,7 +18,6 @@ use std::{
     collections::BTreeMap,
     fmt::Display,
     path::{Path, PathBuf},
-    process::Stdio,
     time::Duration,
 };
 
@@ -84,14 +83,7 @@ impl<'a> ManualRunner<'a> {
     fn run(&self, line: &str) -> CliOutput {
         let mut command = program(Path::new(env!("CARGO_BIN_EXE_cairn")));
         command.args(self.arguments(line)).env("CAIRN_CREDENTIALS", &self.credentials);
-        CliOutput::finish(
-            command
-                .stdin(Stdio::null())
-                .stdout(Stdio::piped())
-                .stderr(Stdio::piped())
-                .spawn()
-                .unwrap(),
-        )
+        CliOutput::of(&mut command)
     }
 
     #[track_caller]

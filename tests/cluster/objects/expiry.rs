@@ -79,10 +79,14 @@ fn objects_expire_on_time_across_a_leader_change() {
     let unexpired =
         ["kept", "late", "link", "never", "put off"].map(|name| (name.to_owned(), false));
     eventually("the expired objects are deleted", TIMEOUT, || {
-        (remaining("c") == unexpired).then_some(())
+        let left = remaining("c");
+        assert!(unexpired.iter().all(|entry| left.contains(entry)), "{left:?}");
+        (left == unexpired).then_some(())
     });
     eventually("the newest version is gone", TIMEOUT, || {
-        (remaining("kept") == [("o".to_owned(), true), ("o".to_owned(), false)]).then_some(())
+        let left = remaining("kept");
+        assert!(left.len() >= 2, "the older version is gone, or exposed: {left:?}");
+        (left == [("o".to_owned(), true), ("o".to_owned(), false)]).then_some(())
     });
     for container in ["c", "kept"] {
         let expired_name = ["soon", "o"][usize::from(container == "kept")];

@@ -83,7 +83,8 @@ fn object_with_ten_thousand_metachunks_is_read_truncated_and_deleted() {
     );
     let remaining_chunks = new_size.div_ceil(METACHUNK);
     eventually("the truncated chunks are deleted", TIMEOUT, || {
-        (chunks() == remaining_chunks).then_some(())
+        let count = chunks();
+        (count <= remaining_chunks).then(|| assert_eq!(count, remaining_chunks))
     });
 
     scene.run(client.delete_object(&account, &container, &object)).unwrap();

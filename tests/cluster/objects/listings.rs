@@ -137,7 +137,8 @@ fn objects_are_listed_counted_and_deleted_to_the_last_file() {
     let rest: Vec<_> = all_entries.iter().skip(1).step_by(2).cloned().collect();
     assert_eq!(list_names(&store, &[]), rest);
     eventually("the chunks of the deleted half are gone", TIMEOUT, || {
-        (count_chunk_files(&volumes) == 2 * rest.len()).then_some(())
+        let count = count_chunk_files(&volumes);
+        (count <= 2 * rest.len()).then(|| assert_eq!(count, 2 * rest.len()))
     });
 
     // Delete the rest, and kill the server before it has removed their chunks.

@@ -41,8 +41,9 @@ fn a_locked_version_survives_every_path_of_removal() {
         shell.text(&format!("object set c {name} --delete-at +4s"));
     }
     shell.put("c unlocked --delete-at +4s", "expires after the others are due");
-    eventually("only the unlocked object has expired", TIMEOUT, || {
-        (shell.versions("c") == versions).then_some(())
+    eventually("the unlocked object has expired", TIMEOUT, || {
+        let left = shell.versions("c");
+        (left.len() <= versions.len()).then(|| assert_eq!(left, versions))
     });
     shell.assert_prints("object show c hold", "not before its lock expires");
 
@@ -80,7 +81,8 @@ fn a_locked_version_survives_every_path_of_removal() {
 
     shell.text(&format!("object unlock c hold --version {} --legal-hold", versions[2]));
     eventually("the released version expires", TIMEOUT, || {
-        (shell.versions("c") == versions[..2]).then_some(())
+        let left = shell.versions("c");
+        (left != versions).then(|| assert_eq!(left, versions[..2]))
     });
 }
 
