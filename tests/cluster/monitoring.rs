@@ -4,12 +4,7 @@ use crate::harness::{
     CHUNKED_BYTES, DaemonId, Scene, TestCluster, eventually, get, program, server_arguments,
 };
 use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
-use std::{
-    fs::File,
-    io::Write,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{fs::File, io::Write, path::Path, time::Duration};
 
 #[test]
 fn sigterm_ends_a_daemon_whose_start_hangs() {
@@ -78,9 +73,10 @@ fn daemons_serve_health_and_metrics_and_exit_on_sigterm() {
 
     // Chunk servers stop first, because they notify the metadata nodes when they shut down.
     for daemon_id in cluster.daemon_ids().into_iter().rev() {
-        let (started, daemon) = (Instant::now(), cluster.daemon(daemon_id));
+        let daemon = cluster.daemon(daemon_id);
+        // A shutdown that times out has the exit code 1.
         assert_eq!(daemon.stop().code(), Some(0), "{daemon_id:?}");
-        assert!(started.elapsed().as_secs() < 22, "{daemon_id:?}: {:?}", started.elapsed());
+
         let log = daemon.log();
         assert!(!log.contains("panicked"), "{daemon_id:?}: {log}");
     }

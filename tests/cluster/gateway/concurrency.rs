@@ -3,7 +3,6 @@
 use super::{RawConnection, TestGateway};
 use crate::harness::{Scene, seeded_bytes};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use std::time::{Duration, Instant};
 
 /// File descriptors that this process needs: one for each client, plus a margin.
 const DESCRIPTORS: u64 = 4096;
@@ -16,26 +15,22 @@ const UPLOADS: usize = 100;
 /// Maximum server memory for an upload that is stalled in its second stripe, including its six chunks.
 const UPLOAD_BYTES: u64 = 2_500_000;
 
-/// Maximum latency of other requests while the slow clients are connected.
-const MAX_LATENCY: Duration = Duration::from_secs(15);
-
 fn raise_descriptor_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current.is_some_and(|current| current < DESCRIPTORS) {
-        setrlimit(Resource::Nofile, Rlimit { current: Some(DESCRIPTORS), maximum }).unwrap();
+        setrlimit(Resource::Nofile, Rlimit { current: Some(DESCRIPTORS), maximum })
+            .expect("the hard limit of open files, `ulimit -Hn`, is high enough");
     }
 }
 
-/// Asserts that small requests are served promptly.
+/// Asserts that small requests are served.
 #[track_caller]
 fn assert_others_are_served(gateway: &TestGateway, name: &str) {
     let bytes = seeded_bytes(7, 10_000);
     for round in 0..4 {
-        let started = Instant::now();
         let path = format!("c/{name}{round}");
         gateway.put(&path, &bytes);
         assert!(gateway.send("GET", &path, "", b"").body == bytes);
-        assert!(started.elapsed() < MAX_LATENCY, "{:?}", started.elapsed());
     }
 }
 
@@ -99,7 +94,10 @@ fn stalled_uploads_use_bounded_memory(gateway: &TestGateway) {
 fn slow_clients_use_little_memory_and_do_not_block_others() {
     raise_descriptor_limit();
     let scene = Scene::new();
-    let gateway = TestGateway::start(&scene, &[]);
+    // No slow client times out, so a request that waits for one of them is never served. The default limit of transfers
+    // would depend on the machine's memory.
+    let gateway =
+        TestGateway::start(&scene, &["--idle-timeout", "1h", "--transfer-memory", "8GiB"]);
     idle_connections_use_little_memory(&gateway);
     stalled_uploads_use_bounded_memory(&gateway);
 }

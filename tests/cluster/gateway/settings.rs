@@ -13,12 +13,18 @@ fn writes_above_the_rate_are_delayed_and_then_rejected(gateway: &TestGateway) {
         gateway.put(&format!("c/{number}"), b"");
     }
     assert!(started.elapsed() >= Duration::from_secs(2), "{:?}", started.elapsed());
-    // Reads are not rate-limited. At the rate of writes, these would take 20 seconds.
-    let started = Instant::now();
-    for _ in 0..80 {
+    // Reads are not rate-limited.
+    let delayed_count = || {
+        let metrics = get(&gateway.admin, "/metrics").1;
+        metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("cairn_gateway_slowed_total ")?.parse::<u32>().ok())
+    };
+    let delayed_writes = delayed_count();
+    for _ in 0..40 {
         assert_eq!(gateway.head_status("c/1"), 200);
     }
-    assert!(started.elapsed() < Duration::from_secs(12), "{:?}", started.elapsed());
+    assert_eq!(delayed_count(), delayed_writes);
 
     let mut waiting: Vec<_> = (0..CONCURRENT_REQUESTS)
         .map(|number| {
@@ -39,6 +45,9 @@ fn writes_above_the_rate_are_delayed_and_then_rejected(gateway: &TestGateway) {
         (rejected >= MIN_REJECTED).then_some(())
     });
     assert!(rejected < CONCURRENT_REQUESTS - MIN_REJECTED, "most requests wait");
+    eventually("the delayed requests are counted", TIMEOUT, || {
+        (delayed_count() > delayed_writes).then_some(())
+    });
 }
 
 #[test]

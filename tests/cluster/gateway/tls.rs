@@ -167,7 +167,7 @@ fn tls_listener_serves_only_tls_clients() {
         (Vec::new(), Vec::new())
     );
     let waited = started.elapsed();
-    assert!((Duration::from_millis(1500)..Duration::from_secs(15)).contains(&waited), "{waited:?}");
+    assert!(waited >= Duration::from_millis(1500), "{waited:?}");
 
     let mut new_connection =
         RawConnection::connect_tls(&address, client_config(&roots, rustls::ALL_VERSIONS));

@@ -13,10 +13,10 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const LONGEST_ELECTION_TIMEOUT: Duration = Duration::from_millis(6500);
 
 /// How long a writer retries one call. Writers wait for the same election as commands.
-const DEADLINE: Duration = MAX_COMMAND_TIME;
+const DEADLINE: Duration = COMMAND_TIMEOUT;
 
-/// How long a command may take: one second lost on the hung node, plus an election, on a busy machine.
-const MAX_COMMAND_TIME: Duration = Duration::from_secs(20);
+/// The `--timeout` of a command: one second lost on the hung node, plus an election, on a busy machine.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One data partition and the cluster partition, so that at least one of the three nodes leads neither.
 const CONFIG: &str = r#"
@@ -28,7 +28,7 @@ delete_grace = "1s"
 /// Runs commands, each in a new process that does not know yet which node hangs.
 #[track_caller]
 fn assert_commands_work(cluster: &TestCluster, file: &str, round: &str) {
-    let timeout = format!("--timeout={}s", MAX_COMMAND_TIME.as_secs());
+    let timeout = format!("--timeout={}s", COMMAND_TIMEOUT.as_secs());
     for n in 0..6 {
         let object = format!("{round}{n}");
         for command in [
@@ -37,13 +37,14 @@ fn assert_commands_work(cluster: &TestCluster, file: &str, round: &str) {
             &["container", "create", &object],
             &["volume", "list"],
         ] {
-            let started = Instant::now();
-            cluster.store.cli(&[command, &[timeout.as_str()]].concat()).ok();
+            let output = cluster.store.cli(&[command, &[timeout.as_str()]].concat());
+            let is_unavailable = output.code == Some(3);
             assert!(
-                started.elapsed() < MAX_COMMAND_TIME,
-                "{command:?} took {:?}",
-                started.elapsed()
+                !is_unavailable,
+                "not within {COMMAND_TIMEOUT:?}: {command:?}: {}",
+                output.stderr
             );
+            output.ok();
         }
     }
 }
