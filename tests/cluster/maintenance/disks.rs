@@ -227,23 +227,23 @@ fn disk_can_return_after_repair_mark_out_or_removal() {
     let unplug = |state: &str| {
         server.reload(&volumes[..3]);
         wait_for_state(store, id, state);
-        wait_until_settled(&scene, store, &volumes[..3]);
+        reconcile_until_settled(&scene, store, &volumes[..3]);
     };
     put(&scene, store, "THREECOPIES", 0..20);
-    run(store, "worker set comparison --period 2s").ok();
+
     unplug("down, in");
     let wipe = format!("volume wipe {}", volumes[3].display());
     run(store, &wipe).assert_error(6, &["still needs"]);
     server.reload(&volumes);
     wait_for_state(store, id, "up, in");
-    wait_until_settled(&scene, store, &volumes);
+    reconcile_until_settled(&scene, store, &volumes);
 
     put(&scene, store, "THREECOPIES", 20..40);
     unplug("down, in");
     run(store, &format!("volume remove {id}")).ok();
     server.reload(&volumes);
     wait_for_state(store, id, "up, out");
-    wait_until_settled(&scene, store, &volumes);
+    reconcile_until_settled(&scene, store, &volumes);
 
     run(store, "worker set removal --period 1s").ok();
     unplug("removed");

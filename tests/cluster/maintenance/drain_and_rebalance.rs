@@ -41,8 +41,7 @@ fn drain_survives_crashes_of_leader_source_and_target() {
     assert!(stdout_of(&cluster.store, &format!("volume show {id}")).contains("safe to remove"));
     run(&cluster.store, &format!("volume remove {id}")).ok();
     cluster.kill(DaemonId::Chunk(3));
-    run(&cluster.store, "worker set comparison --period 2s").ok();
-    wait_until_settled(&scene, &cluster.store, &volumes[..6]);
+    reconcile_until_settled(&scene, &cluster.store, &volumes[..6]);
     check_objects(&scene, &cluster.store, 0..150);
     history.check(&scene, &client);
     for number in 0..3 {

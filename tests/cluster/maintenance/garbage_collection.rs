@@ -54,7 +54,8 @@ fn orphans_of_killed_clients_and_gateways_are_collected_under_load() {
     start_upload(&mut upload);
     gateway.kill();
 
-    // The GC watermark advances repeatedly, while objects are committed and a third of the old ones are deleted.
+    // The passes follow their schedule. They advance the GC watermark repeatedly, while objects are committed and a
+    // third of the old ones are deleted.
     let client = store.client(TIMEOUT);
     let (load, since) = (WriteLoad::start(&scene, &client, 2, "SMALL", 0), Instant::now());
     run(store, "worker set comparison --period 2s").ok();
@@ -85,16 +86,13 @@ fn excess_garbage_trips_the_circuit_breaker_and_no_live_chunk_is_lost() {
     // The indexes are being rebuilt when the first pass begins.
     cluster.restart(&[DaemonId::Chunk(0)]);
     let store = &cluster.store;
-    run(store, "worker set comparison --period 1s").ok();
-    wait_for_health(store, "the circuit breaker trips", |health| {
-        has_finding(health, "garbage_held")
-    });
+    let is_held = || health_of(store).map(|health| has_finding(&health, "garbage_held"));
+    reconcile_until(store, "the circuit breaker trips", || is_held()?.then_some(()));
 
     // Further passes neither move more chunks to the trash nor purge it.
     let (file_count, trash) = (chunk_files(volume).len(), trash_count(volume));
-    for _ in 0..4 {
-        reconcile(store);
-    }
+    reconcile(store);
+    reconcile_old_trash(store, Duration::from_secs(2));
     assert!(
         file_count >= 505
             && chunk_files(volume).len() == file_count
@@ -112,10 +110,8 @@ fn excess_garbage_trips_the_circuit_breaker_and_no_live_chunk_is_lost() {
         "{trash_entries:?}"
     );
     run(store, &format!("garbage allow {id}")).ok();
-    wait_until_settled(&scene, store, &volumes);
-    wait_for_health(store, "the circuit breaker is reset", |health| {
-        !has_finding(health, "garbage_held")
-    });
+    reconcile_until_settled(&scene, store, &volumes);
+    reconcile_until(store, "the circuit breaker is reset", || (!is_held()?).then_some(()));
     check_objects(&scene, store, 0..5);
 }
 
@@ -131,8 +127,7 @@ fn referenced_chunk_in_the_trash_is_restored_and_stops_purging() {
     cluster.kill(DaemonId::Chunk(0));
     add_orphans(&file, 1);
     cluster.restart(&[DaemonId::Chunk(0)]);
-    eventually("the orphan is in the trash", TIMEOUT, || {
-        reconcile(&cluster.store);
+    reconcile_until(&cluster.store, "the orphan is in the trash", || {
         (trash_count(volume) == 1).then_some(())
     });
 
@@ -144,15 +139,13 @@ fn referenced_chunk_in_the_trash_is_restored_and_stops_purging() {
     let store = &cluster.store;
     store.wait_until_healthy();
     check_objects(&scene, store, 0..1);
-    run(store, "worker set comparison --period 1s").ok();
-    wait_for_health(store, "health reports the referenced chunk", |health| {
-        has_finding(health, "named_in_trash")
+    reconcile_until(store, "health reports the referenced chunk", || {
+        health_of(store).filter(|health| has_finding(health, "named_in_trash"))
     });
-    reconcile(store);
-    reconcile(store);
+    reconcile_old_trash(store, Duration::from_secs(2));
     assert!(file.exists() && trash_count(volume) == 1);
     run(store, &format!("garbage allow {}", read_volume_id(volume))).ok();
-    eventually("the orphan is purged", TIMEOUT, || (trash_count(volume) == 0).then_some(()));
+    reconcile_until(store, "the orphan is purged", || (trash_count(volume) == 0).then_some(()));
     check_objects(&scene, store, 0..1);
 }
 
@@ -165,8 +158,9 @@ fn reconciliation_after_a_power_cut_keeps_committed_chunks() {
         "{CONFIG}reserve = \"16MiB\"\nupload_limit = \"2s\"\ndefault_policy = \"SINGLE\"\n"
     );
     let mut cluster = TestCluster::start_in(&scene, drive.path(), &config, 1, &[1]);
-    run(&cluster.store, "worker set comparison --period 1s").ok();
-    put(&scene, &cluster.store, "SINGLE", 0..20);
+    put(&scene, &cluster.store, "SINGLE", 0..10);
+    reconcile(&cluster.store);
+    put(&scene, &cluster.store, "SINGLE", 10..20);
     cluster.kill_all_after(|| drive.cut());
     drive.restore().unwrap();
     // When this orphan disappears, reconciliation has processed the volume.
@@ -174,7 +168,9 @@ fn reconciliation_after_a_power_cut_keeps_committed_chunks() {
     let committed = chunk_files(&volumes[0]);
     add_orphans(&committed[0], 1);
     cluster.restart(&cluster.daemon_ids());
-    wait_until_settled(&scene, &cluster.store, &volumes);
+    reconcile_until_settled(&scene, &cluster.store, &volumes);
+    // The committed chunks are now old enough to count as garbage, too.
+    reconcile_old_trash(&cluster.store, Duration::from_secs(2));
     assert!(committed.len() == 20 && committed.iter().all(|file| file.exists()));
     check_objects(&scene, &cluster.store, 0..20);
 }

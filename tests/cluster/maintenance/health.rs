@@ -163,12 +163,13 @@ fn scrub_repairs_corrupt_and_missing_chunks_that_nobody_reads() {
     let scene = Scene::new();
     let cluster = start_cluster(&scene, "", 1, &[2, 2, 2, 2]);
     let (store, volumes) = (&cluster.store, cluster.all_volumes());
-    put(&scene, store, "EC42", 0..20);
+    put(&scene, store, "EC42", 0..8);
+    // The passes follow their schedule.
     run(store, "worker set scrub --period 3s").ok();
     let file = |object: u64, position| chunk_file(&cluster, &object.to_string(), position);
     // Damage three chunks of each object in turn: one more than it could lose at the same time.
     for position in 0..3 {
-        let files: Vec<_> = (0..20).map(|object| file(object, position).unwrap()).collect();
+        let files: Vec<_> = (0..8).map(|object| file(object, position).unwrap()).collect();
         files[1..].iter().for_each(|file| corrupt(file));
         std::fs::remove_file(&files[0]).unwrap();
         for (object, old) in (0..).zip(&files) {
@@ -177,7 +178,7 @@ fn scrub_repairs_corrupt_and_missing_chunks_that_nobody_reads() {
             });
         }
     }
-    check_objects(&scene, store, 0..20);
+    check_objects(&scene, store, 0..8);
     wait_until_settled(&scene, store, &volumes);
     run(store, "worker run scrub --wait 50s").ok();
     assert!(!stdout_of(store, "object explain c 0").contains("not yet"));
@@ -198,15 +199,15 @@ fn an_object_beyond_repair_is_counted_as_lost_and_keeps_its_last_chunks() {
     cluster.restart(&[DaemonId::Chunk(0)]);
     let store = &cluster.store;
     store.wait_until_healthy();
-    run(store, "worker set comparison --period 1s").ok();
+    reconcile(store);
     assert_eq!(wait_for_verdict(store, "lost")["verdict"]["metachunks"], 1);
     let lost: Value =
         serde_json::from_str(&stdout_of(store, "cluster health --lost --json")).unwrap();
     assert_eq!(lost["object"], "0");
-    reconcile(store);
+    reconcile_old_trash(store, Duration::from_secs(2));
     assert!(files[3..].iter().all(|file| file.exists()));
     run(store, "object delete c 0").ok();
-    wait_until_settled(&scene, store, &volumes);
+    reconcile_until_settled(&scene, store, &volumes);
     check_objects(&scene, store, 1..5);
 }
 

@@ -16,7 +16,7 @@ use crate::harness::{
     CliOutput, DaemonId, Scene, Store, TestCluster, chunk_files, eventually, leader_of, names,
     read_volume_id, seeded_bytes,
 };
-use client::VolumeId;
+use client::{Client, VolumeId};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
 use std::{
@@ -81,19 +81,23 @@ fn check_objects(scene: &Scene, store: &Store, numbers: Range<u64>) {
     }
 }
 
+fn health_of(store: &Store) -> Option<Value> {
+    serde_json::from_slice(&run(store, "cluster health --json").stdout).ok()
+}
+
 /// Waits until the JSON of `cairn cluster health` satisfies `predicate`, and returns it.
 #[track_caller]
 fn wait_for_health(store: &Store, description: &str, predicate: impl Fn(&Value) -> bool) -> Value {
-    eventually(description, TIMEOUT, || {
-        serde_json::from_slice(&run(store, "cluster health --json").stdout).ok().filter(&predicate)
-    })
+    eventually(description, TIMEOUT, || health_of(store).filter(&predicate))
 }
 
 #[track_caller]
 fn wait_for_verdict(store: &Store, kind: &str) -> Value {
-    wait_for_health(store, kind, |health| {
-        health["exact"] == true && health["verdict"]["kind"] == kind
-    })
+    wait_for_health(store, kind, |health| has_verdict(health, kind))
+}
+
+fn has_verdict(health: &Value, kind: &str) -> bool {
+    health["exact"] == true && health["verdict"]["kind"] == kind
 }
 
 fn has_finding(health: &Value, kind: &str) -> bool {
@@ -104,14 +108,28 @@ fn has_finding(health: &Value, kind: &str) -> bool {
 #[track_caller]
 fn wait_until_settled(scene: &Scene, store: &Store, volumes: &[PathBuf]) {
     wait_for_verdict(store, "whole");
-    let cluster = store.client(TIMEOUT).cluster();
+    let client = store.client(TIMEOUT);
     eventually("the census equals the disks", TIMEOUT, || {
-        let survey = scene.run(cluster.count(TIMEOUT)).ok()?;
-        let agrees = |path: &PathBuf| {
-            survey.load(read_volume_id(path)).chunks == chunk_files(path).len() as u64
-        };
-        (survey.is_exact() && volumes.iter().all(agrees)).then_some(())
+        census_equals_disks(scene, &client, volumes)
     });
+}
+
+/// Like [`wait_until_settled`], and runs reconciliation meanwhile, which collects orphans.
+#[track_caller]
+fn reconcile_until_settled(scene: &Scene, store: &Store, volumes: &[PathBuf]) {
+    let client = store.client(TIMEOUT);
+    reconcile_until(store, "the data is whole, and the census equals the disks", || {
+        health_of(store).filter(|health| has_verdict(health, "whole"))?;
+        census_equals_disks(scene, &client, volumes)
+    });
+}
+
+fn census_equals_disks(scene: &Scene, client: &Client, volumes: &[PathBuf]) -> Option<()> {
+    let cluster = client.cluster();
+    let survey = scene.run(cluster.count(TIMEOUT)).ok()?;
+    let agrees =
+        |path: &PathBuf| survey.load(read_volume_id(path)).chunks == chunk_files(path).len() as u64;
+    (survey.is_exact() && volumes.iter().all(agrees)).then_some(())
 }
 
 /// Waits until `cairn volume show` prints this state for the volume.
@@ -142,6 +160,22 @@ fn reconcile(store: &Store) {
     eventually("all volumes are reconciled", TIMEOUT, || {
         (run(store, "worker run comparison --wait 50s").code == Some(0)).then_some(())
     });
+}
+
+/// Runs passes of reconciliation until `check` returns a value. They may skip volumes.
+#[track_caller]
+fn reconcile_until<T>(store: &Store, description: &str, mut check: impl FnMut() -> Option<T>) -> T {
+    eventually(description, TIMEOUT, || {
+        run(store, "worker run comparison --wait 50s");
+        check()
+    })
+}
+
+/// Runs a reconciliation that is allowed to purge the present trash, which is kept for the cluster's `upload_limit`.
+#[track_caller]
+fn reconcile_old_trash(store: &Store, upload_limit: Duration) {
+    std::thread::sleep(upload_limit + Duration::from_secs(1));
+    reconcile(store);
 }
 
 fn trash_count(volume: &Path) -> usize {

@@ -19,6 +19,7 @@ fn packs_are_drained_and_reconciled_and_a_paused_packer_is_bypassed() {
     let scene = Scene::new();
     let cluster = cluster_with_packs(&scene, "upload_limit = '5s'", &[7]);
     let (store, volumes) = (&cluster.store, cluster.all_volumes());
+    // Passes must run while packs are written and moved.
     run(store, "worker set comparison --period 1s").ok();
     put(&scene, store, "EC42", 0..100);
     store.wait_until_packed();
@@ -79,16 +80,11 @@ fn orphan_pack_is_not_purged_while_restored_metadata_lacks_a_pack() {
         (&cluster.store, || volumes.iter().map(|volume| trash_count(volume)).sum::<usize>());
     // The cluster may never be healthy: the restored metadata names a pack that is gone.
     wait_for_health(store, "the node serves", |health| health["counted"] == true);
-    run(store, "worker set comparison --period 1s").ok();
-    eventually("the new pack is in the trash", TIMEOUT, || (trash() == 6).then_some(()));
-    let since = std::time::Instant::now();
-    eventually("the trash is old enough to be purged", TIMEOUT, || {
-        reconcile(store);
-        (since.elapsed() > Duration::from_secs(5)).then_some(())
-    });
+    reconcile_until(store, "the new pack is in the trash", || (trash() == 6).then_some(()));
+    reconcile_old_trash(store, Duration::from_secs(5));
     assert_eq!(trash(), 6);
     run(store, "object delete c 0").ok();
-    eventually("the trash is purged", TIMEOUT, || (trash() == 0).then_some(()));
+    reconcile_until(store, "the trash is purged", || (trash() == 0).then_some(()));
 }
 
 #[test]

@@ -18,11 +18,8 @@ fn the_stored_backup_is_found_on_bare_disks_after_a_full_drain() {
     operator.volume_command("lock", &cluster.volumes(1));
     let before = NumberedObject::store(&scene, &client, 0..24);
     let writers = ObjectWriters::start(&scene, &client, 100);
-    operator.run("cairn worker set backup --period 5s").ok();
-    eventually("a backup is stored", TIMEOUT, || {
-        let listing = operator.run("cairn object list backups --account .cairn --json");
-        (listing.code == Some(0) && !listing.lines().is_empty()).then_some(())
-    });
+    operator.run("cairn worker run backup --wait 1h").ok();
+    assert!(!operator.run("cairn object list backups --account .cairn --json").lines().is_empty());
     operator.run("cairn worker set backup --pause 1h").ok();
     operator.drain_all(&cluster);
     writers.wait_for_progress();

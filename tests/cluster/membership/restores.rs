@@ -2,19 +2,22 @@
 
 use super::*;
 use crate::harness::{CHUNKED_BYTES, ObjectWriters, Store, caught_up};
-use std::time::Instant;
 
 const BACKUP: &str = "cairn backup /backups/cairn.backup";
 
-/// Waits until reconciliation has had time to purge every chunk that it considers garbage.
+/// Longer than the `upload_limit` of [`CONFIG`]. A chunk of this age can be garbage, and trash of this age is purged.
+const GARBAGE_AGE: Duration = Duration::from_secs(11);
+
+/// Has reconciliation purge every chunk that it considers garbage.
 fn collect_garbage(operator: &ManualRunner) {
-    operator.run("cairn worker set comparison --period 1s").ok();
-    let since = Instant::now();
-    eventually("all garbage is old enough to be purged", TIMEOUT, || {
-        let is_old_enough = since.elapsed() > Duration::from_secs(12);
-        (operator.run("cairn worker run comparison --wait 50s").code == Some(0) && is_old_enough)
-            .then_some(())
-    });
+    let reconcile = || {
+        eventually("all volumes are reconciled", TIMEOUT, || {
+            (operator.run("cairn worker run comparison --wait 50s").code == Some(0)).then_some(())
+        })
+    };
+    reconcile();
+    std::thread::sleep(GARBAGE_AGE);
+    reconcile();
 }
 
 #[test]
@@ -90,8 +93,10 @@ fn trash_from_after_the_backup_is_purged() {
     cluster.restart(&[DaemonId::Chunk(0)]);
     operator.wait_for_search();
     operator.run("cairn recovery finish").ok();
-    operator.run("cairn worker set comparison --period 1s").ok();
-    eventually("the trash is purged", TIMEOUT, || (!trashed.exists()).then_some(()));
+    eventually("the trash is purged", TIMEOUT, || {
+        operator.run("cairn worker run comparison --wait 50s");
+        (!trashed.exists()).then_some(())
+    });
     NumberedObject::check(&scene, &cluster.store.client(TIMEOUT), &objects);
 }
 
@@ -101,6 +106,7 @@ fn nothing_is_deleted_before_the_recovery_is_finished() {
     let (mut cluster, mut operator) = start_cluster(&scene, 1, &[3, 1]);
     let (client, offline_server) = (cluster.store.client(TIMEOUT), DaemonId::Chunk(1));
     let before = NumberedObject::store(&scene, &client, 0..12);
+    // The restored node then has a schedule on which it would collect garbage.
     operator.run("cairn worker set comparison --period 1s").ok();
     operator.run(BACKUP).ok();
     let later = NumberedObject::store(&scene, &client, 12..24);
@@ -111,11 +117,10 @@ fn nothing_is_deleted_before_the_recovery_is_finished() {
     let files: Vec<_> = volumes.iter().flat_map(|volume| chunk_files(volume)).collect();
 
     operator.restore(&mut cluster, &address);
-    let since = Instant::now();
-    eventually("the newer chunks are old enough to count as garbage", TIMEOUT, || {
-        operator.run("cairn recovery finish").assert_error_with_notes(6, &[]);
-        (since.elapsed() > Duration::from_secs(15)).then_some(())
-    });
+    operator.run("cairn recovery finish").assert_error_with_notes(6, &[]);
+    // The newer chunks become old enough to count as garbage, and several passes become due.
+    std::thread::sleep(GARBAGE_AGE + Duration::from_secs(4));
+    operator.run("cairn recovery finish").assert_error_with_notes(6, &[]);
     assert!(operator.text("cairn recovery show").contains("cairn volume rebuild"));
     assert!(files.iter().all(|file| file.exists()));
     operator.substitute("VOLUME", read_volume_id(&cluster.volumes(1)[0]));
