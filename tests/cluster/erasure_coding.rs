@@ -12,7 +12,8 @@ const STRIPE: usize = 6 * 65_536;
 /// Data bytes in a metachunk of `EC63S`, whose chunks have four blocks.
 const METACHUNK: usize = 4 * STRIPE;
 
-const LARGE: usize = 300_000_000;
+/// More than a metachunk of `EC63`, whose chunks have the default 512 blocks.
+const LARGE: usize = 210_000_000;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -49,7 +50,7 @@ fn check_large(store: &Store, large: &[u8]) {
 #[test]
 fn objects_of_every_size_survive_the_loss_of_three_volumes() {
     let scene = Scene::heavy();
-    let mut cluster = TestCluster::without_packs(&scene, 3, &[3, 3, 3]);
+    let mut cluster = TestCluster::without_packs(&scene, 1, &[3, 3, 3]);
     let client = cluster.store.client(Duration::from_secs(30));
     let mut cases: Vec<(usize, &str)> =
         [0, 1, 1023, 65_535, 65_536, 65_537, STRIPE - 1, STRIPE, STRIPE + 1]

@@ -225,11 +225,9 @@ fn unresponsive_emptied_or_foreign_provider_bucket_causes_no_deletion_or_repair(
     let (mut clone_server, clone) = TestShell::start_named(&scene, "clone", &config);
     wait_for_problem(&clone, "another server or an earlier start holds its lease");
     clone.run("object delete c o").ok();
-    let since = std::time::Instant::now();
-    eventually("the clone has waited longer than a lease takes to expire", TIMEOUT, || {
-        wait_for_lease();
-        (since.elapsed() > Duration::from_secs(26)).then_some(())
-    });
+    // Longer than a lease takes to expire.
+    std::thread::sleep(Duration::from_secs(26));
+    wait_for_lease();
     clone_server.kill();
     shell.put("c more --policy COLD", "more");
     assert_eq!(shell.text("object get c o -"), "cold");

@@ -2,8 +2,9 @@
 
 use crate::harness::{
     CHUNKED_BYTES, DaemonId, Scene, TestCluster, WriteLoad, chunk_files, chunk_path, eventually,
-    read_volume_id, seeded_bytes,
+    names, read_volume_id, seeded_bytes,
 };
+use client::{Client, Version};
 use serde_json::Value;
 use std::{
     collections::BTreeSet,
@@ -46,15 +47,34 @@ fn chunks(cluster: &TestCluster, container: &str, object: &str, version: &str) -
     cluster.store.cli(&locate).json()["chunks"].as_array().unwrap().clone()
 }
 
-fn referenced_chunks(cluster: &TestCluster, containers: &[&str]) -> BTreeSet<ChunkOnVolume> {
+/// The container, the name and the number of every version in these containers.
+fn all_versions<'a>(
+    cluster: &TestCluster,
+    containers: &[&'a str],
+) -> Vec<(&'a str, String, Version)> {
+    let mut versions = Vec::new();
+    for &container in containers {
+        for (object, number) in objects(cluster, container) {
+            versions.push((container, object, Version(number.parse().unwrap())));
+        }
+    }
+    versions
+}
+
+fn referenced_chunks(
+    scene: &Scene,
+    client: &Client,
+    versions: &[(&str, String, Version)],
+) -> BTreeSet<ChunkOnVolume> {
     let mut referenced = BTreeSet::new();
-    for container in containers {
-        for (object, version) in objects(cluster, container) {
-            for chunk in chunks(cluster, container, &object, &version) {
-                let volume = chunk["volume"].as_u64();
-                let volume = volume.unwrap_or_else(|| panic!("{object} lacks a chunk: {chunk}"));
-                referenced.insert((volume, chunk["chunk"].as_str().unwrap().to_owned()));
-            }
+    for (container, object, version) in versions {
+        let (account, container, object) = names(container, object);
+        let placed =
+            scene.run(client.place_of_object(&account, &container, &object).version(*version));
+        for chunk in placed.unwrap().located.chunks {
+            let name = chunk.name.to_string();
+            let volume = chunk.volume.unwrap_or_else(|| panic!("{object} lacks the chunk {name}"));
+            referenced.insert((u64::from(volume.id.0), name));
         }
     }
     referenced
@@ -68,20 +88,27 @@ fn repairs_queued(cluster: &TestCluster) -> Option<u64> {
 
 /// Waits until the cluster is healthy and the disks hold exactly the referenced chunks. Then verifies every chunk.
 #[track_caller]
-fn assert_fully_repaired(cluster: &TestCluster, containers: &[&str], live_volumes: &[PathBuf]) {
+fn assert_fully_repaired(
+    scene: &Scene,
+    cluster: &TestCluster,
+    containers: &[&str],
+    live_volumes: &[PathBuf],
+) {
     let status = eventually("the cluster is healthy", TIMEOUT, || {
         let output = cluster.store.cli(&["cluster", "status", "--json"]);
         let status: Value = serde_json::from_slice(&output.stdout).ok()?;
         (status["healthy"] == true).then_some(status)
     });
     assert_eq!(status["repairs_queued"], 0, "{status}");
-    let (mut referenced, mut actual) = (referenced_chunks(cluster, containers), BTreeSet::new());
+    let (client, versions) = (cluster.store.client(TIMEOUT), all_versions(cluster, containers));
+    let (mut referenced, mut actual) =
+        (referenced_chunks(scene, &client, &versions), BTreeSet::new());
     let start = Instant::now();
     while start.elapsed() < TIMEOUT {
         let before = std::mem::replace(&mut actual, chunks_on_disk(live_volumes));
         // If a repair has put too many chunks on one host, they are moved again automatically.
         if actual != referenced && actual != before {
-            referenced = referenced_chunks(cluster, containers);
+            referenced = referenced_chunks(scene, &client, &versions);
         }
         if actual == referenced {
             break;
@@ -92,13 +119,11 @@ fn assert_fully_repaired(cluster: &TestCluster, containers: &[&str], live_volume
     let orphaned: Vec<_> = actual.difference(&referenced).collect();
     assert!(missing.is_empty(), "missing: {missing:?}");
     assert!(orphaned.is_empty(), "not within {TIMEOUT:?}: these orphans are deleted: {orphaned:?}");
-    for container in containers {
-        for (object, version) in objects(cluster, container) {
-            let repair = ["object", "repair", container, &object, "--version", &version, "--json"];
-            let report = cluster.store.cli(&repair).json();
-            assert_eq!(report["whole"], true, "{report}");
-            assert_eq!(report["before"]["lost"], 0, "{report}");
-        }
+    for (container, object, version) in &versions {
+        let (account, container, object) = names(container, object);
+        let repair = client.repair_object(&account, &container, &object).version(*version);
+        let report = scene.run(repair.wait(TIMEOUT)).unwrap();
+        assert!(report.is_whole() && report.before.lost == 0, "{object}: {report:?}");
     }
 }
 
@@ -158,7 +183,7 @@ fn read_repair_rebuilds_corrupt_and_missing_chunks() {
             let report = cluster.store.cli(&["object", "repair", "c", policy, "--json"]).json();
             assert_eq!(report["whole"], true, "{report}");
         }
-        assert_fully_repaired(&cluster, &["c"], &live_volumes);
+        assert_fully_repaired(&scene, &cluster, &["c"], &live_volumes);
         check_bytes(&cluster, "c", policy, &bytes);
         cluster.store.cli(&["object", "delete", "c", policy]).ok();
     }
@@ -175,7 +200,7 @@ fn read_repair_rebuilds_corrupt_and_missing_chunks() {
     assert_eq!((&report["before"]["lost"], &report["after"]["lost"]), (&1.into(), &0.into()));
     assert_eq!(report["after"]["whole"], 9, "{report}");
     cluster.store.cli(&["worker", "set", "comparison", "--resume"]).ok();
-    assert_fully_repaired(&cluster, &["c"], &live_volumes);
+    assert_fully_repaired(&scene, &cluster, &["c"], &live_volumes);
 }
 
 /// Stores objects with these policies, with one metachunk and with several.
@@ -217,7 +242,7 @@ fn a_destroyed_volume_is_rebuilt_on_the_others() {
     );
     assert!(report["repaired"].as_u64().unwrap() >= chunk_count as u64, "{report}");
     let live_volumes = surviving_volumes(&cluster, &[&volume]);
-    assert_fully_repaired(&cluster, &["c"], &live_volumes);
+    assert_fully_repaired(&scene, &cluster, &["c"], &live_volumes);
     for (object, bytes) in &objects {
         check_bytes(&cluster, "c", object, bytes);
     }
@@ -260,7 +285,7 @@ fn rebuild_continues_after_crashes_of_any_daemon() {
     }
     cluster.restart(&daemon_ids);
     let live_volumes = surviving_volumes(&cluster, &[&volume]);
-    assert_fully_repaired(&cluster, &["c"], &live_volumes);
+    assert_fully_repaired(&scene, &cluster, &["c"], &live_volumes);
     for (object, bytes) in &objects {
         check_bytes(&cluster, "c", object, bytes);
     }
@@ -302,7 +327,7 @@ fn rebuilds_race_with_writers_and_with_each_other() {
     load.finish(&scene).check(&scene, &client);
     let destroyed: Vec<&Path> = lost.iter().map(PathBuf::as_path).collect();
     let live_volumes = surviving_volumes(&cluster, &destroyed);
-    assert_fully_repaired(&cluster, &["c", "load0", "load1"], &live_volumes);
+    assert_fully_repaired(&scene, &cluster, &["c", "load0", "load1"], &live_volumes);
 }
 
 #[test]
@@ -322,7 +347,7 @@ fn degraded_upload_is_repaired_when_the_volume_returns() {
     assert!(String::from_utf8(text).unwrap().contains("wait for repair"));
     cluster.restart(&[DaemonId::Chunk(2)]);
     let live_volumes = cluster.all_volumes();
-    assert_fully_repaired(&cluster, &["c"], &live_volumes);
+    assert_fully_repaired(&scene, &cluster, &["c"], &live_volumes);
     assert_eq!(dropped(&cluster), 0);
     check_bytes(&cluster, "c", "o", &bytes);
 }
@@ -346,7 +371,7 @@ fn repair_pauses_while_many_volumes_are_down() {
     assert!(paused.contains("4 of 10 volumes are down"), "{problems}");
     cluster.restart(&failing);
     let live_volumes = cluster.all_volumes();
-    assert_fully_repaired(&cluster, &["c"], &live_volumes);
+    assert_fully_repaired(&scene, &cluster, &["c"], &live_volumes);
     assert!(chunks_on_disk(&live_volumes) == before, "nothing was moved");
     check_bytes(&cluster, "c", &objects[0].0, &objects[0].1);
 }

@@ -27,6 +27,9 @@ const OVERWRITE_EVERY: u64 = 3;
 /// A writer's pause after a failure, so that failures do not flood the history.
 const FAILURE_PAUSE: Duration = Duration::from_millis(50);
 
+/// The pause between two writes of a paced writer.
+const PACE: Duration = Duration::from_millis(250);
+
 /// How long reading one object back may take.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -55,6 +58,23 @@ pub struct WriteLoad {
 impl WriteLoad {
     /// Starts `writers` writers, each in its own container: `load0`, `load1` and so on.
     pub fn start(scene: &Scene, client: &Client, writers: usize, policy: &str, round: u64) -> Self {
+        Self::with_pause(scene, client, writers, policy, round, Duration::ZERO)
+    }
+
+    /// Like [`Self::start`], with a pause after each write: for a test that mostly waits, and does not need a write in
+    /// flight at every moment.
+    pub fn paced(scene: &Scene, client: &Client, writers: usize, policy: &str, round: u64) -> Self {
+        Self::with_pause(scene, client, writers, policy, round, PACE)
+    }
+
+    fn with_pause(
+        scene: &Scene,
+        client: &Client,
+        writers: usize,
+        policy: &str,
+        round: u64,
+        pause: Duration,
+    ) -> Self {
         let (record, stop) =
             (Arc::<Mutex<AttemptsByObject>>::default(), Arc::<AtomicBool>::default());
         let policy: PolicyName = policy.parse().unwrap();
@@ -73,6 +93,9 @@ impl WriteLoad {
                         return;
                     }
                     writer.write_one(sequence).await;
+                    if !pause.is_zero() {
+                        tokio::time::sleep(pause).await;
+                    }
                 }
             })
         });

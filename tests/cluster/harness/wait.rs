@@ -8,7 +8,7 @@ use std::{
 };
 
 /// The shortest and the longest pause between two checks.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 /// A pause is this many times as long as the check before it. Checks that run a command would otherwise keep a core busy.
 const PAUSE_PER_CHECK: u32 = 5;

@@ -19,7 +19,7 @@ fn drain_survives_crashes_of_leader_source_and_target() {
     assert_eq!(plan["chunks"], chunk_files(drained_volume).len());
 
     run(&cluster.store, "worker set moves --rate 50KB").ok();
-    let load = WriteLoad::start(&scene, &client, 1, "THREECOPIES", 0);
+    let load = WriteLoad::paced(&scene, &client, 1, "THREECOPIES", 0);
     run(&cluster.store, &format!("volume drain {id}")).ok();
     let chunks_left =
         || scene.run(client.cluster().count(TIMEOUT)).map(|survey| survey.load(id).chunks).ok();

@@ -21,7 +21,7 @@ fn metachunks_with_the_lowest_tolerance_are_repaired_first() {
         weakest["losses"] == 0 && weakest["metachunks"].as_u64() < Some(OBJECTS * 5 / 6),
         "{weakest}"
     );
-    let load = WriteLoad::start(&scene, &client, 1, "THREECOPIES", 0);
+    let load = WriteLoad::paced(&scene, &client, 1, "THREECOPIES", 0);
 
     // For each object, each chunk's write time and whether its volume is up. The write ID of a rebuilt chunk contains
     // the time at which its repair began.

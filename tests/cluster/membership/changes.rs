@@ -10,7 +10,7 @@ fn one_node_grows_to_three_and_five_and_shrinks_again() {
     let scene = Scene::new();
     let (mut cluster, mut operator) = start_cluster(&scene, 1, &[3]);
     let (client, first_node) = (cluster.store.client(TIMEOUT), DaemonId::Meta(0));
-    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 1);
+    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 1);
 
     // A second node is not a voter, so the cluster works without it.
     let second = operator.join(&mut cluster, None);
@@ -71,7 +71,7 @@ fn dead_node_and_running_leader_are_replaced() {
     let scene = Scene::new();
     let (mut cluster, mut operator) = start_cluster(&scene, 3, &[3]);
     let (client, dead) = (cluster.store.client(TIMEOUT), DaemonId::Meta(2));
-    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 1);
+    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 1);
     let address = cluster.address(dead).to_owned();
     destroy(&mut cluster, &[dead]);
     operator.substitute("node3:7800", &address);
@@ -94,7 +94,7 @@ fn dead_node_and_running_leader_are_replaced() {
     let outage_history = load.finish(&scene);
 
     // From here on, a majority of the voters keeps running.
-    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 2);
+    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 2);
     operator.run("cairn member replace node3:7800").ok();
     operator.run(THREE_VOTERS).ok();
     load.wait_for_progress();
@@ -312,7 +312,7 @@ fn three_new_nodes_share_the_leadership_of_the_partitions() {
     let config = CONFIG.replace("partitions = 2", "partitions = 5");
     let cluster = TestCluster::start_in(&scene, &scene.path(""), &config, 3, &[3]);
     let client = cluster.store.client(TIMEOUT);
-    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 1);
+    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 1);
     eventually("no node leads more than 3 of 6 groups", TIMEOUT, || {
         let status = cluster.store.status();
         let led = status["nodes"].as_array()?.iter().map(|node| node["leads"].as_u64());

@@ -171,7 +171,7 @@ fn restored_cluster_takes_over_only_after_the_original_stops() {
     operator.run(&restore_in_place).assert_error_with_notes(1, &["in use"]);
 
     let (load, address) =
-        (WriteLoad::start(&scene, &client, 1, "THREECOPIES", 1), scene.free_address());
+        (WriteLoad::paced(&scene, &client, 1, "THREECOPIES", 1), scene.free_address());
     // A longer `takeover_after`, so that a busy machine is not mistaken for a dead cluster.
     scene.file("cairn.toml", CONFIG.replace("\"5s\"", "\"12s\"").as_bytes());
     operator.restore(&mut cluster, &address);

@@ -48,7 +48,7 @@ fn a_metadata_node_may_move_and_may_not_run_twice() {
         &[&format!("it is already running at {old_address}"), "is a copy"],
     );
 
-    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 1);
+    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 1);
     load.wait_for_progress();
     assert_startup_fails(&scene, &arguments, &[&format!("it is already running at {old_address}")]);
     load.wait_for_progress();

@@ -55,7 +55,7 @@ fn commands_work_while_a_metadata_node_hangs() {
     let mut cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
     let client = cluster.store.client(DEADLINE);
     let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
-    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 1);
+    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 1);
     let wait_for_writes = |since| {
         eventually("writes are acknowledged", TIMEOUT, || {
             (load.fewest_acknowledged(since) >= 5).then_some(())
