@@ -1,9 +1,11 @@
 //! Daemons are killed while clients write.
 
 use crate::harness::{
-    DaemonId, Scene, TestCluster, WriteLoad, caught_up, eventually, leader_of, names,
+    CHUNKED_BYTES, DaemonId, Scene, TestCluster, WriteLoad, caught_up, eventually, leader_of,
+    names, seeded_bytes,
 };
 use client::Source;
+use model::Liveness;
 use std::time::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -85,5 +87,34 @@ fn acknowledged_writes_survive_a_crash_of_all_daemons() {
     for history in &rounds {
         let (acknowledged, failed) = history.counts();
         assert!(acknowledged >= 4 * 6 && failed >= 1, "{acknowledged} {failed}");
+    }
+}
+
+/// The cluster of `deploy/docs/install/cluster.md`: three machines with two disks each.
+#[test]
+fn the_cluster_of_the_manual_reads_and_writes_without_one_machine() {
+    let scene = Scene::new();
+    let config = "[metadata]\npartitions = 2\ndefault_policy = 'EC22'";
+    let mut cluster = TestCluster::start_in(&scene, &scene.path(""), config, 3, &[2, 2, 2]);
+    let client = cluster.store.client(TIMEOUT);
+    let data = |number: u64| seeded_bytes(number, CHUNKED_BYTES);
+    let put = |number: u64| {
+        let (account, container, object) = names("c", &number.to_string());
+        scene.run(client.put_object(&account, &container, &object, data(number))).unwrap();
+    };
+    (0..6).for_each(put);
+
+    cluster.kill(DaemonId::Meta(2));
+    cluster.kill(DaemonId::Chunk(2));
+    eventually("the volumes are reported down", TIMEOUT, || {
+        let volumes = scene.run(client.cluster().volumes()).ok()?;
+        (volumes.iter().filter(|volume| volume.liveness == Liveness::Down).count() == 2)
+            .then_some(())
+    });
+    (6..12).for_each(put);
+    for number in 0..12_u64 {
+        let (account, container, object) = names("c", &number.to_string());
+        let download = scene.run(client.get_object(&account, &container, &object)).unwrap();
+        assert!(scene.run(download.bytes()).unwrap() == data(number), "object {number}");
     }
 }

@@ -1,11 +1,15 @@
 //! Disks that hang, and disks that are full.
 
 use crate::harness::{
-    DaemonId, Scene, Store, TestCluster, TestMount, chunk_files, eventually, get, needs,
-    read_volume_id, seeded_bytes, server_arguments, server_arguments_with, volumes_of,
+    DaemonId, NumberedObject, Scene, Store, TestCluster, TestMount, chunk_files, eventually, get,
+    needs, read_volume_id, seeded_bytes, server_arguments, server_arguments_with, volumes_of,
 };
 use serde_json::Value;
-use std::time::Duration;
+use std::{
+    fs::File,
+    io::{self, Read},
+    time::Duration,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -136,7 +140,10 @@ fn full_cluster_is_reported_and_accepts_writes_soon_after_deletes() {
     let mut server = scene.daemon("server", &arguments);
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
-    let file = scene.file("from", &seeded_bytes(1, 10_000_000)).display().to_string();
+    let bytes = seeded_bytes(1, 10_000_000);
+    let file = scene.file("from", &bytes).display().to_string();
+    let is_intact =
+        |object: &str| store.cli(&["object", "get", "stones", object, "-"]).ok().stdout == bytes;
     let put = |object: &str| store.cli(&["object", "put", "stones", object, &file]);
     let mut stored = Vec::new();
     let rejected = loop {
@@ -164,11 +171,13 @@ fn full_cluster_is_reported_and_accepts_writes_soon_after_deletes() {
     // The server stays ready, with a warning.
     let (code, health) = get(ready["address"].as_str().unwrap(), "/health/ready");
     assert!(code == 200 && health.contains("accepts only deletes"), "{code} {health}");
+    assert!(is_intact(&stored[0]));
 
     let delete: Vec<_> = ["object", "delete", "stones"].into_iter().map(str::to_owned).collect();
     let every_second_object = stored.iter().step_by(2).cloned();
     store.cli(&delete.into_iter().chain(every_second_object).collect::<Vec<_>>()).ok();
     eventually("uploads succeed again", TIMEOUT, || (put("again").code == Some(0)).then_some(()));
+    assert!(is_intact("again"));
     assert_eq!(server.stop().code(), Some(0));
 }
 
@@ -210,4 +219,46 @@ fn a_server_starts_reads_and_deletes_on_a_disk_without_inodes_or_bytes() {
         std::fs::remove_dir_all(&others).unwrap();
     }
     assert_eq!(server.stop().code(), Some(0));
+}
+
+#[test]
+fn another_program_that_fills_the_metadata_disk_blocks_uploads_and_loses_no_object() {
+    needs!("mounts");
+    let scene = Scene::new();
+    // This mount point becomes the node's data directory.
+    let mount = TestMount::tmpfs(&scene, "meta0", "size=200m");
+    let mut cluster = TestCluster::start_in(&scene, &scene.path(""), SMALL_DISK_CONFIG, 1, &[6]);
+    let store = Store { credentials: cluster.store.credentials.clone() };
+    let objects = NumberedObject::store(&scene, &store.client(TIMEOUT), 0..6);
+    let file = scene.file("from", b"more").display().to_string();
+    let put = || store.cli(&["object", "put", "stones", "o", &file]);
+    let filler = mount.path().join("filler");
+    let fill_but_for = |bytes: u64| {
+        let stat = rustix::fs::statvfs(mount.path()).unwrap();
+        let mut zeros = io::repeat(0).take(stat.f_bavail * stat.f_frsize - bytes);
+        // The node may take the last bytes first.
+        let _ = io::copy(&mut zeros, &mut File::create(&filler).unwrap());
+    };
+    let wait_for_upload =
+        || eventually("uploads succeed again", TIMEOUT, || (put().code == Some(0)).then_some(()));
+
+    // Less than the reserve is left.
+    fill_but_for(40 << 20);
+    eventually("the status reports the disk", TIMEOUT, || {
+        store.status()["problem_kinds"].to_string().contains("node_disk_low").then_some(())
+    });
+    assert_eq!(store.cli(&["cluster", "status", "--check"]).code, Some(1));
+    put().assert_error_with_notes(1, &["accepts only deletes"]);
+    NumberedObject::check(&scene, &store.client(TIMEOUT), &objects);
+    std::fs::remove_file(&filler).unwrap();
+    wait_for_upload();
+
+    // Without any space, a delete may fail and stop the node.
+    fill_but_for(0);
+    store.cli(&["object", "delete", "stones", "o"]);
+    cluster.kill(DaemonId::Meta(0));
+    std::fs::remove_file(&filler).unwrap();
+    cluster.restart(&[DaemonId::Meta(0)]);
+    wait_for_upload();
+    NumberedObject::check(&scene, &store.client(TIMEOUT), &objects);
 }

@@ -53,6 +53,29 @@ fn drain_survives_crashes_of_leader_source_and_target() {
 }
 
 #[test]
+fn disks_that_are_marked_out_are_emptied_and_can_be_pulled_once_the_status_is_healthy() {
+    let scene = Scene::new();
+    let mut cluster = start_cluster(&scene, "", 1, &[3, 3, 3]);
+    put(&scene, &cluster.store, "EC42", 0..20);
+    // One disk more than an object may lose.
+    let volumes = cluster.all_volumes();
+    let (leaving, staying) = volumes.split_at(3);
+    for id in leaving.iter().map(|volume| read_volume_id(volume)) {
+        run(&cluster.store, &format!("volume rebuild {id} --force --no-wait")).ok();
+    }
+    check_objects(&scene, &cluster.store, 0..20);
+    run(&cluster.store, "cluster status --wait 2m").ok();
+    for volume in staying {
+        assert!(chunk_files(volume).len() >= 20, "{} lacks a chunk of an object", volume.display());
+    }
+    eventually("the disks are empty", TIMEOUT, || {
+        leaving.iter().all(|volume| chunk_files(volume).is_empty()).then_some(())
+    });
+    cluster.kill(DaemonId::Chunk(0));
+    check_objects(&scene, &cluster.store, 0..20);
+}
+
+#[test]
 fn a_rebalance_spreads_the_objects_of_one_host_over_new_ones() {
     let scene = Scene::new();
     let cluster = start_cluster(&scene, "", 1, &[6, 2, 2]);

@@ -268,9 +268,23 @@ fn offline_backup_of_the_only_surviving_node_has_every_object() {
     operator.run(offline).assert_error(1, &["stop the nodes first"]);
     cluster.kill(survivor);
     operator.run(offline).ok();
-    operator.restore(&mut cluster, &address);
+    let restored = operator.restore(&mut cluster, &address);
     operator.wait_for_search();
     operator.run("cairn recovery finish").ok();
     cluster.store.wait_until_healthy();
+    NumberedObject::check(&scene, &cluster.store.client(TIMEOUT), &objects);
+
+    // The restored node is lost too. Its stored backup is found on the volumes.
+    operator.run("cairn worker run backup --wait 1h").ok();
+    destroy(&mut cluster, &[restored]);
+    cluster.kill(DaemonId::Chunk(0));
+    let volumes =
+        Vec::from_iter(cluster.volumes(0).iter().map(|volume| volume.display().to_string()));
+    operator.substitute("/disks/*", volumes.join(" "));
+    operator.new_machine("node1:7800", &address);
+    operator.run("cairn rescue /disks/* --data /var/lib/cairn/new --address node1:7800").ok();
+    operator.start_restored(&mut cluster);
+    cluster.restart(&[DaemonId::Chunk(0)]);
+    operator.wait_for_search();
     NumberedObject::check(&scene, &cluster.store.client(TIMEOUT), &objects);
 }

@@ -56,6 +56,8 @@ fn a_metadata_node_may_move_and_may_not_run_twice() {
     cluster.kill(NODE);
     cluster.edit_arguments(NODE, &old_address, &new_address);
     cluster.restart(&[NODE]);
+    // No write fails, although this client's credentials have the old address.
+    NumberedObject::store(&scene, &cluster.store.client(TIMEOUT), 0..6);
     // With another node down, the majority depends on the node at its new address.
     cluster.kill(DaemonId::Meta(0));
     load.wait_for_progress();
