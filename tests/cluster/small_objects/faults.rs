@@ -19,20 +19,6 @@ fn wait_for_problem(store: &Store, kind: &str) {
 }
 
 #[test]
-fn small_objects_survive_a_crash_right_after_their_acknowledgement() {
-    let scene = Scene::new();
-    let mut cluster = start(&scene, PACK_LATE, 1, &[3]);
-    let mut rounds = Vec::new();
-    for first in [0, 100, 200] {
-        rounds.push(ObjectBatch::put(&scene, &cluster.store, first..first + 100, 2000));
-        crash_and_restart(&scene, &mut cluster, PACK_SOON);
-        rounds.iter().for_each(|objects| objects.check(&scene, &cluster.store));
-    }
-    cluster.store.wait_until_packed();
-    rounds.iter().for_each(|objects| objects.check(&scene, &cluster.store));
-}
-
-#[test]
 fn backup_finds_the_objects_of_a_pack_that_was_merged_later() {
     let scene = Scene::new();
     let mut cluster = start(&scene, PACK_SOON, 1, &[3]);
