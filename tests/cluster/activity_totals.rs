@@ -1,4 +1,4 @@
-//! Which requests `cairn top` counts. `tests/clients/s3/test_activity_totals.py` compares the bytes at each API.
+//! Which requests `cairn top` counts. `tests/operating/test_activity_totals.py` compares the bytes at each API.
 
 use crate::harness::{Scene, Store, eventually, get, server_arguments};
 use std::time::Duration;

@@ -203,7 +203,8 @@ fn signal(child: &Child, signal: Signal) {
 
 /// Starts a command that SIGHUP reaches. Under `nohup`, it would inherit that the signal is ignored.
 fn spawn_with_default_sighup(store: &Store, arguments: &[&str]) -> Child {
-    let script = "import os, signal, sys\nsignal.signal(signal.SIGHUP, signal.SIG_DFL)\nos.execv(sys.argv[1], sys.argv[1:])";
+    let script = "import os, signal, sys; signal.signal(signal.SIGHUP, signal.SIG_DFL); \
+                  os.execv(sys.argv[1], sys.argv[1:])";
     let mut command = program(Path::new("python3"));
     command.args(["-c", script, env!("CARGO_BIN_EXE_cairn")]).args(arguments);
     command.arg("--credentials").arg(&store.credentials);

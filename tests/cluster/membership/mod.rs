@@ -197,7 +197,7 @@ fn destroy(cluster: &mut TestCluster, nodes: &[DaemonId]) {
     }
 }
 
-/// Covers the `sh` blocks of three pages; `tests/manual.py` runs their `console` blocks. The block that changes the
+/// Covers the `sh` blocks of three pages; `tests/manual` runs their `console` blocks. The block that changes the
 /// secret with a full restart is left out: no test of this module runs it.
 #[test]
 fn every_command_of_the_manual_is_in_a_test() {

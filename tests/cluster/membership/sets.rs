@@ -1,4 +1,4 @@
-//! A second replica set. `tests/sets` has the larger clusters, the faults and the refusals.
+//! A second replica set. `tests/faults/sets` has the larger clusters, the faults and the refusals.
 
 use super::{TIMEOUT, start_cluster};
 use crate::harness::{Scene, WriteLoad, eventually};
