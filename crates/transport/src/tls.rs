@@ -108,9 +108,9 @@ impl Secret {
 fn provider() -> Arc<CryptoProvider> {
     let cipher_suites =
         vec![cipher_suite::TLS13_AES_128_GCM_SHA256, cipher_suite::TLS13_CHACHA20_POLY1305_SHA256];
-    // The provider prefers P-384, whose handshakes took a third of the processor time in a burst of new connections.
-    use crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
-    let kx_groups = vec![X25519, SECP256R1, SECP384R1];
+    // Every release has X25519. Rustls prefers P-384 whenever both sides have it, in whatever order, and those handshakes
+    // took half of the processor time in a burst of new connections.
+    let kx_groups = vec![crypto::ring::kx_group::X25519];
     Arc::new(CryptoProvider { cipher_suites, kx_groups, ..crypto::ring::default_provider() })
 }
 
@@ -219,6 +219,27 @@ mod tests {
     use super::*;
     use crate::{HttpPool, TcpConnector, full_body};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    #[tokio::test]
+    async fn a_client_of_an_earlier_release_gets_the_cheap_key_exchange() {
+        let secret = Secret::new([1; 32]);
+        let kx_groups = crypto::ring::ALL_KX_GROUPS.to_vec();
+        let earlier = Arc::new(CryptoProvider { kx_groups, ..CryptoProvider::clone(&provider()) });
+        let verifier = PinnedKeyVerifier { keys: secret.trusted_keys(), provider: earlier.clone() };
+        let config = ClientConfig::builder_with_provider(earlier)
+            .with_protocol_versions(&[&TLS13])
+            .unwrap()
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier))
+            .with_no_client_auth();
+        let (near, far) = tokio::io::duplex(READ_BYTES);
+        let name = ServerName::from(Ipv4Addr::UNSPECIFIED);
+        let client = tokio_rustls::TlsConnector::from(Arc::new(config)).connect(name, near);
+        let (client, server) = tokio::join!(client, secret.acceptor().unwrap().accept(far));
+        server.unwrap();
+        let group = client.unwrap().get_ref().1.negotiated_key_exchange_group().unwrap();
+        assert_eq!(group.name(), rustls::NamedGroup::X25519);
+    }
 
     #[tokio::test]
     async fn both_ends_take_a_framed_block_in_one_write() {
