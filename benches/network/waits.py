@@ -19,10 +19,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from faults import FAULTS, FOLLOWER, LEADER, Fault
-from namespaces import Network, address, on_host
+from namespaces import Network
 from servers import ACCESS_KEY, MIB, SECRET_KEY, Cluster, Servers, send_within
 
 from support import minio
+from support.bridge import address, on_host
 from support.waiting import wait_until
 
 FAULT_SECONDS = 15
@@ -165,7 +166,8 @@ def busy(store: Servers) -> Iterator[str]:
 def main() -> None:
     tables = {"faults": faults, "slow": slow, "busy": busy}
     stores: dict[str, Callable[[Network, Path, contextlib.ExitStack], Servers]] = {"Cairn": Cluster, "MinIO": Minio}
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser("benches/network/run", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--table", action="append", choices=list(tables), help="default: all")
     parser.add_argument("--store", action="append", choices=list(stores), help="default: both")
     options = parser.parse_args()

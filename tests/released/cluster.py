@@ -1,61 +1,46 @@
 """The upgrade of a cluster, in the steps of `deploy/docs/operate/upgrades.md`."""
 
 import contextlib
+from pathlib import Path
 
 import hashes
-from load import ACCOUNT, NativeWriter, SwiftWriter, Writer, under_load
+from load import ACCOUNT, NativeWriter, SwiftWriter
 
+from support.cluster import Cluster
 from support.daemon import Daemon, free_addresses
 from support.http import Headers, Http
 from support.server import Store
 from support.waiting import expect, wait_until
+from support.writers import Writer, under_load
 
 USER, KEY = f"{ACCOUNT}:admin", "the key of the load"
 ROOT = f"/v1/AUTH_{ACCOUNT}"
 
 
-class Cluster:
+class MixedCluster(Cluster):
     """Three metadata nodes, three chunk servers and two gateways of the old release, stopped with `stack`."""
 
     def __init__(self, old: str, new: str, scratch: str, stack: contextlib.ExitStack, *meta_options: str) -> None:
-        free, secret, credentials = free_addresses(10), f"{scratch}/secret", f"{scratch}/credentials.toml"
-        metas, chunks, fronts, admins = free[:3], free[3:6], free[6:8], free[8:]
-        peers = ",".join(metas)
+        super().__init__(old, Path(scratch), stack, free_addresses(3))
+        fronts, admins = free_addresses(2), free_addresses(2)
         # The second gateway is the first to get the new release.
-        self.old = Store(old, credentials, Http(f"http://{fronts[0]}"))
-        self.new = Store(new, credentials, Http(f"http://{fronts[1]}"))
+        self.root.swift = Http(f"http://{fronts[0]}")
+        self.old, self.new = self.root, Store(new, self.root.credentials, Http(f"http://{fronts[1]}"))
         self.new_health = Http(f"http://{admins[1]}")
-        self.old.cli("secret", "new", secret)
 
-        def start(role: str, n: int, address: str, *options: str) -> Daemon:
-            name = f"{scratch}/{role}{n}"
-            data = [] if role == "gateway" else ["--data", name]
-            place = ["--listen", address, "--secret", secret, "--peers" if role == "meta" else "--meta", peers]
-            return stack.enter_context(Daemon(old, name, role, *place, *data, *options))
-
-        founding = ["--partitions", "2", "--snapshot-log", "1", "--delete-grace", "2s", *meta_options]
-        self.metas = [start("meta", n, address, *founding) for n, address in enumerate(metas)]
-        self.chunks = [
-            start("chunk", n, address, *(f"--volume={scratch}/volume{n}{v}=host{n}.{v}" for v in "ab"))
-            for n, address in enumerate(chunks)
-        ]
-        self.gateways = [
-            start("gateway", n, address, "--admin-listen", admins[n], "--cdn-listen", "none")
-            for n, address in enumerate(fronts)
-        ]
-        self.expect_all_ready()
-        first = ["--secret-file", secret, "--meta", peers, "--out", credentials]
-        self.old.cli("user", "create", "root", "--role", "operator", *first)
+        founding = ["--peers", self.peers, "--partitions", "2", "--snapshot-log", "1", "--delete-grace", "2s"]
+        self.metas = [self.start("meta", address, *founding, *meta_options) for address in self.founders]
+        self.chunks = [self.start("chunk", address, *(f"--volume={scratch}/volume{n}{v}=host{n}.{v}" for v in "ab"))
+                       for n, address in enumerate(free_addresses(3))]
+        self.gateways = [self.start("gateway", fronts[n], "--admin-listen", admins[n]) for n in range(2)]
+        # Each must also stop when it is asked to.
+        for daemon in self.daemons:
+            stack.enter_context(daemon)
+        self.create_operator()
         # Writes go on while a chunk server restarts.
         self.old.cli("policy", "set", "HALF", "ec/algo=rs_vand,k=2,m=2", "--default")
         self.old.wait_until_healthy()
-        self.old.cli("account", "create", ACCOUNT)
-        self.old.cli("user", "create", USER, "--role", "admin", "--key", KEY)
-        self.token = self.old.swift.login(USER, KEY)
-
-    def expect_all_ready(self) -> None:
-        for daemon in self.metas + self.chunks + self.gateways:
-            daemon.ready()
+        self.token = self.create_swift_admin(ACCOUNT, KEY)
 
     def replace(self, daemon: Daemon) -> None:
         daemon.replace(self.new.binary)
@@ -79,7 +64,7 @@ class Cluster:
         self.expect_all_ready()
         for writer in writers:
             writer.verify()
-            print(f"{writer.container}: as {writer.acknowledged} changes left it; {writer.unanswered} requests failed")
+            print(f"{writer.name}: as {writer.acknowledged} changes left it; {len(writer.errors)} requests failed")
 
     def expect_refusal(self, line: str, words: str) -> None:
         done = self.new.run(*line.split())
@@ -152,7 +137,7 @@ class Cluster:
 def upgrade(old: str, new: str, scratch: str) -> None:
     """every daemon of a cluster is replaced under load"""
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(old, new, scratch, stack)
+        cluster = MixedCluster(old, new, scratch, stack)
         cluster.fill_for_old_gateway()
         gateways = [cluster.old.swift, cluster.new.swift]
         writers = cluster.writers(gateways)

@@ -5,7 +5,7 @@ from typing import Any
 
 import boto3  # type: ignore
 import s3_store
-from cluster import ROOT, USER, Cluster
+from cluster import ROOT, USER, MixedCluster
 from load import ACCOUNT
 from store import content
 
@@ -17,7 +17,7 @@ DATA = content("encrypted", 200_000)
 def formats(old: str, new: str, scratch: str) -> None:
     """a new gateway writes the release's cipher until the cluster is raised, and then reads both"""
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(old, new, scratch, stack)
+        cluster = MixedCluster(old, new, scratch, stack)
         key = cluster.old.cli("key", "create", USER)
         cluster.replace(cluster.gateways[1])
         s3 = boto3.client(

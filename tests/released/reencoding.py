@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Does every version survive re-encoding? Needs boto3.
 
-    tests/released/reencoding.py growth BINARY    one server grows to three machines, loses a host and a disk, and
-                                                  is restored from the backup of the one server
-    tests/released/reencoding.py restore BINARY   the stores of ba7f173 are re-encoded twice, and then restored
+    tests/released/reencoding.py growth [BINARY]    one server grows to three machines, loses a host and a disk, and
+                                                    is restored from the backup of the one server
+    tests/released/reencoding.py restore [BINARY]   the stores of ba7f173 are re-encoded twice, and then restored
+
+BINARY is $CAIRN_TEST_BIN by default. `tests/run --long growth` runs the first.
 """
 
 import contextlib
@@ -16,14 +18,16 @@ from typing import Any
 
 import s3_store
 import store
-from cluster import KEY, USER, Cluster
-from load import ACCOUNT, NativeWriter, SwiftWriter, under_load
+from cluster import KEY, USER, MixedCluster
+from load import ACCOUNT, NativeWriter, SwiftWriter
 from store import Answers
 
+from support import build
 from support.daemon import ANY_PORT, Daemon, free_addresses
 from support.http import Http
 from support.server import Server, Store
 from support.waiting import TIMEOUT_SECONDS, Failed, expect, wait_until
+from support.writers import under_load
 
 WAIT = ("--wait", f"{2 * TIMEOUT_SECONDS - 10}s")
 
@@ -183,7 +187,7 @@ def restore(old: str, new: str, scratch: str) -> None:
 def old_clients(old: str, new: str, scratch: str) -> None:
     """clients, gateways and chunk servers of the release work during conversions"""
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(old, new, scratch, stack, "--pack-after=1s")
+        cluster = MixedCluster(old, new, scratch, stack, "--pack-after=1s")
         writers = cluster.writers([cluster.old.swift])
         content, at = os.urandom(3_000_000), ("-a", ACCOUNT)
         cluster.old.cli("object", "put", "links", "source", "-", *at, data=content)
@@ -202,14 +206,15 @@ def old_clients(old: str, new: str, scratch: str) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3 or sys.argv[1] not in ("growth", "restore"):
+    if len(sys.argv) not in (2, 3) or sys.argv[1] not in ("growth", "restore") or sys.argv[-1].startswith("-"):
         sys.exit(__doc__)
-    program, work = os.path.abspath(sys.argv[2]), tempfile.mkdtemp(prefix="cairn-reencoding-")
+    program = os.path.abspath(sys.argv[2]) if sys.argv[2:] else build.binary()
+    work = tempfile.mkdtemp(prefix="cairn-reencoding-")
     try:
         if sys.argv[1] == "growth":
             growth(program, work)
         else:
-            # An offline backup keeps the store's feature level. tests/rolling has the release itself write the backup.
+            # An offline backup keeps the store's feature level. In rolling.py the release writes the backup.
             restore(program, program, work)
     except Failed as failure:
         sys.exit(f"{failure}\nLogs and data are in {work}")

@@ -4,11 +4,12 @@ import contextlib
 from pathlib import Path
 
 import boto3  # type: ignore
-from cluster import ROOT, USER, Cluster
-from load import ACCOUNT, NativeWriter, SwiftWriter, under_load
+from cluster import ROOT, USER, MixedCluster
+from load import ACCOUNT, NativeWriter, SwiftWriter
 
 from support.daemon import free_addresses
 from support.waiting import expect, wait_until
+from support.writers import under_load
 
 AT = ("-a", ACCOUNT)
 
@@ -16,10 +17,10 @@ AT = ("-a", ACCOUNT)
 def old_clients(old: str, new: str, scratch: str) -> None:
     """gateways and commands of the release write to a source, and only read its replica"""
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(old, new, scratch, stack)
+        cluster = MixedCluster(old, new, scratch, stack)
         key = cluster.old.cli("key", "create", USER)
-        swift = SwiftWriter("swift", True, [cluster.old.swift], cluster.token)
-        writers = [swift, NativeWriter("native", False, cluster.old)]
+        writers = [SwiftWriter("swift", True, [cluster.old.swift], cluster.token),
+                   NativeWriter("native", False, cluster.old)]
         with under_load(writers):
             replace_gateway(cluster, key, Path(scratch))
             expect_no_replication(cluster)
@@ -35,10 +36,9 @@ def old_clients(old: str, new: str, scratch: str) -> None:
         with under_load(writers):
             cluster.old.cli("container", "show", "native", *AT)
             cluster.old.cli("worker", "list")
-        swift.path += "-copy"
         for writer in writers:
-            cluster.new.cli("replication", "verify", writer.container, *AT)
-            writer.container += "-copy"
+            cluster.new.cli("replication", "verify", writer.name, *AT)
+            writer.buckets = [f"{writer.name}-copy"]
             writer.verify()
 
         for body in (b"small", bytes(200_000)):
@@ -50,7 +50,7 @@ def old_clients(old: str, new: str, scratch: str) -> None:
         expect_lifecycle_only_at_the_source(cluster, key)
 
 
-def replace_gateway(cluster: Cluster, key: dict[str, str], scratch: Path) -> None:
+def replace_gateway(cluster: MixedCluster, key: dict[str, str], scratch: Path) -> None:
     """Gives the second gateway the new release, and both gateways as remotes."""
     address, config, key_file = free_addresses(1)[0], scratch / "remotes.toml", scratch / "key.toml"
     key_file.touch(0o600)
@@ -62,13 +62,13 @@ def replace_gateway(cluster: Cluster, key: dict[str, str], scratch: Path) -> Non
     cluster.replace(cluster.gateways[1])
 
 
-def expect_no_replication(cluster: Cluster) -> None:
+def expect_no_replication(cluster: MixedCluster) -> None:
     cluster.expect_refusal(f"replication start native --to new/copy -a {ACCOUNT}", "cluster upgrade")
     cluster.expect_refusal(f"replication accept native --user {USER} -a {ACCOUNT}", "cluster upgrade")
     expect(cluster.new.cli("replication", "status", *AT) == [], "a cluster that is not raised lists a rule")
 
 
-def expect_lifecycle_only_at_the_source(cluster: Cluster, key: dict[str, str]) -> None:
+def expect_lifecycle_only_at_the_source(cluster: MixedCluster, key: dict[str, str]) -> None:
     """The old gateway still finds its jobs, while a replication job is due."""
     s3 = boto3.client(
         "s3",

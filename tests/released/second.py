@@ -4,13 +4,13 @@ import contextlib
 from pathlib import Path
 
 import s3_store
-from cluster import Cluster
-from load import under_load
+from cluster import MixedCluster
 from single import expect_refusal, go_back
 from store import compare, unpack
 
 from support.server import Server
 from support.waiting import expect, wait_until
+from support.writers import under_load
 
 ARCHIVE = str(Path(__file__).with_name("ba7f173.tar.xz"))
 LEVEL = 11
@@ -20,7 +20,7 @@ def upgrade(old: str, new: str, scratch: str, old_level: int = LEVEL) -> None:
     """every daemon of a cluster is replaced under load"""
     with contextlib.ExitStack() as stack:
         # Hashes are read from snapshots. After small contents the state is compacted, and snapshots become rare.
-        cluster = Cluster(old, new, scratch, stack, "--small-bytes=0")
+        cluster = MixedCluster(old, new, scratch, stack, "--small-bytes=0")
         wait_until("the old release has raised its cluster", lambda: level(cluster) == old_level, pause=0.5)
         writers = cluster.writers([cluster.old.swift, cluster.new.swift])
         for count, meta in enumerate(cluster.metas, 1):
@@ -45,7 +45,7 @@ def upgrade(old: str, new: str, scratch: str, old_level: int = LEVEL) -> None:
         cluster.verify(writers)
 
 
-def level(cluster: Cluster) -> int | None:
+def level(cluster: MixedCluster) -> int | None:
     levels = cluster.old.cli("cluster", "status")["levels"]
     return int(levels["current"]) if levels else None
 

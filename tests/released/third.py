@@ -5,7 +5,7 @@ from pathlib import Path
 
 import rights_store
 import second
-from cluster import ROOT, Cluster
+from cluster import ROOT, MixedCluster
 from s3_store import ask, client, key_pair, policy
 
 from support.server import Server
@@ -112,7 +112,7 @@ def swift_archives(old: str, new: str, scratch: str) -> None:
 def old_gateway_archives(old: str, new: str, scratch: str) -> None:
     """the old gateway fills Swift archives until the level is raised, and then discards no version"""
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(old, new, scratch, stack)
+        cluster = MixedCluster(old, new, scratch, stack)
         wait_until("the old release has raised its cluster", lambda: second.level(cluster) == LEVEL, pause=0.5)
         for daemon in (*cluster.metas, cluster.gateways[1]):
             cluster.replace(daemon)

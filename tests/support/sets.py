@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
+from support.cluster import Cluster
 from support.daemon import ANY_PORT, Daemon, free_addresses
 from support.http import Http
 from support.server import Store
@@ -45,65 +46,36 @@ class Tenant:
         return response
 
 
-class SetCluster:
+class SetCluster(Cluster):
     """Set 0, a chunk server and a gateway. All daemons are killed at the end of a `with` block."""
 
     def __init__(self, binary: str, directory: Path, partitions: int, *meta_options: str) -> None:
-        self.binary = binary
-        self.directory = directory
-        self.partitions = partitions
         self.meta_options = meta_options
-        self.secret = f"{directory}/secret"
-        self.numbers = itertools.count()
         self.joins = itertools.count(1)
-        self.daemons: list[Daemon] = []
-        self.sets: dict[int, list[MetaNode]] = {}
-        self.root = Store(binary, f"{directory}/root.toml", Http(""))
+        with contextlib.ExitStack() as on_failure:
+            super().__init__(binary, directory, on_failure, free_addresses(SET_SIZE))
+            founding = ["--peers", self.peers, "--partitions", str(partitions)]
+            self.sets = {0: [self.start_meta(address, *founding) for address in self.founders]}
+            self.expect_all_ready()
+            self.start("chunk", ANY_PORT, *(f"--volume={directory}/volume{n}=host{n}.a" for n in range(6)))
+            self.create_operator()
+            self.root.wait_until_healthy()
+            self.s3_url = self.start_gateway(binary)
+            self.stack = on_failure.pop_all()
 
     def __enter__(self) -> Self:
-        with contextlib.ExitStack() as on_failure:
-            on_failure.callback(self.__exit__)
-            self.create()
-            on_failure.pop_all()
         return self
 
     def __exit__(self, *_: object) -> None:
-        for daemon in self.daemons:
-            daemon.kill()
+        self.stack.close()
 
-    def create(self) -> None:
-        self.root.cli("secret", "new", self.secret)
-        addresses = free_addresses(SET_SIZE)
-        self.founders = ",".join(addresses)
-        founding = ["--peers", self.founders, "--partitions", str(self.partitions)]
-        self.sets[0] = [self.start_meta(self.new_path("meta"), address, *founding) for address in addresses]
-        for node in self.sets[0]:
-            node.daemon.ready()
-        data = self.new_path("chunk")
-        volumes = [f"--volume={self.directory}/volume{n}=host{n}.a" for n in range(6)]
-        self.start(self.binary, data, "chunk", "--data", data, "--listen", ANY_PORT, "--meta", self.founders,
-                   *volumes).ready()
-        self.root.cli("user", "create", "root", "--role", "operator", "--secret-file", self.secret,
-                      "--meta", self.founders, "--out", self.root.credentials)
-        self.root.wait_until_healthy()
-        self.s3_url = self.start_gateway(self.binary)
-
-    def new_path(self, role: str) -> str:
-        return f"{self.directory}/{role}{next(self.numbers)}"
-
-    def start(self, binary: str, name: str, *arguments: str) -> Daemon:
-        self.daemons.append(Daemon(binary, name, *arguments, "--secret", self.secret))
-        return self.daemons[-1]
-
-    def start_meta(self, data: str, address: str, *options: str) -> MetaNode:
-        arguments = ["meta", "--data", data, "--listen", address, *self.meta_options, *options]
-        return MetaNode(address, self.start(self.binary, data, *arguments))
+    def start_meta(self, address: str, *options: str, data: str = "") -> MetaNode:
+        return MetaNode(address, self.start("meta", address, *self.meta_options, *options, data=data))
 
     def start_gateway(self, binary: str) -> str:
         """Returns the URL of S3."""
-        listen = ["--listen", ANY_PORT, "--admin-listen", ANY_PORT, "--cdn-listen", "none"]
-        options = ["--meta", self.founders, "--lifecycle-day", "2s"]
-        return str(self.start(binary, self.new_path("gateway"), "gateway", *listen, *options).ready()["s3"])
+        gateway = self.start("gateway", ANY_PORT, "--admin-listen", ANY_PORT, "--lifecycle-day", "2s", command=[binary])
+        return str(gateway.ready()["s3"])
 
     def join(self, number: int, host: str | None = None) -> MetaNode:
         """Starts a node that joins a set, and does not wait for it. `host` is a name for this machine.
@@ -116,7 +88,7 @@ class SetCluster:
         token = self.root.cli("token", "--role", "meta", *(["--set", str(number)] if number else []))["token"]
         advertised = address.replace("127.0.0.1", host)
         self.root.cli("join", token, "--data", machine, "--listen", address, "--advertise", advertised)
-        node = self.start_meta(self.new_path("meta"), address, "--config", f"{machine}/cairn.toml")
+        node = self.start_meta(address, "--config", f"{machine}/cairn.toml")
         node.address = advertised
         self.sets.setdefault(number, []).append(node)
         return node
@@ -178,12 +150,11 @@ class SetCluster:
         """Replaces all metadata nodes with one that is restored from a backup, and finishes the recovery."""
         for node in self.nodes():
             node.daemon.kill()
-        address = self.founders.split(",")[0]
-        data = self.new_path("meta")
+        address, data = self.founders[0], self.new_path("meta")
         self.root.cli("restore", backup, "--data", data, "--address", address)
         config = self.directory / "restored.toml"
         config.write_text('[metadata]\ntakeover_after = "5s"\n')
-        self.sets = {0: [self.start_meta(data, address, "--config", str(config))]}
+        self.sets = {0: [self.start_meta(address, "--config", str(config), data=data)]}
         self.sets[0][0].daemon.ready()
         self.root.cli("recovery", "show", "--wait", "2m")
         self.root.cli("recovery", "finish")

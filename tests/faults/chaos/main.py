@@ -13,41 +13,42 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from hosts import HOSTS, ISOLATED, Cluster, Disk, run
-from writers import ACCOUNT, Writer, expect_account
+from hosts import HOSTS, Disk, HostCluster
+from load import ACCOUNT, RandomWriter, expect_account
 
-from support.build import TREE, build
+from support import build
+from support.bridge import isolate, run
 from support.daemon import Daemon
 from support.waiting import Failed, expect, wait_until
+from support.writers import under_load
 
 
 class Faults:
     """Each fault ends before the next begins. Data is destroyed only while every object has full redundancy."""
 
-    def __init__(self, cluster: Cluster, seed: int) -> None:
+    def __init__(self, cluster: HostCluster, seed: int) -> None:
         self.cluster, self.random, self.replaced = cluster, random.Random(seed), 0
         self.kinds = [self.kill, self.kill, self.freeze, self.flip_bits, self.remove_disk]
-        self.kinds += [self.partition, self.fill_disk, self.fail_disk] * ISOLATED
+        self.kinds += [self.partition, self.fill_disk, self.fail_disk] * isolate()
 
     def wait_a_while(self) -> None:
         time.sleep(self.random.uniform(2, 12))
 
     def daemon(self) -> Daemon:
-        return self.random.choice([*self.cluster.metas, *self.cluster.chunks, self.cluster.gateway])
+        return self.random.choice(self.cluster.daemons)
 
     def disk(self) -> tuple[int, Disk]:
         host = self.random.randrange(HOSTS)
         return host, self.random.choice(self.cluster.disks[host])
 
     def heal(self) -> None:
-        wait_until("a scrub starts", lambda: not self.cluster.store.run("worker", "run", "scrub").returncode)
-        self.cluster.store.cli("cluster", "health", "--require-tolerance", "2", "--wait", "200s")
+        wait_until("a scrub starts", lambda: not self.cluster.root.run("worker", "run", "scrub").returncode)
+        self.cluster.root.cli("cluster", "health", "--require-tolerance", "2", "--wait", "200s")
 
     def kill(self) -> None:
         (daemon := self.daemon()).kill()
         self.wait_a_while()
         self.cluster.restart(daemon)
-        daemon.ready()
 
     def freeze(self) -> None:
         (process := self.daemon().process).send_signal(signal.SIGSTOP)
@@ -55,7 +56,7 @@ class Faults:
         process.send_signal(signal.SIGCONT)
 
     def partition(self) -> None:
-        run(f"ip link set to{(host := self.random.randrange(HOSTS))} nomaster")
+        run(f"ip link set to{(host := self.random.randint(1, HOSTS))} nomaster")
         self.wait_a_while()
         run(f"ip link set to{host} master hub")
 
@@ -73,7 +74,6 @@ class Faults:
         (server := self.cluster.chunks[host]).stop()
         disk.repair()
         self.cluster.restart(server)
-        server.ready()
 
     def flip_bits(self) -> None:
         self.heal()
@@ -82,7 +82,7 @@ class Faults:
                 byte = file.read(1)[0]
                 file.seek(0)
                 file.write(bytes([byte ^ 1]))
-        self.cluster.store.cli("worker", "run", "scrub", "--wait", "200s")
+        self.cluster.root.cli("worker", "run", "scrub", "--wait", "200s")
 
     def remove_disk(self) -> None:
         self.heal()
@@ -91,15 +91,15 @@ class Faults:
         self.wait_a_while()
         self.replaced += 1
         disks = self.cluster.disks[host]
-        disks[disks.index(disk)] = Disk(self.cluster.scratch / f"new{self.replaced}")
+        disks[disks.index(disk)] = Disk(self.cluster.directory / f"new{self.replaced}")
         self.cluster.write_settings(host)
         self.cluster.chunks[host].process.send_signal(signal.SIGUSR1)
         disk.pull()
 
 
-def verify_chunks(cluster: Cluster, objects: list[tuple[str, str]]) -> str:
+def verify_chunks(cluster: HostCluster, objects: list[tuple[str, str]]) -> str:
     """Checks that every referenced chunk is on its disk, the census counts exactly these, and orphans are deleted."""
-    store = cluster.store
+    store = cluster.root
     wait_until("all small objects are packed", lambda: not store.cli("cluster", "health")["waiting"], pause=1)
     store.cli("worker", "set", "packs", "--pause", "1h")
     for worker in ("scrub", "comparison"):
@@ -119,48 +119,50 @@ def verify_chunks(cluster: Cluster, objects: list[tuple[str, str]]) -> str:
         wait_until("all orphans are deleted", lambda: files() == named, pause=2)
     except Failed as failure:
         left, gone = sorted(files() - named), sorted(named - files())
-        (cluster.scratch / "workers.json").write_text(json.dumps(store.cli("worker", "list")))
+        (cluster.directory / "workers.json").write_text(json.dumps(store.cli("worker", "list")))
         raise Failed(f"{failure}; {len(left)} are left: {left[:20]}, {len(gone)} lost: {gone[:20]}") from None
     return f"{len(named)} chunks"
 
 
 def run_chaos(binary: str, scratch: Path, seconds: float, seed: int) -> None:
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(binary, scratch, stack)
-        store, faults, done = cluster.store, Faults(cluster, seed), Counter[str]()
+        cluster = HostCluster(binary, scratch, stack)
+        store, faults, done = cluster.root, Faults(cluster, seed), Counter[str]()
         store.cli("worker", "set", "comparison", "--period", "20s")
         store.cli("worker", "set", "backup", "--pause", "1d")  # the final check expects only the writers' chunks
-        store.cli("account", "create", ACCOUNT)
-        key = store.cli("user", "create", f"{ACCOUNT}:admin", "--role", "admin")["key"]
-        token = store.swift.login(f"{ACCOUNT}:admin", key)
-        writers = [Writer(number, seed, store.swift, token) for number in range(4)]
-        for writer in writers:
-            writer.start()
+        token = cluster.create_swift_admin(ACCOUNT, "the key of the chaos")
+        writers = [RandomWriter(number, seed, store.swift, token) for number in range(4)]
+
+        def progress() -> str:
+            changes, errors = sum(it.acknowledged for it in writers), sum(len(it.errors) for it in writers)
+            return f"{changes} changes and {errors} failed requests"
+
         end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            for fault in faults.random.sample(faults.kinds, len(faults.kinds)):
-                time.sleep(2)
-                print(f"{fault.__name__}, after {sum(it.counts.total() for it in writers)} requests", flush=True)
-                done[fault.__name__] += 1
-                fault()
-        for writer in writers:
-            writer.stopping.set()
-        for writer in writers:
-            writer.join()
+        with under_load(writers):
+            while time.monotonic() < end:
+                for fault in faults.random.sample(faults.kinds, len(faults.kinds)):
+                    time.sleep(2)
+                    print(f"{fault.__name__}, after {progress()}", flush=True)
+                    done[fault.__name__] += 1
+                    fault()
         faults.heal()
-        print(f"faults: {dict(done)}\nrequests: {dict(sum((it.counts for it in writers), Counter[str]()))}", flush=True)
-        sizes = {(it.container, name): size for it in writers for name, size in it.verify().items()}
+        print(f"faults: {dict(done)}\n{progress()}", flush=True)
+        sizes = {place: size for writer in writers for place, size in writer.verify().items()}
         expect_account(store.swift, token, list(sizes.values()))
         print(f"verified: {len(sizes)} objects, their counters, and {verify_chunks(cluster, list(sizes))}")
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser("tests/chaos", description=__doc__)
-    parser.add_argument("--binary", type=Path, help="the binary to test (default: built from this tree)")
+    parser = argparse.ArgumentParser("tests/run --long chaos", description=__doc__)
+    parser.add_argument("--binary", type=Path, help="the binary to test (default: $CAIRN_TEST_BIN)")
     parser.add_argument("--minutes", type=float, default=5, help="minimum duration of the faults (default: 5)")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="seeds the faults and the data")
     options = parser.parse_args()
-    binary, scratch = options.binary or build(TREE, TREE / "target"), tempfile.mkdtemp(prefix="cairn-chaos-")
+    # Cargo could download nothing from within the namespaces.
+    binary = options.binary or Path(build.binary())
+    if not isolate():
+        print("cannot create namespaces: skipping network partitions and full or read-only disks", file=sys.stderr)
+    scratch = tempfile.mkdtemp(prefix="cairn-chaos-")
     print(f"seed {options.seed}", flush=True)
     try:
         run_chaos(str(binary.resolve()), Path(scratch), options.minutes * 60, options.seed)

@@ -1,4 +1,4 @@
-"""Hosts in network namespaces, and the faults of their links. No fault cuts this process off from a host."""
+"""The faults of the links between hosts. No fault cuts this process off from a host."""
 
 import collections
 import contextlib
@@ -13,38 +13,16 @@ import subprocess
 import time
 from collections.abc import Iterator
 
+from support.bridge import Bridge, address, on_host, run
+
 TUNSETIFF = 0x400454CA
 IFF_TAP_WITHOUT_HEADER = 0x1002
 
 
-def run(line: str) -> None:
-    subprocess.run(line.split(), check=True)
-
-
-def address(host: int) -> str:
-    return f"10.77.0.{host}"
-
-
-def on_host(host: int) -> list[str]:
-    """The words in front of a command that runs on a host."""
-    return ["nsenter", f"--net=/run/netns/node{host}"]
-
-
-class Network:
+class Network(Bridge):
     def __init__(self, count: int, stack: contextlib.ExitStack) -> None:
-        self.hosts = list(range(1, count + 1))
-        run("mount -t tmpfs none /run")
-        stack.callback(run, "umount --lazy /run")
-        run("ip link set lo up")
-        run("ip link add hub up type bridge")
-        stack.callback(run, "ip link delete hub")
-        run(f"ip address add {address(100)}/24 dev hub")
+        super().__init__(count, stack)
         for host in self.hosts:
-            run(f"ip netns add node{host}")
-            run(f"ip link add to{host} up master hub type veth peer name wire netns node{host}")
-            stack.callback(run, f"ip link delete to{host}")
-            for line in "link set lo up", "link set wire up", f"address add {address(host)}/24 dev wire":
-                run(f"ip -n node{host} {line}")
             self.filter(host, "add table ip faults")
             self.filter(host, "add chain ip faults arriving { type filter hook input priority 0 ; }")
 

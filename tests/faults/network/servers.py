@@ -11,8 +11,9 @@ from abc import ABC, abstractmethod
 from pathlib import Path
 from typing import Any
 
-from namespaces import Network, address, on_host
+from namespaces import Network
 
+from support.bridge import address, on_host
 from support.daemon import Daemon
 from support.http import Headers
 from support.signer import Request, Response

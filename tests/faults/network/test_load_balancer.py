@@ -5,9 +5,10 @@ import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from namespaces import Network, address
+from namespaces import Network
 from servers import ACCESS_KEY, BUCKET, SECRET_KEY, Cluster, send_within
 
+from support.bridge import address
 from support.haproxy import load_balancer
 from support.signer import Request
 from support.waiting import wait_until

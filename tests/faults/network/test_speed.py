@@ -19,9 +19,10 @@ from pathlib import Path
 
 import pytest
 import requests
-from namespaces import Network, address
+from namespaces import Network
 from servers import BUCKET, MIB, Cluster
 
+from support.bridge import address
 from support.signer import Request
 from support.waiting import wait_until
 

@@ -3,21 +3,23 @@
 import re
 from pathlib import Path
 
-from writers import BUCKETS, S3Writer
-
 from support.sets import SetCluster
 from support.waiting import eventually_true
+from support.writers import S3, SequentialWriter
+
+BUCKETS = [f"load-{number}" for number in range(32)]
 
 
 def test_a_set_of_five_survives_two_losses_and_is_removed(binary: str, tmp_path: Path) -> None:
     with SetCluster(binary, tmp_path, 4, "--pack-after", "2s") as cluster:
         root = cluster.root
-        writer = S3Writer("gateway", cluster.tenant("load"))
-        writer.tenant.store.cli("bucket", "create", *BUCKETS)
+        tenant = cluster.tenant("load")
+        writer = SequentialWriter("gateway", S3(tenant), BUCKETS, pause_seconds=0)
+        tenant.store.cli("bucket", "create", *BUCKETS)
 
         def write_and_read_all_buckets() -> None:
             for _ in BUCKETS:
-                writer.write()
+                writer.step()
             writer.verify()
 
         write_and_read_all_buckets()

@@ -1,12 +1,9 @@
 """Light S3 traffic through the ready endpoints of a release's Service."""
 
-import contextlib
 import functools
 import random
-import threading
 import time
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable
 from typing import Any
 
 import boto3  # type: ignore
@@ -14,8 +11,9 @@ from botocore.config import Config  # type: ignore
 from botocore.exceptions import BotoCoreError, ClientError  # type: ignore
 from control_plane import Release
 
+from support.writers import SequentialWriter
+
 ACCESS_KEY, SECRET_KEY, BUCKET = "app", "secret-of-the-test", "uploads"
-MAX_OBJECTS = 5000
 
 # As many as boto3 makes by default.
 ATTEMPTS = 5
@@ -28,15 +26,12 @@ def s3_client(address: str, access_key: str = ACCESS_KEY, secret_key: str = SECR
     return boto3.client("s3", endpoint_url=f"http://{address}:9000", config=config, **keys)
 
 
-def body(number: int) -> bytes:
-    """Objects alternate between inline data and chunks."""
-    return random.Random(number).randbytes(200_000 if number % 2 else 2_000)
+class Service:
+    """Repeats a request as boto3 would, but each time at a pod that is ready."""
 
-
-class Load:
     def __init__(self, release: Release) -> None:
         self.release = release
-        self.acknowledged = self.retries = 0
+        self.retries = 0
         self.slowest = 0.0
 
     def request(self, send: Callable[[Any], Any]) -> Any:
@@ -57,34 +52,25 @@ class Load:
             time.sleep(2**attempt / 2)
         raise ExceptionGroup("a request failed", errors)
 
-    def write(self) -> None:
-        self.request(lambda s3: s3.put_object(Bucket=BUCKET, Key=str(self.acknowledged), Body=body(self.acknowledged)))
-        self.acknowledged += 1
+    def put(self, bucket: str, name: str, content: bytes) -> None:
+        self.request(lambda s3: s3.put_object(Bucket=bucket, Key=name, Body=content))
 
-    def read(self, number: int) -> None:
-        found = self.request(lambda s3: s3.get_object(Bucket=BUCKET, Key=str(number))["Body"].read())
-        assert found == body(number), f"object {number} has other bytes"
+    def get(self, bucket: str, name: str) -> bytes:
+        return bytes(self.request(lambda s3: s3.get_object(Bucket=bucket, Key=name)["Body"].read()))
+
+
+class Load(SequentialWriter):
+    """Reads an earlier object after each write."""
+
+    api: Service
+
+    def __init__(self, service: Service) -> None:
+        super().__init__("load", service, [BUCKET], pause_seconds=0.4)
+
+    def step(self) -> None:
+        super().step()
+        self.read(random.randrange(self.acknowledged))
 
     def read_all(self) -> None:
-        for number in range(self.acknowledged):
-            self.read(number)
-        print(f"{self.acknowledged} writes read back; {self.retries} retries; slowest request {self.slowest:.1f} s")
-
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        stop = threading.Event()
-
-        def repeat() -> None:
-            while not stop.wait(0.4) and self.acknowledged < MAX_OBJECTS:
-                self.write()
-                self.read(random.randrange(self.acknowledged))
-
-        self.write()
-        self.write()
-        with ThreadPoolExecutor() as threads:
-            task = threads.submit(repeat)
-            try:
-                yield
-            finally:
-                stop.set()
-                task.result()
+        print(f"{len(self.verify())} writes read back; {self.api.retries} retries; "
+              f"slowest request {self.api.slowest:.1f} s")

@@ -13,9 +13,11 @@ import yaml  # type: ignore
 from control_plane import LOGS, Refused, Release, wait_until
 from kubelet import Kubelet
 from pod_network import CACHE_SECONDS
-from s3_load import ACCESS_KEY, BUCKET, SECRET_KEY, Load, body, s3_client
+from s3_load import ACCESS_KEY, BUCKET, SECRET_KEY, Load, Service, s3_client
 
 from support import image
+from support.data import content
+from support.writers import SIZES, under_load
 
 DECLARED = yaml.safe_load(Path(__file__).with_name("declared.yaml").read_text())
 LOKI_SECRET = "$(POD_NAME)\"'\\secret"
@@ -32,7 +34,8 @@ class Store(Release):
             "extraEnv": [{"name": "CAIRN_PARTITIONS", "value": "4"}],
         }
         super().__init__(kubelet.plane, namespace, **values)
-        self.kubelet, self.load = kubelet, Load(self)
+        self.kubelet, self.service = kubelet, Service(self)
+        self.load = Load(self.service)
         self.create_secret("s3", AWS_ACCESS_KEY_ID=ACCESS_KEY, AWS_SECRET_ACCESS_KEY=SECRET_KEY)
         self.create_secret("loki", secret=LOKI_SECRET)
 
@@ -78,8 +81,8 @@ def test_a_single_server(kubelet: Kubelet) -> None:
     with kubelet.running(store.namespace):
         store.roll_out()
         assert not store.all("poddisruptionbudgets")
-        store.load.write()
-        store.load.write()
+        for _ in SIZES:
+            store.load.step()
         for path in ("7800/metrics", "8080/info", "9001/"):
             assert urllib3.request("GET", f"http://{kubelet.pod(0).address}:{path}").status == 200
         assert "http://127.0.0.1:9001" in store.cairn("console --url http://127.0.0.1:9001")
@@ -135,11 +138,11 @@ def test_a_second_replica_set(kubelet: Kubelet) -> None:
         pytest.skip("one release of Kubernetes is enough")
     store = Store(kubelet, "second-set", volumes=1, replicas=3)
     # Names are hashed to partitions, so this many of them reach both sets.
-    objects = {f"bucket{number}": body(number) for number in range(12)}
+    objects = {f"bucket{number}": content(number, SIZES[number % len(SIZES)]) for number in range(12)}
 
     def write(key: str) -> None:
         for bucket, data in objects.items():
-            store.load.request(lambda s3: s3.put_object(Bucket=bucket, Key=key, Body=data))
+            store.service.put(bucket, key, data)
 
     with kubelet.running(store.namespace):
         store.roll_out(s3=store.values["s3"] | {"buckets": list(objects)})
@@ -157,7 +160,7 @@ def test_a_second_replica_set(kubelet: Kubelet) -> None:
         write("after")
         for bucket, data in objects.items():
             for key in ("before", "after"):
-                assert store.load.request(lambda s3: s3.get_object(Bucket=bucket, Key=key)["Body"].read()) == data
+                assert store.service.get(bucket, key) == data
         store.helm("uninstall", "cairn")
 
 
@@ -211,7 +214,7 @@ def roll(store: Store) -> None:
     old = [store.kubelet.pods[uid] for uid in store.pod_ids()]
     store.roll_out(s3=store.values["s3"] | {"buckets": [BUCKET, "added"]})
     assert {(pod.hook_status, pod.exit_status) for pod in old} == {(0, 0)}
-    store.load.request(lambda s3: s3.head_bucket(Bucket="added"))
+    store.service.request(lambda s3: s3.head_bucket(Bucket="added"))
 
 
 def scale_down(store: Store) -> None:
@@ -248,7 +251,7 @@ def test_a_cluster(kubelet: Kubelet) -> None:
 
     with kubelet.running(store.namespace):
         perform(Store.roll_out, Store.check_declarations)
-        with store.load.running():
+        with under_load([store.load]):
             perform(stop_two_pods, grow, lose_the_first_pod_with_its_claims, roll, scale_down)
         perform(exchange_addresses)
         store.load.read_all()
