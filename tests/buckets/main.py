@@ -1,5 +1,10 @@
-"""Tests a server with six disks and one remote volume against each provider."""
+"""Tests a server with six disks and one remote volume against each provider.
 
+The providers are moto's S3 and a real MinIO, each with and without versioning, a simulated Backblaze B2, and MinIO
+behind a slow link.
+"""
+
+import argparse
 import contextlib
 import os
 import subprocess
@@ -8,8 +13,9 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from providers import B2, Minio, Moto, SlowLine, s3_client
+from providers import B2, S3, Minio, Moto, SlowLine, s3_client
 
+from support import build
 from support.daemon import ENVIRONMENT
 from support.http import Http
 from support.server import Server
@@ -36,7 +42,7 @@ beat = "2s"
 
 
 class Scenario:
-    def __init__(self, binary, provider, scratch, stack):
+    def __init__(self, binary: str, provider: S3 | B2, scratch: Path, stack: contextlib.ExitStack) -> None:
         self.provider, self.scratch, key_file = provider, scratch, scratch / "key.toml"
         key_file.touch(0o600)
         key_file.write_text(f'key_id = "{provider.key_id}"\nkey = "{provider.key}"\n')
@@ -46,27 +52,27 @@ class Scenario:
         self.cli("policy", "set", "COLD", "plain/nb_copy=1", "--class", "cold", "--chunk-blocks", "128")
         self.cli("container", "create", "cold", "--policy", "COLD")
 
-    def read(self, name):
+    def read(self, name: str) -> bytes:
         return self.store.run("object", "get", "cold", name, "-").stdout
 
-    def begin_upload(self, name):
+    def begin_upload(self, name: str) -> subprocess.Popen[bytes]:
         env = {**ENVIRONMENT, "CAIRN_CREDENTIALS": self.store.credentials}
         command = [self.store.binary, "object", "put", "cold", name, "-", "--timeout", "5s"]
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=env)
 
-    def wait_for_problem(self, words):
+    def wait_for_problem(self, words: str) -> None:
         wait_until(words, lambda: words in str(self.cli("cluster", "status")["problems"]), pause=0.5)
 
-    def wait_until_empty(self):
+    def wait_until_empty(self) -> None:
         wait_until("the bucket has no chunk", lambda: not self.provider.files(CHUNKS), pause=2)
 
-    def ordinary_policies_avoid_the_bucket(self):
+    def ordinary_policies_avoid_the_bucket(self) -> None:
         for number in range(20):
             self.cli("object", "put", "cold", f"disk{number}", "-", "--policy", "SINGLE", data=os.urandom(140_000))
         self.cli("rebalance", "--wait", "60s")
         expect(not self.provider.files(CHUNKS), "an ordinary policy wrote to the bucket")
 
-    def large_objects_round_trip_in_every_api(self):
+    def large_objects_round_trip_in_every_api(self) -> None:
         content = os.urandom(200_000_000)
         self.cli("user", "create", "default:admin", "--role", "admin", "--key", "the key of the test")
         key, token = (
@@ -89,30 +95,33 @@ class Scenario:
         self.cli("object", "delete", "cold", "swift", "link")
         self.wait_until_empty()
 
-    def upload_failures_are_retried(self):
+    def upload_failures_are_retried(self) -> None:
         content, upload = os.urandom(10_000_000), self.begin_upload("troubled")
+        assert isinstance(self.provider, B2) and upload.stdin
         for action in ("fail-uploads?n=2", "expire-tokens", "lose-answers?n=1"):
             self.provider.control(action)
             upload.stdin.write(content)
-        expect(not (stderr := upload.communicate()[1]) or not upload.returncode, stderr)
+        expect(not (stderr := upload.communicate()[1]) or not upload.returncode, stderr.decode())
         self.provider.control("expire-tokens")
         expect(self.read("troubled") == content * 3, "other bytes")
         self.cli("object", "delete", "cold", "troubled")
         self.wait_until_empty()
 
-    def an_exceeded_cap_is_reported(self):
+    def an_exceeded_cap_is_reported(self) -> None:
+        assert isinstance(self.provider, B2)
         self.cli("object", "put", "cold", "before", "-", data=b"before")
         self.provider.control("exceed-cap?kind=storage")
         self.wait_for_problem("storage_cap_exceeded")
         refused = self.store.run("object", "put", "cold", "capped", "-", "--timeout", "2s", data=b"capped")
-        expect(refused.returncode and b"raise the cap" in refused.stderr, refused.stderr)
+        expect(refused.returncode and b"raise the cap" in refused.stderr, refused.stderr.decode())
         expect(self.read("before") == b"before", "reads fail")
         self.cli("object", "delete", "cold", "before")
         self.wait_until_empty()
         self.provider.control("exceed-cap?kind=none")
         self.store.wait_until_healthy()
 
-    def a_retention_is_reported(self):
+    def a_retention_is_reported(self) -> None:
+        assert isinstance(self.provider, Minio)
         self.provider.retain(days=1)
         self.wait_for_problem("deletions fail")
         self.cli("object", "put", "cold", "retained", "-", data=b"retained")
@@ -121,14 +130,14 @@ class Scenario:
         self.wait_until_empty()
         self.store.wait_until_healthy()
 
-    def concurrent_uploads_are_all_stored(self):
+    def concurrent_uploads_are_all_stored(self) -> None:
         """The slow link needs 70 s for all of them."""
         with ThreadPoolExecutor(11) as pool:
             content = os.urandom(4_000_000)
             list(pool.map(lambda name: self.cli("object", "put", "cold", str(name), "-", data=content), range(11)))
         expect(self.read("10") == content, "other bytes")
 
-    def deleted_chunks_set_the_brake(self):
+    def deleted_chunks_set_the_brake(self) -> None:
         tree = self.scratch / "tree"
         tree.mkdir()
         for number in range(130):
@@ -144,8 +153,9 @@ class Scenario:
         next((self.scratch / "data/buckets").glob("*/brake")).unlink()
         self.store.wait_until_healthy()
 
-    def a_crash_leaves_no_partial_chunk(self):
+    def a_crash_leaves_no_partial_chunk(self) -> None:
         upload = self.begin_upload("killed")
+        assert upload.stdin
         upload.stdin.write(os.urandom(28_000_000))
         wait_until("a chunk is in the bucket", lambda: self.provider.files(CHUNKS))
         self.store.daemon.kill()
@@ -160,14 +170,14 @@ class Scenario:
         self.cli("worker", "set", "comparison", "--period", "2s")
         self.wait_until_empty()
 
-    def the_key_is_not_logged_or_stored(self):
+    def the_key_is_not_logged_or_stored(self) -> None:
         self.store.daemon.stop()
         expect(len(files := self.provider.files("cairn/")) <= 3, f"old versions are left: {files}")
         for file in [self.scratch / "data.log", *filter(Path.is_file, (self.scratch / "data").rglob("*"))]:
             expect(self.provider.key.encode() not in file.read_bytes(), f"the key is in {file}")
 
 
-def start_provider(name, scratch, stack):
+def start_provider(name: str, scratch: Path, stack: contextlib.ExitStack) -> S3 | B2:
     if name == "b2":
         return B2(stack)
     if name.startswith("s3"):
@@ -178,7 +188,7 @@ def start_provider(name, scratch, stack):
     return provider
 
 
-def run_provider(binary, name):
+def run_provider(binary: str, name: str) -> None:
     with contextlib.ExitStack() as stack:
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-buckets-")))
         provider = start_provider(name, scratch, stack)
@@ -196,8 +206,16 @@ def run_provider(binary, name):
             sys.exit(f"FAILED  {name}: {failure}\n{(scratch / 'data.log').read_text()[-3000:]}")
 
 
+def main() -> None:
+    parser = argparse.ArgumentParser("tests/run --long buckets", description=__doc__)
+    parser.add_argument("providers", nargs="*", metavar="PROVIDER", help=f"only some of: {', '.join(PROVIDERS)}")
+    names = parser.parse_args().providers or PROVIDERS
+    if unknown := [name for name in names if name not in PROVIDERS]:
+        parser.error(f"unknown provider {unknown[0]}: choose from {', '.join(PROVIDERS)}")
+    binary = build.binary()
+    for name in names:
+        run_provider(binary, name)
+
+
 if __name__ == "__main__":
-    for provider_name in sys.argv[2:] or PROVIDERS:
-        if provider_name not in PROVIDERS:
-            sys.exit(f"unknown provider {provider_name}: choose from {', '.join(PROVIDERS)}")
-        run_provider(os.path.abspath(sys.argv[1]), provider_name)
+    main()

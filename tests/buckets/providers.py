@@ -9,17 +9,21 @@ import sys
 import threading
 import time
 from pathlib import Path
+from typing import Any
 
-import boto3
-import botocore.config
+import boto3  # type: ignore
+import botocore.config  # type: ignore
 
 from support import minio
 from support.daemon import free_addresses
 from support.http import Http
 from support.waiting import wait_until
 
+# The name, ID and size of a version or a delete marker.
+File = tuple[str, str, int]
 
-def s3_client(url, key_id, key):
+
+def s3_client(url: str, key_id: str, key: str) -> Any:
     config = botocore.config.Config(s3={"addressing_style": "path"}, read_timeout=300)
     return boto3.client(
         "s3", "us-east-1", endpoint_url=url, aws_access_key_id=key_id, aws_secret_access_key=key, config=config
@@ -29,29 +33,28 @@ def s3_client(url, key_id, key):
 class S3:
     scheme, key_id, key = "s3", "id-of-the-provider", "secret-of-the-provider"
 
-    def attach(self, stack, address, process):
+    def attach(self, stack: contextlib.ExitStack, address: str, process: subprocess.Popen[bytes]) -> None:
         stack.callback(stack.enter_context(process).kill)
         self.url = f"http://{address}"
         self.client = s3_client(self.url, self.key_id, self.key)
 
-    def responds(self, method, path):
+    def responds(self, method: str, path: str) -> bool:
         try:
             return Http(self.url).ask(method, path).status == 200
         except OSError:
-            return None
+            return False
 
-    def files(self, prefix):
-        """Returns the name, ID and size of every version and delete marker."""
+    def files(self, prefix: str) -> list[File]:
         listed = self.client.list_object_versions(Bucket="cloud", Prefix=prefix)
         entries = listed.get("Versions", []) + listed.get("DeleteMarkers", [])
         return [(it["Key"], it["VersionId"], it.get("Size", 0)) for it in entries]
 
-    def delete(self, name, version):
+    def delete(self, name: str, version: str) -> None:
         self.client.delete_object(Bucket="cloud", Key=name, VersionId=version)
 
 
 class Moto(S3):
-    def __init__(self, stack, versions):
+    def __init__(self, stack: contextlib.ExitStack, versions: bool) -> None:
         host, port = (address := free_addresses(1)[0]).split(":")
         command = [sys.executable, "-m", "moto.server", "-H", host, "-p", port]
         self.attach(stack, address, subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
@@ -63,14 +66,14 @@ class Moto(S3):
 class Minio(S3):
     """With `versions` the bucket has object lock too, but no retention."""
 
-    def __init__(self, stack, scratch, versions):
+    def __init__(self, stack: contextlib.ExitStack, scratch: Path, versions: bool) -> None:
         address, data = free_addresses(1)[0], scratch / "minio"
         environment = minio.environment(scratch, self.key_id, self.key)
-        self.attach(stack, address, minio.start(["--address", address, data], environment))
+        self.attach(stack, address, minio.start(["--address", address, str(data)], environment))
         wait_until("MinIO serves", lambda: self.responds("GET", "/minio/health/cluster"))
         self.client.create_bucket(Bucket="cloud", ObjectLockEnabledForBucket=versions)
 
-    def retain(self, days):
+    def retain(self, days: int) -> None:
         """Sets the default retention. With 0 it is removed, also from the versions that have it."""
         rule = {"Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": days}}} if days else {}
         configuration = {"ObjectLockEnabled": "Enabled", **rule}
@@ -85,21 +88,21 @@ class Minio(S3):
 class SlowLine:
     """A relay to a provider. All its connections share one uplink."""
 
-    def __init__(self, stack, url, bytes_per_second):
+    def __init__(self, stack: contextlib.ExitStack, url: str, bytes_per_second: int) -> None:
         self.port, self.rate = int(url.rpartition(":")[2]), bytes_per_second
         self.lock, self.free_at = threading.Lock(), 0.0
         self.listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
 
-    def accept(self):
+    def accept(self) -> None:
         with contextlib.suppress(OSError):
             while True:
                 near, far = self.listener.accept()[0], socket.create_connection(("127.0.0.1", self.port))
                 for ends in ((near, far, True), (far, near, False)):
                     threading.Thread(target=self.relay, args=ends, daemon=True).start()
 
-    def relay(self, source, target, is_uplink):
+    def relay(self, source: socket.socket, target: socket.socket, is_uplink: bool) -> None:
         with contextlib.suppress(OSError):
             while piece := source.recv(32_000):
                 if is_uplink:
@@ -113,10 +116,11 @@ class SlowLine:
 class B2:
     scheme = "b2"
 
-    def __init__(self, stack):
-        command = [sys.executable, Path(__file__).with_name("b2_over_http.py")]
+    def __init__(self, stack: contextlib.ExitStack) -> None:
+        command = [sys.executable, str(Path(__file__).with_name("b2_over_http.py"))]
         process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
         stack.callback(process.kill)
+        assert process.stdout
         self.url, *self.master_key = json.loads(process.stdout.readline()).values()
         self.bucket = self.call("create_bucket", bucketName="cloud", bucketType="allPrivate")["bucketId"]
         rights = ["listFiles", "readFiles", "writeFiles", "deleteFiles"]
@@ -124,8 +128,8 @@ class B2:
         key = self.call("create_key", capabilities=rights, keyName="cairn", **limits)
         self.key_id, self.key = key["applicationKeyId"], key["applicationKey"]
 
-    def call(self, name, **arguments):
-        def post(name, token, body):
+    def call(self, name: str, **arguments: object) -> Any:
+        def post(name: str, token: str, body: bytes | None) -> Any:
             return json.loads(Http(self.url).ok("POST", f"/b2api/v4/b2_{name}", {"authorization": token}, body)[1])
 
         basic = base64.b64encode(":".join(self.master_key).encode()).decode()
@@ -133,12 +137,12 @@ class B2:
         arguments |= {"accountId": login["accountId"]} if name.startswith("create_") else {}
         return post(name, login["authorizationToken"], json.dumps(arguments).encode())
 
-    def control(self, action):
+    def control(self, action: str) -> None:
         Http(self.url).ok("POST", f"/control/{action}")
 
-    def files(self, prefix):
+    def files(self, prefix: str) -> list[File]:
         listed = self.call("list_file_versions", bucketId=self.bucket, prefix=prefix, maxFileCount=10000)
         return [(it["fileName"], it["fileId"], it["contentLength"]) for it in listed["files"]]
 
-    def delete(self, name, version):
+    def delete(self, name: str, version: str) -> None:
         self.call("delete_file_version", fileName=name, fileId=version)

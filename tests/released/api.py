@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Do the Rust and the Python library still offer all that a release offered, and has no metric lost its name?
 
-    tests/released/api.py [RELEASE]     compares this tree with a commit; by default with the last release
+    tests/run --long api [RELEASE]     compares this tree with a commit; by default with the last release
 
 The Rust half reads rustdoc's JSON, and follows `cairn-client` into the crates whose types it exports, which
 cargo-semver-checks does not. A type that callers can match or build exhaustively must keep exactly its variants and

@@ -18,7 +18,7 @@ import single
 import small
 import third
 
-from support.build import TREE, build, released
+from support import build
 from support.waiting import Failed
 
 RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
@@ -59,10 +59,10 @@ RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser("tests/rolling", description=__doc__)
+    parser = argparse.ArgumentParser("tests/run --long rolling", description=__doc__)
     parser.add_argument("--release", choices=RELEASES, help="upgrade only from this release")
     parser.add_argument("--old", type=Path, metavar="BINARY", help="of that release; by default it is built from git")
-    parser.add_argument("--new", type=Path, metavar="BINARY", help="by default it is built from this tree")
+    parser.add_argument("--new", type=Path, metavar="BINARY", help="by default $CAIRN_TEST_BIN")
     parts = sorted({name for of_release in RELEASES.values() for name in of_release})
     parser.add_argument("--only", action="append", choices=parts, help="run this part; may be repeated")
     options = parser.parse_args()
@@ -74,9 +74,9 @@ def main() -> None:
     chosen = [(it, name) for it in releases for name in options.only or RELEASES[it] if name in RELEASES[it]]
     if not chosen:
         parser.error(f"{releases[0]} has only the parts {', '.join(RELEASES[releases[0]])}")
-    new = options.new or build(TREE, TREE / os.environ.get("CARGO_TARGET_DIR", "target"))
+    new = options.new or Path(build.binary())
     for release, name in chosen:
-        old, part = options.old or released(release), RELEASES[release][name]
+        old, part = options.old or build.released(release), RELEASES[release][name]
         print(f"== {release}, {name}: {part.__doc__}", flush=True)
         scratch = tempfile.mkdtemp(prefix="cairn-rolling-")
         try:

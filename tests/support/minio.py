@@ -1,4 +1,4 @@
-"""Starts the MinIO that CAIRN_TEST_MINIO names. tests/minio.sh installs it."""
+"""Starts the MinIO that CAIRN_TEST_MINIO names. The tool `minio` of runner/tools.py sets that variable."""
 
 import os
 import subprocess

@@ -31,8 +31,9 @@ PHASES = {phase.__name__: phase for phase in LOADS + FAULTS}
 
 
 def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="tests/endurance/run", description=__doc__)
-    parser.add_argument("--binary", default=os.environ.get("CAIRN_TEST_BIN"), help="a release build (default: $CAIRN_TEST_BIN)")
+    parser = argparse.ArgumentParser(prog="tests/run --long endurance", description=__doc__)
+    parser.add_argument("--binary", default=os.environ.get("CAIRN_TEST_BIN"),
+                        help="a release build (default: $CAIRN_TEST_BIN)")
     parser.add_argument("--shape", choices=SHAPES, default="server",
                         help="one server (the default), or three behind HAProxy")
     parser.add_argument("--minutes", type=float, default=30, help="0 runs one round (default: 30)")

@@ -1,10 +1,11 @@
 import os
+import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from control_plane import IMAGE, ControlPlane, run
+from control_plane import IMAGE, LOGS, ControlPlane, run
 from kubelet import Kubelet
 
 from support import image
@@ -12,9 +13,11 @@ from support import image
 
 @pytest.fixture(scope="session", autouse=True)
 def home() -> Iterator[Path]:
-    assert not run("ip", "-oneline", "address"), "start this suite with tests/kubernetes/run"
+    assert not run("ip", "-oneline", "address"), "start this suite with tests/run --long kubernetes"
     run("ip", "link", "set", "lo", "up")
     os.umask(0o022)
+    shutil.rmtree(LOGS, ignore_errors=True)
+    LOGS.mkdir(parents=True)
     with tempfile.TemporaryDirectory(prefix="cairn-kubernetes-") as directory:
         os.environ.update(HOME=directory, AWS_EC2_METADATA_DISABLED="true")
         yield Path(directory)

@@ -14,7 +14,7 @@ import urllib3
 
 from support import waiting
 
-CHART = Path(__file__).resolve().parents[2] / "deploy/helm"
+CHART = Path(__file__).resolve().parents[3] / "deploy/helm"
 LOGS = Path(os.environ["CAIRN_TEST_LOGS"])
 SERVER = "https://127.0.0.1:6443"
 IMAGE = {"repository": "localhost/cairn", "tag": "test"}
