@@ -2,19 +2,22 @@
 
 import contextlib
 import os
+import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO
 
 from runner.installing import TESTS, TREE
 from runner.jobs import TARGET, declared_tools
-from runner.tools import Environment, Toolbox
+from runner.tools import KUBERNETES_VERSIONS, Environment, Toolbox
+from support.temporary import in_memory
 
 LOGS = TARGET / "long"
 
@@ -36,7 +39,8 @@ def release_binary() -> Environment:
 def static_binary() -> Environment:
     named = os.environ.get("CAIRN_TEST_STATIC_BIN")
     if not named:
-        cargo("rustc", "--release", "--locked", "--package", "cairn", "--bin", "cairn", "--", "-Ctarget-feature=+crt-static")
+        cargo("rustc", "--release", "--locked", "--package", "cairn", "--bin", "cairn",
+              "--", "-Ctarget-feature=+crt-static")
         # The next release build replaces release/cairn with a dynamic binary.
         named = str(shutil.copy(TARGET / "release/cairn", TARGET / "cairn-static"))
     return {"CAIRN_TEST_STATIC_BIN": os.path.realpath(named, strict=True)}
@@ -53,80 +57,130 @@ class Step:
     """A command that runs in tests/. The caller's arguments are appended."""
 
     command: str
+    # The suite is skipped if one of these is missing.
     tools: str = "python"
     build: Callable[[], Environment] = release_binary
     variables: Environment = field(default_factory=dict)
+    # Without one of these, the suite does less.
+    optional_tools: str = ""
+    inherits_environment: bool = True
 
     def required_tools(self) -> list[str]:
         return self.tools.split()
 
     def all_tools(self) -> list[str]:
-        """With those that single tests need."""
-        paths = [TESTS / word for word in self.command.split() if "pytest" in self.command]
-        files = [file for path in paths for file in (path.glob("test_*.py") if path.is_dir() else [path])]
-        return [*self.required_tools(), *declared_tools(*filter(Path.is_file, files))]
+        return self.required_tools() + self.optional_tools.split()
 
 
-PYTEST = "python -m pytest"
+def pytest(paths: str, options: str = "", tools: str = "python", build: Callable[[], Environment] = release_binary,
+           variables: Environment | None = None) -> Step:
+    """Runs the tests in `paths`, unless the caller names files."""
+    places = [TESTS / path for path in paths.split()]
+    files = [file for place in places for file in (sorted(place.glob("*.py")) if place.is_dir() else [place])]
+    return Step(f"python -m pytest -o 'testpaths={paths}' {options}", tools, build, variables or {},
+                optional_tools=" ".join(declared_tools(*filter(Path.is_file, files))))
+
+
+# For the scripts that need only the standard library.
+PYTHON = shlex.quote(sys.executable)
+
+# PYTHONUNBUFFERED keeps the logs current. No SDK may ask a cloud's metadata service for credentials.
+COMMON = {"PYTHONDONTWRITEBYTECODE": "1", "PYTHONUNBUFFERED": "1", "AWS_EC2_METADATA_DISABLED": "true"}
 FULL_SIZE = {"CAIRN_TEST_FULL": "yes"}
-# In a new network namespace every port is free, and no packet can leave.
+# For the suites that start many stores, or measure one: no other program can then delay their syncs.
+IN_MEMORY = {"TMPDIR": memory} if (memory := in_memory()) else {}
+# The suite has a network of its own, so its tests may reach other addresses than the loopback ones.
 OWN_NETWORK = {"CAIRN_TEST_OWN_NETWORK": "yes"}
+
+# What support/image.py needs to build an image.
+IMAGE_TOOLS = "podman binutils dpkg"
 
 
 def full_size(files: str) -> list[Step]:
-    return [Step(f"{PYTEST} -s {files}", variables=FULL_SIZE)]
+    return [pytest(files, "-s", variables=FULL_SIZE | IN_MEMORY)]
 
 
 def kubernetes(version: str) -> Step:
-    variables = OWN_NETWORK | {"CAIRN_TEST_LOGS": str(LOGS / "kubernetes" / version)}
-    return Step(f"unshare --net {PYTEST} -p no:logging -s --timeout=0 packaging/kubernetes",
-                f"python podman namespaces kubernetes-{version}", static_binary, variables)
+    """In a new network namespace every port is free, and no packet can leave.
+
+    The empty environment hides the caller's clusters and proxies.
+    """
+    step = pytest("packaging/kubernetes", "-p no:logging -s --timeout=0",
+                  f"python {IMAGE_TOOLS} namespaces openssl kubernetes-{version}", static_binary,
+                  OWN_NETWORK | {"CAIRN_TEST_LOGS": str(LOGS / "kubernetes" / version)})
+    return replace(step, command=f"unshare --net {step.command}", inherits_environment=False)
 
 
 SUITES = {
     "simulation": [Step("./simulate --tests", "", dict)],
-    "chaos": [Step("python3 faults/chaos/main.py", "mounts namespaces")],
-    "endurance": [Step("python3 -u faults/endurance/main.py", "mounts fuse")],
-    "endurance-cluster": [Step("python3 -u faults/endurance/main.py --shape cluster", "mounts fuse haproxy")],
-    "network": [Step(f"unshare --net --mount {PYTEST} --timeout=600 faults/network",
-                     "python root namespaces haproxy nft", binary_and_checker, OWN_NETWORK)],
-    "rolling": [Step("python released/rolling.py", "python git")],
-    "sets": [Step(f"{PYTEST} -rP --timeout=600 -o timeout_func_only=true faults/sets", "python git")],
+    "chaos": [Step(f"{PYTHON} faults/chaos/main.py", "", optional_tools="mounts namespaces")],
+    "endurance": [Step(f"{PYTHON} faults/endurance/main.py", "mounts fuse", optional_tools="haproxy")],
+    "endurance-cluster": [Step(f"{PYTHON} faults/endurance/main.py --shape cluster", "mounts fuse haproxy")],
+    "network": [pytest("faults/network", "--timeout=600", "python root namespaces haproxy nft", binary_and_checker,
+                       OWN_NETWORK)],
+    "incidents": [pytest("faults/incidents", "-s --timeout=1800")],
+    "rolling": [Step("python released/rolling.py", "python git", optional_tools="namespaces")],
+    # A fixture may build an earlier release, so only the tests are timed.
+    "sets": [pytest("faults/sets", "-rfEsP --timeout=600 -o timeout_func_only=true", "python git")],
     "growth": [Step("python released/reencoding.py growth")],
-    "load": full_size("swift/test_reallife.py"),
+    "load": [pytest("swift/test_reallife.py", "-s", variables=FULL_SIZE)],
     "crowd": full_size("rights/test_crowds.py rights/test_growth.py"),
     "activity": full_size("operating/test_activity_bounds.py operating/test_trace.py"),
     "space": full_size("operating/test_space.py"),
-    "api": [Step("python3 released/api.py", "git", dict)],
+    "api": [Step(f"{PYTHON} released/api.py", "git", dict)],
     "s3-tests": [Step("python s3/ceph/ceph_tests.py", "python git openssl")],
-    "identity": [Step(f"{PYTEST} identity", "python identity minio mc aws chromium openssl")],
-    "sites": [Step(f"{PYTEST} --timeout=1800 sites", "python git", variables=FULL_SIZE)],
-    "import": [Step(f"{PYTEST} --timeout=1800 import", "python-import minio mc openssl")],
-    "browser": [Step(f"{PYTEST} console/browser", "python chromium fonts")],
+    "identity": [pytest("identity", "", "python identity minio mc aws chromium openssl", variables=IN_MEMORY)],
+    "sites": [pytest("sites", "--timeout=1800", "python git", variables=FULL_SIZE | IN_MEMORY)],
+    "import": [pytest("import", "--timeout=1800", "python-import minio mc openssl", variables=IN_MEMORY)],
+    "browser": [pytest("console/browser", "--timeout=900", "python chromium fonts")],
     "python": [Step("python/run")],
     "buckets": [Step("python buckets/main.py", "python-buckets minio")],
-    "containers": [Step(f"{PYTEST} --timeout=0 packaging/containers",
-                        "python podman compose minio mc haproxy mmdebstrap strace systemd", static_binary, OWN_NETWORK)],
-    "kubernetes": [kubernetes("1.29"), kubernetes("1.34")],
-    "image": [Step("python3 packaging/image_from_source.py", "podman", dict)],
-    "aarch64": [Step("./aarch64", "", dict), Step("./aarch64 --server", "", dict)],
+    "containers": [pytest("packaging/containers", "--timeout=0 -o tmp_path_retention_policy=none",
+                          f"python {IMAGE_TOOLS} compose minio mc haproxy mmdebstrap strace systemd", static_binary,
+                          OWN_NETWORK)],
+    "kubernetes": [kubernetes(version) for version in KUBERNETES_VERSIONS],
+    "image": [Step(f"{PYTHON} packaging/image_from_source.py", IMAGE_TOOLS, dict)],
+    "aarch64": [Step("./aarch64", "aarch64", dict)],
+    "aarch64-server": [Step("./aarch64 --server", "aarch64 binutils dpkg", dict)],
+    "fuzz": [Step("fuzz/run", "c++", dict)],
 }
 
+# What runs if no suite is named. The fuzzer alone takes hours.
+USUAL_SUITES = [name for name in SUITES if name != "fuzz"]
 
-def run_suite(name: str, arguments: list[str], toolbox: Toolbox, log: IO[bytes] | None) -> bool:
-    has_passed = True
-    for step in SUITES[name]:
-        variables = step.build() | step.variables | toolbox.environment(step.all_tools())
-        with tempfile.TemporaryDirectory(prefix="cairn-", ignore_cleanup_errors=True) as directory:
-            os.chmod(directory, 0o755)
-            variables |= {"PYTEST_DEBUG_TEMPROOT": directory, "PYTHONDONTWRITEBYTECODE": "1"}
-            with subprocess.Popen([*step.command.split(), *arguments], cwd=TESTS, env=os.environ | variables,
-                                  stdin=subprocess.DEVNULL, stdout=log, stderr=log) as process:
-                try:
-                    has_passed &= process.wait() == 0
-                finally:
-                    process.terminate()
-    return has_passed
+
+def succeeds(command: list[str], environment: Environment, log: IO[bytes] | None) -> bool:
+    """If the runner is interrupted, the command's processes get one Ctrl-C, and the time to clean up."""
+    def obey_interruption() -> None:
+        # A shell makes the jobs in its background ignore this signal.
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
+
+    with subprocess.Popen(command, cwd=TESTS, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                          process_group=0, preexec_fn=obey_interruption) as process:
+        try:
+            return process.wait() == 0
+        finally:
+            if process.returncode is None:
+                os.killpg(process.pid, signal.SIGINT)
+
+
+def run_step(step: Step, arguments: list[str], toolbox: Toolbox, log: IO[bytes] | None) -> bool:
+    built = {} if {"-h", "--help"} & set(arguments) else step.build()
+    inherited = dict(os.environ) if step.inherits_environment else {}
+    environment = inherited | COMMON | built | step.variables | toolbox.environment(step.all_tools())
+    directory, keeps_files = Path(tempfile.mkdtemp(prefix="cairn-")), False
+    try:
+        # Some tests run a program as another user.
+        directory.chmod(0o755)
+        environment["PYTEST_DEBUG_TEMPROOT"] = str(directory)
+        has_passed = succeeds([*shlex.split(step.command), *arguments], environment, log)
+        keeps_files = not has_passed and any(directory.glob("*/pytest-0/*"))
+        return has_passed
+    finally:
+        if keeps_files:
+            print(f"the files of the failed tests are in {directory}", flush=True)
+        else:
+            shutil.rmtree(directory, ignore_errors=True)
 
 
 def run(names: list[str], arguments: list[str], toolbox: Toolbox) -> bool:
@@ -141,7 +195,7 @@ def run(names: list[str], arguments: list[str], toolbox: Toolbox) -> bool:
             continue
         print(f"running {name}" + (f", with its output in {path}" if len(names) > 1 else ""), flush=True)
         with path.open("wb") if len(names) > 1 else contextlib.nullcontext() as log:
-            has_passed = run_suite(name, arguments, toolbox, log)
+            has_passed = all([run_step(step, arguments, toolbox, log) for step in SUITES[name]])
         print(f"{'ok' if has_passed else 'FAILED':7} {name} after {time.monotonic() - began:.0f} s", flush=True)
         passed, failed = passed + has_passed, failed + (not has_passed)
     print(f"{passed} passed, {failed} failed, {skipped} skipped")

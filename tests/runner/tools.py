@@ -180,6 +180,10 @@ def identity_tools() -> Environment:
     return {"CAIRN_TEST_IDENTITY_TOOLS": str(prefix), "PATH": str(prefix / "bin"), "CHECKPOINT_DISABLE": "1"}
 
 
+# As conda-forge names them.
+KUBERNETES_VERSIONS = (os.environ.get("CAIRN_TEST_KUBERNETES") or "1.29.4 1.34.3").split()
+
+
 def kubernetes(version: str) -> Tool:
     return from_conda("kubernetes", f"kubernetes-server={version}", "etcd=3.4.16", "kubernetes-helm=4.2.0")
 
@@ -204,6 +208,9 @@ TOOLS = {
 
     **{name: programs(name) for name in
        "chromium curl git haproxy jq mmdebstrap openssl pgbackrest rclone restic shellcheck strace".split()},
+    "aarch64": Tool("gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user",
+                    lambda: find_program("aarch64-linux-gnu-gcc") and find_program("qemu-aarch64")
+                    and os.path.exists("/usr/aarch64-linux-gnu/lib/libc.a")),
     "aws": programs("aws", "awscli"),
     "bindfs": programs("bindfs", prepare=fuse),
     "binutils": programs("objcopy readelf", "binutils"),
@@ -223,8 +230,7 @@ TOOLS = {
     "compose": from_conda("compose", "docker-compose=5.5.1"),
     "garage": from_conda("garage", "garage=2.2.0"),
     "identity": Tool(prepare=identity_tools),
-    "kubernetes-1.29": kubernetes("1.29.4"),
-    "kubernetes-1.34": kubernetes("1.34.3"),
+    **{f"kubernetes-{version}": kubernetes(version) for version in KUBERNETES_VERSIONS},
     "mc": from_conda("mc", "minio-client=2025.08.13.08.35.41"),
     "minio": Tool(prepare=minio),
     "s5cmd": from_conda("s5cmd", "s5cmd=2.3.0"),
