@@ -5,7 +5,7 @@
 is printed after a small file and after the large one. TMPDIR needs 4.5 times the file's size.
 `container`: loads the first page of a container with many objects, alternating with a container of 1000.
 
-Needs Chromium and a release build. Run it with $CAIRN_CLIENTS/bin/python, after `source tests/clients/prepare`.
+Needs a release build, and `eval "$(tests/run --tools python chromium fonts)"`.
 """
 
 import argparse

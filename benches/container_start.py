@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the size of the container image, and the time from `podman run` to the first object stored through S3.
 
-Needs root, Podman as tests/containers/run installs it, and a static release build. Use an idle machine.
+Needs root, `tests/run --tools podman binutils`, and a static release build. Use an idle machine.
 """
 
 import argparse

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Measures import and replication. All stores and the load share this machine. The data is stored in TMPDIR.
 
-  import    `cairn import` beside `mc mirror`, from one MinIO into one Cairn; first `source tests/replication/prepare`
+  import    `cairn import` beside `mc mirror`, from one MinIO into one Cairn;
+            first `eval "$(tests/run --tools minio mc)"`
   rule      the CPU time of a small PUT with a rule whose target is dead, beside a bucket without a rule
   lag       how far "complete up to" is behind, at a steady rate of small PUTs
   verify    the first copy of many versions, and their comparison beside a listing of both sides

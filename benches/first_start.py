@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the first start and stop of Cairn and MinIO: their time, and their calls of fsync and fdatasync.
 
-Needs strace, and `source tests/minio.sh`. TMPDIR chooses the disk. The times are from runs without strace.
+Needs `eval "$(tests/run --tools minio strace)"`. TMPDIR chooses the disk. The times are from runs without strace.
 """
 
 import argparse
@@ -114,7 +114,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=positive, default=7, help="starts of each kind (7)")
     parser.add_argument("--paths", action="store_true", help="also count Cairn's syncs until ready by path")
     options = parser.parse_args()
-    expect("CAIRN_TEST_MINIO" in os.environ, "MinIO is missing: run `source tests/minio.sh` first")
+    expect("CAIRN_TEST_MINIO" in os.environ, 'MinIO is missing: run `eval "$(tests/run --tools minio)"` first')
     stores: dict[str, Callable[[Path], Launch]] = {
         "Cairn": partial(launch_cairn, options.binary),
         "MinIO": launch_minio,
