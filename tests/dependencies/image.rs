@@ -1,4 +1,4 @@
-//! The build of the container images receives every source file.
+//! The build of the container images receives every source file, and is the same for both.
 
 use std::{fs, path::Path};
 
@@ -25,4 +25,16 @@ fn dockerignore_drops_no_source() {
             assert_no_entry_is_named(&source, &names);
         }
     }
+}
+
+/// The long suite `image` runs only the first.
+#[test]
+fn both_images_have_the_same_build_stage() {
+    let deploy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy");
+    let [plain, compat] = ["Containerfile", "Containerfile.compat"].map(|name| {
+        let text = fs::read_to_string(deploy.join(name)).unwrap();
+        let (_, rest) = text.split_once(" AS build\n").unwrap();
+        rest.split_once("\nFROM ").unwrap().0.to_owned()
+    });
+    assert_eq!(plain, compat);
 }
