@@ -9,6 +9,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from support.loopback import CALLERS_NETWORK_SETTINGS
+
 ROOT = Path(__file__).resolve().parents[2]
 
 # The longest time of one command, in seconds.
@@ -67,6 +69,7 @@ def remove_containers() -> None:
 
 def remove_storage(home: Path) -> None:
     remove_containers()
+    podman("image", "unmount", "--all", "--force")
     subprocess.run(["umount", "--quiet", home / "storage/overlay"], check=False)
     shutil.rmtree(home)
 
@@ -84,6 +87,13 @@ def run(*command: str, check: bool = True, **variables: str) -> subprocess.Compl
 def podman(*args: str) -> str:
     """The output of a command that must succeed."""
     return run("podman", *args).stdout.strip()
+
+
+def load(*command: str) -> str:
+    """Loads the archive that a command prints in the caller's environment, and returns the image's name."""
+    with tempfile.NamedTemporaryFile(prefix="cairn-image-") as archive:
+        subprocess.run(command, stdout=archive, check=True)
+        return podman("load", "--quiet", "--input", archive.name).split()[-1]
 
 
 def architecture() -> str:
@@ -114,8 +124,7 @@ def build(binary: Path, tag: str) -> None:
 def build_compat(binary: Path, tag: str) -> None:
     """Builds the image localhost/base, and on it the last stage of deploy/Containerfile.compat."""
     # apt may need the caller's proxy, and the cache must outlive this storage.
-    variables = {name: value for name, value in os.environ.items() if name.endswith("_proxy")}
-    variables["XDG_CACHE_HOME"] = os.environ.get("XDG_CACHE_HOME", f"{Path.home()}/.cache")
+    variables = CALLERS_NETWORK_SETTINGS | {"XDG_CACHE_HOME": os.environ.get("XDG_CACHE_HOME", f"{Path.home()}/.cache")}
     run(f"{ROOT}/deploy/compat/base", architecture(), "localhost/base", check=True, **variables)
     podman(*BUILD, "--build-arg", "BASE=localhost/base", "--network=none",
            "--file", f"{ROOT}/deploy/Containerfile.compat", "--tag", tag, f"{package(binary)}/image-compat")
