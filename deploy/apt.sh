@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Sourced by deploy/try.sh and the tests: installs Debian packages.
+# Sourced by deploy/try.sh, deploy/release and the tests: installs Debian packages.
 
 # Runs apt-get as root, and waits up to 15 minutes for another package manager, such as a new machine's first upgrade.
 # apt's own DPkg::Lock::Timeout does not cover the lock of the package lists.
@@ -26,3 +26,13 @@ install_packages() {
     echo "installing $*" >&2
     apt_get update && apt_get install "$@"
 }
+
+# need PACKAGE...: installs those that are missing.
+need() (
+    for package; do
+        shift
+        dpkg-query --show --showformat '${db:Status-Status}\n' "$package" 2>/dev/null | grep -qx installed ||
+            set -- "$@" "$package"
+    done
+    [ $# = 0 ] || install_packages "$@"
+)
