@@ -1,10 +1,12 @@
 # Tests, builds and publishes a release. deploy/README.md lists what the repository must have set.
-# The jobs run in Debian 12, whose packages the scripts install. Podman and the tests' mounts need the privileges.
+# Started by hand, it does everything but publish.
+# The jobs run in Debian 12, whose packages the scripts install. Podman needs the privileges and the host's cgroups.
 name: Release
 
 on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -27,36 +29,19 @@ jobs:
         with:
           micromamba-version: 2.9.0-0
           init-shell: none
-      - run: deploy/release version "$GITHUB_REF_NAME"
+      - if: github.ref_type == 'tag'
+        run: deploy/release version "$GITHUB_REF_NAME"
       - run: deploy/release advisories
       - run: deploy/release chart
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: chart
+          name: dist-chart
           path: target/dist
           if-no-files-found: error
 
   test:
     needs: check
-    runs-on: ubuntu-24.04
-    container:
-      image: rust:1.95-bookworm
-      options: --privileged --init
-      # For new loop devices, and for temporary files outside the overlay file system.
-      volumes: ["/dev:/dev", "/tmp"]
-    steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
-        with:
-          persist-credentials: false
-      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
-        with:
-          micromamba-version: 2.9.0-0
-          init-shell: none
-      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
-        with:
-          node-version: 20
-      - run: rustup component add clippy rustfmt
-      - run: .ci/run
+    uses: ./.github/workflows/test.yml
 
   build:
     needs: check
@@ -66,8 +51,17 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init
+      options: --privileged --init --cgroupns=host
+      # A step can delete the host's files only through a mount.
+      volumes:
+        - /usr/local/lib/android:/unused/android
+        - /usr/local/.ghcup:/unused/haskell
+        - /usr/share/dotnet:/unused/dotnet
+        - /usr/share/swift:/unused/swift
     steps:
+      - name: Free disk space
+        if: runner.environment == 'github-hosted'
+        run: find /unused -mindepth 2 -delete && df -h .
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
           persist-credentials: false
@@ -81,12 +75,38 @@ jobs:
       - run: deploy/release dependencies ${{ matrix.architecture }}
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: ${{ matrix.architecture }}
+          name: dist-${{ matrix.architecture }}
           path: target/dist
           if-no-files-found: error
 
+  try:
+    needs: build
+    strategy:
+      matrix:
+        include:
+          - { architecture: amd64, runner: ubuntu-24.04 }
+          - { architecture: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init --cgroupns=host
+      # For Podman's storage, outside the overlay file system.
+      volumes: ["/tmp"]
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          pattern: dist-*
+          path: target/dist
+          merge-multiple: true
+      - run: deploy/release checksums
+      - run: deploy/release try ${{ matrix.architecture }}
+
   publish:
-    needs: [test, build]
+    needs: [test, try]
+    if: github.event_name == 'push'
     permissions:
       contents: write
     runs-on: ubuntu-24.04
@@ -99,6 +119,7 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
+          pattern: dist-*
           path: target/dist
           merge-multiple: true
       - run: deploy/release checksums
