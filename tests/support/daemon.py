@@ -1,6 +1,5 @@
 """Runs a daemon of any release."""
 
-import contextlib
 import json
 import os
 import socket
@@ -19,11 +18,21 @@ ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.sta
 # No flags, because the first release has none for these.
 ENVIRONMENT |= {"CAIRN_S3_LISTEN": ANY_PORT, "CAIRN_CONSOLE_LISTEN": ANY_PORT}
 
+_held_ports: list[socket.socket] = []
+
 
 def free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as stack:
-        bound = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [listener.getsockname()[1] for listener in bound]
+    """Ports that belong to this process until it ends, each held by a socket that is bound and does not listen.
+
+    Linux gives such a port neither to a listener on port 0 nor to an outgoing connection, and refuses connections to
+    it. A server that is given the port can still listen there, if it sets SO_REUSEADDR too.
+    """
+    holders = [socket.socket() for _ in range(count)]
+    for holder in holders:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+    _held_ports.extend(holders)
+    return [holder.getsockname()[1] for holder in holders]
 
 
 def free_addresses(count: int) -> list[str]:

@@ -22,7 +22,10 @@ CALL_TIMEOUT = "50s"
 
 
 def in_memory() -> str | None:
-    """Returns a tmpfs directory if it has enough free space. On some disks, deleting a store takes ten seconds."""
+    """Returns a tmpfs directory if it has enough free space. On some disks, deleting a store takes ten seconds.
+
+    This is for long suites and benches. The tests of CI use TMPDIR, which the runner chooses.
+    """
     path = "/dev/shm"
     return path if os.access(path, os.W_OK) and shutil.disk_usage(path).free > 8 << 30 else None
 

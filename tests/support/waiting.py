@@ -16,6 +16,10 @@ class Failed(Exception):
     """An expectation does not hold."""
 
 
+class TimedOut(Failed, AssertionError):
+    """Something has not happened in time. The runner may repeat a test that fails only with this."""
+
+
 def expect(holds: object, otherwise: str) -> None:
     if not holds:
         raise Failed(otherwise)
@@ -27,27 +31,32 @@ def wait_until(event: str, look: Callable[[], T | None], pause: float = 0.05, se
         seconds = TIMEOUT_SECONDS
     deadline = time.monotonic() + seconds
     while not (seen := look()):
-        expect(time.monotonic() < deadline, f"not within {seconds} s: {event}")
+        if time.monotonic() > deadline:
+            raise TimedOut(f"not within {seconds} s: {event}")
         time.sleep(pause)
     return seen
 
 
 def eventually(check: Callable[[], T], seconds: float = 30) -> T:
-    """Retries `check` until its assertions pass. Counters, for example, are updated asynchronously."""
+    """Retries `check` until its assertions pass. Counters, for example, are updated asynchronously.
+
+    Every failed assertion counts as "not yet". Assert what must never be wrong, such as an object's bytes, afterwards.
+    """
     deadline = time.monotonic() + seconds
     pauses = itertools.chain([0.01, 0.05, 0.1], itertools.repeat(0.2))
     while True:
         try:
             return check()
-        except AssertionError:
+        except AssertionError as failure:
             if time.monotonic() > deadline:
-                raise
+                raise TimedOut(f"not within {seconds} s: {failure}") from failure
         time.sleep(next(pauses))
 
 
 def eventually_true(condition: Callable[[], object], seconds: float = 30) -> None:
     """Retries `condition` until its assertions pass and its value is true."""
     def check() -> None:
-        assert condition()
+        value = condition()
+        assert value, f"the condition is {value!r}"
 
     eventually(check, seconds)
