@@ -1,30 +1,51 @@
-"""Servers, users and buckets for the tests of S3.
+"""What all suites share: the mark `needs`, the guard of `support.loopback`, and servers, users and buckets for S3.
 
 Users, `s3` and `bucket` belong to `store`, which is the shared server without TLS. A test chooses others with
-`@pytest.mark.parametrize("store", ["http", "https"], indirect=True)`, or short: `@over_tls`, `@over_both`.
+`over_tls` or `over_both` of `support.store`. A server starts only when a test asks for it.
 """
 
 import contextlib
+import os
 
 import pytest
-from support.store import Store
-from support.loopback import pytest_configure  # noqa: F401
 
 from support.daemon import log_errors
+from support.temporary import TemporaryServer
 
-over_tls = pytest.mark.parametrize("store", ["https"], indirect=True)
-over_both = pytest.mark.parametrize("store", ["http", "https"], indirect=True)
+pytest_plugins = ["support.loopback"]
+
+# A failed assertion in these helpers then shows its values.
+pytest.register_assert_rewrite("support.console", "support.people", "support.sites", "support.webhooks")
 
 
-@contextlib.contextmanager
+def pytest_collection_modifyitems(items):
+    """Skips the tests that need a tool which the runner has found missing."""
+    lines = os.environ.get("CAIRN_TEST_MISSING", "").splitlines()
+    reasons = {line.partition(":")[0]: line for line in lines}
+    for item in items:
+        missing = [name for mark in item.iter_markers("needs") for name in mark.args if name in reasons]
+        if missing:
+            item.add_marker(pytest.mark.skip(reason=reasons[missing[0]]))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    """Adds the logs of a failed test's servers to its report."""
+    report = yield
+    if report.failed:
+        fixtures = (getattr(item, "funcargs", None) or {}).values()
+        values = [value for fixture in fixtures for value in (fixture if type(fixture) is tuple else [fixture])]
+        for server in dict.fromkeys(value for value in values if isinstance(value, TemporaryServer)):
+            log = server.log() if server.log_file.exists() else getattr(server, "final_log", "")
+            report.sections.append(("a server's warnings and errors", log_errors(log)))
+    return report
+
+
 def serving(*options, **more):
-    with Store(*options, **more) as store:
-        try:
-            yield store
-        except AssertionError as failure:
-            failure.add_note(log_errors(store.log()))
-            raise
-    assert not store.faults()
+    # Many suites need no boto3, whose import is slow.
+    from support import store
+
+    return store.serving(*options, **more)
 
 
 @pytest.fixture(scope="session")
@@ -87,11 +108,3 @@ def s3(main):
 def bucket(main):
     """The name of a new bucket of `main`. It is deleted with the server's data."""
     return main.bucket()
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item):
-    report = yield
-    if report.failed and (store := getattr(item, "funcargs", {}).get("store")):
-        report.sections.append(("the server's warnings", log_errors(store.log()[-20_000:].partition("\n")[2])))
-    return report

@@ -1,4 +1,4 @@
 """The harness of the Python tests and benches. tests/README.md lists its modules.
 
-Only `browser` and `minio_server` may import more than the standard library: many scripts run with the system's Python.
+Many scripts run with the system's Python, so the modules that they use may import only the standard library.
 """

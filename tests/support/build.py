@@ -7,6 +7,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from support.loopback import build_environment
+
 TREE = Path(__file__).resolve().parents[2]
 
 # A release's own profile optimises every crate and macro, which takes longer than it saves these tests.
@@ -15,7 +17,7 @@ UNOPTIMISED = ["--config=profile.dev.opt-level=0", '--config=profile.dev.package
 
 def build(source: Path, target: Path, *options: str) -> Path:
     command = ["cargo", "build", "--locked", "--bin", "cairn", "--target-dir", str(target), *options]
-    subprocess.run(command, cwd=source, check=True)
+    subprocess.run(command, cwd=source, env=build_environment(), check=True)
     return target / "debug/cairn"
 
 
@@ -37,7 +39,7 @@ def binary() -> str:
     if named := os.environ.get("CAIRN_TEST_BIN"):
         return os.path.abspath(named)
     done = subprocess.run(["cargo", "build", "-p", "cairn", "--locked", "--message-format=json-render-diagnostics"],
-                          cwd=TREE, stdout=subprocess.PIPE, text=True)
+                          cwd=TREE, env=build_environment(), stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:
         sys.exit("cargo build failed")
     made = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]

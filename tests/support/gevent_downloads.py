@@ -1,6 +1,9 @@
-"""Libcloud's example of concurrent downloads with gevent. Usage: gevent_downloads.py PROVIDER JSON DIRECTORY"""
+"""Libcloud's example of concurrent downloads with gevent, which patches the sockets of its whole process.
 
-from gevent import monkey
+Usage: python -m support.gevent_downloads PROVIDER JSON DIRECTORY
+"""
+
+from gevent import monkey  # type: ignore[import-untyped]
 
 monkey.patch_all()
 
@@ -8,18 +11,19 @@ import io  # noqa: E402
 import json  # noqa: E402
 import os  # noqa: E402
 import sys  # noqa: E402
+from typing import Any  # noqa: E402
 
-from gevent.pool import Pool  # noqa: E402
+from gevent.pool import Pool  # type: ignore[import-untyped]  # noqa: E402
 from libcloud.storage.providers import get_driver  # noqa: E402
 
 provider, settings, directory = sys.argv[1:]
 
 
-def driver():
+def driver() -> Any:
     return get_driver(provider)(**json.loads(settings))
 
 
-def download(container, name):
+def download(container: str, name: str) -> None:
     own = driver()
     one = own.get_object(container, name)
     own.download_object(one, os.path.join(directory, f"{container}-{name}"))

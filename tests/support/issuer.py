@@ -11,8 +11,8 @@ import time
 from typing import Any
 from urllib.parse import parse_qsl, quote, urlsplit
 
-import boto3
-from botocore.config import Config
+import boto3  # type: ignore[import-untyped]
+from botocore.config import Config  # type: ignore[import-untyped]
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from cryptography.hazmat.primitives.hashes import SHA256
 
@@ -29,6 +29,11 @@ def client(url: str, service: str, key: dict[str, str] | None = None, **config: 
     return boto3.client(service, endpoint_url=url, region_name="us-east-1", aws_access_key_id=key.get("AccessKeyId"),
                         aws_secret_access_key=key.get("SecretAccessKey"), aws_session_token=key.get("SessionToken"),
                         config=Config(retries={"total_max_attempts": 1}, parameter_validation=False, **config))
+
+
+def service(user: Any, name: str = "sts") -> Any:
+    """A client with the access key of a store's user."""
+    return client(user.store.url, name, {"AccessKeyId": user.access_key, "SecretAccessKey": user.secret_key})
 
 
 class Signer:

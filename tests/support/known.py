@@ -3,9 +3,14 @@
 import json
 import os
 import sys
+from pathlib import Path
+from typing import Any
+
+# For each test: its outcome, its seconds, and its message if it has not passed.
+Outcomes = dict[str, dict[str, Any]]
 
 
-def read_known(path):
+def read_known(path: Path) -> dict[str, tuple[str, str]]:
     """The tests that do not pass: test -> (outcome, reason)."""
     tests = {}
     with open(path) as file:
@@ -20,9 +25,9 @@ def read_known(path):
     return tests
 
 
-def read_outcomes(directory, prefix):
-    """The records of `functional_plugin`: test -> {outcome, seconds, message}."""
-    outcomes = {}
+def read_outcomes(directory: str | Path, prefix: str) -> Outcomes:
+    """The records of `functional_plugin`."""
+    outcomes: Outcomes = {}
     with open(os.path.join(directory, "outcomes")) as file:
         for line in file:
             one = json.loads(line)
@@ -30,14 +35,14 @@ def read_outcomes(directory, prefix):
     return outcomes
 
 
-def write_outcomes(outcomes, path):
+def write_outcomes(outcomes: Outcomes, path: Path) -> None:
     with open(path, "w") as file:
         for test, one in sorted(outcomes.items()):
             message = " ".join(one.get("message", "").split())[-200:]
             file.write(f"{one['outcome']} {test} {one.get('seconds', 0)} {message}\n")
 
 
-def compare(name, outcomes, path, whole, seconds):
+def compare(name: str, outcomes: Outcomes, path: Path, whole: bool, seconds: float) -> bool:
     """Prints the differences from the list at `path`, and returns True if there are none. `whole`: all tests ran."""
     expected, known = read_known(path), os.path.basename(path)
     wrong, count = [], {"passed": 0, "failed": 0, "error": 0, "skipped": 0}
@@ -56,8 +61,8 @@ def compare(name, outcomes, path, whole, seconds):
     if whole:
         wrong += [f"GONE {test}\nit is on the list, but there is no such test" for test in expected
                   if test not in outcomes]
-    for one in wrong:
-        print(one, end="\n\n")
+    for difference in wrong:
+        print(difference, end="\n\n")
     print(f"of {len(outcomes)} tests {count['passed']} passed, {count['failed'] + count['error']} failed and "
           f"{count['skipped']} were skipped, {len(wrong)} of them not as known, in {seconds:.0f} s")
     print(f"{name}: {len(outcomes) - len(wrong)} as expected, {len(wrong)} not")

@@ -1,10 +1,12 @@
-"""Loaded into pytest by `functional` and `s3-tests`: gives every worker its own accounts, and records the outcomes."""
+"""A plug-in of pytest for other projects' tests: records the outcomes, and gives every worker its own accounts."""
 
 import json
 import os
 
+import pytest
 
-def pytest_configure(config):
+
+def pytest_configure(config: pytest.Config) -> None:
     # Workers run concurrently, and the tests empty their accounts.
     worker = os.environ.get("PYTEST_XDIST_WORKER")
     if worker:
@@ -17,13 +19,13 @@ def pytest_configure(config):
 class Outcomes:
     """Writes lines of JSON for each test, with its name, outcome, duration and failure message."""
 
-    def __init__(self, directory):
+    def __init__(self, directory: str) -> None:
         self.file = open(os.path.join(directory, "outcomes"), "w", buffering=1)
-        self.seen = {}
+        self.seen: dict[str, str] = {}
 
-    def pytest_runtest_logreport(self, report):
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         before = self.seen.get(report.nodeid)
-        outcome = report.outcome
+        outcome: str = report.outcome
         if outcome == "failed" and report.when != "call":
             outcome = "error"
         if before and (outcome == "passed" or before != "passed"):
