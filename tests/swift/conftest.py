@@ -1,32 +1,44 @@
-"""Fixtures and helpers shared by the tests with real Swift clients."""
+"""The server of the tests with Swift's clients.
+
+With CAIRN_TEST_SWIFT=http://127.0.0.1:PORT they use a server that already runs. It needs the users of users.json, and
+`--storage-domain example.net`.
+"""
 
 import json
 import os
+from pathlib import Path
 
 import pytest
 import swiftclient
+from containers import empty
 
-from support.data import content, md5, unique  # noqa: F401
-from support.waiting import eventually  # noqa: F401
+from support.build import binary
+from support.data import unique
+from support.temporary import TemporaryServer
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-
-with open(os.path.join(HERE, "users.json")) as file:
-    KEYS = {(user["account"], user["user"]): user["key"] for user in json.load(file)}
+USERS = {(user["account"], user["user"]): user
+         for user in json.loads(Path(__file__).with_name("users.json").read_text())}
 
 
 class Server:
     """A running server: its URLs, and its users' keys."""
 
-    def __init__(self, url):
-        self.url = url.rstrip("/")
+    def __init__(self, url, daemon):
+        self.url, self.daemon, self.created = url.rstrip("/"), daemon, set()
         self.auth = {"1": self.url + "/auth/v1.0", "2.0": self.url + "/v2.0", "3": self.url + "/v3"}
 
     def storage(self, account):
         return f"{self.url}/v1/AUTH_{account}"
 
     def key(self, account, user="tester"):
-        return KEYS[account, user]
+        """Creates the user on first use, because hashing a key is slow."""
+        listed = USERS[account, user]
+        if self.daemon and (account, user) not in self.created:
+            of_account = ["--account", account] if account else []
+            self.daemon.cairn("user", "create", *of_account, "--user", user, "--role", listed["role"],
+                              "--key", listed["key"])
+            self.created.add((account, user))
+        return listed["key"]
 
     def connection(self, account, user="tester", **more):
         return swiftclient.Connection(**{"authurl": self.auth["1"], "user": f"{account}:{user}",
@@ -34,32 +46,34 @@ class Server:
 
 
 @pytest.fixture(scope="session")
-def server():
-    url = os.environ.get("CAIRN_TEST_SWIFT")
-    if not url:
-        pytest.exit("no server: use tests/clients/run, or set CAIRN_TEST_SWIFT=http://HOST:PORT", returncode=2)
-    return Server(url)
+def daemon():
+    """The tests' own server, or None if they use a running one."""
+    if os.environ.get("CAIRN_TEST_SWIFT"):
+        yield None
+        return
+    with TemporaryServer(binary(), ["--storage-domain", "example.net"]) as daemon:
+        yield daemon
+        early_code = daemon.process.poll()
+    assert not daemon.faults()
+    assert early_code is None, "the server has exited by itself"
 
 
-def empty(connection, container):
-    """Deletes a container, if it exists, with all its versions and objects."""
-    try:
-        connection.post_container(container, {"X-Versions-Enabled": "false", "X-Remove-Versions-Location": "x",
-                                              "X-Remove-History-Location": "x"})
-    except swiftclient.ClientException as error:
-        if error.http_status == 404:
-            return
-        raise
-    # `full_listing` would drop the query string.
-    for query in ("versions", None):
-        rows = connection.get_container(container, query_string=query)[1]
-        for row in rows:
-            version = row.get("version_id")
-            named = f"version-id={version}" if version else None
-            try:
-                connection.delete_object(container, row["name"], query_string=named)
-            except swiftclient.ClientException as error:
-                # The object may have expired meanwhile.
-                if error.http_status != 404:
-                    raise
-    connection.delete_container(container)
+@pytest.fixture(scope="session")
+def server(daemon):
+    return Server(daemon.ready["swift"] if daemon else os.environ["CAIRN_TEST_SWIFT"], daemon)
+
+
+@pytest.fixture
+def create(conn):
+    """Creates containers through the file's fixture `conn`, and deletes them with their objects after the test."""
+    names = []
+
+    def make(headers=None):
+        name = unique("kept")
+        names.append(name)
+        conn.put_container(name, headers=headers or {})
+        return name
+
+    yield make
+    for name in names:
+        empty(conn, name)

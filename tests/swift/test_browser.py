@@ -7,7 +7,10 @@ import time
 
 import pytest
 import requests
-from conftest import empty, eventually, md5, unique
+from containers import empty
+
+from support.data import md5, unique
+from support.waiting import eventually
 
 ACCOUNT = "cli"
 KEY = "a key of the container"

@@ -5,8 +5,13 @@ import warnings
 
 import pytest
 import requests
-from conftest import content, empty, eventually, md5, unique
+from containers import empty
 from proxy import Proxy
+
+from support.data import content, md5, unique
+from support.waiting import eventually, eventually_true
+
+pytestmark = pytest.mark.needs("swift-sources")
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")
@@ -205,7 +210,8 @@ def test_a_manifest(container):
     whole = container.create_object("whole")
     whole.manifest = f"{container.name}/part/"
     whole.sync_manifest()
-    eventually(lambda: container["whole"].size == 30 or (_ for _ in ()).throw(AssertionError("short")))
+    eventually_true(lambda: container["whole"].size >= 30)
+    assert container["whole"].size == 30
     assert container["whole"].read() == b"000000000011111111112222222222"
     assert container["whole"].manifest == f"{container.name}/part/"
 
@@ -250,8 +256,7 @@ def test_static_web(server, container):
         "web-index": "index.html", "web-listings": "True", "web-error": "oops.html",
         "web-listings-css": "style.css"}
     container.disable_static_web()
-    eventually(lambda: requests.get(url, timeout=30).text == "404oops.html\nindex.html\n"
-               or (_ for _ in ()).throw(AssertionError("still a site")))
+    eventually_true(lambda: requests.get(url, timeout=30).text == "404oops.html\nindex.html\n")
 
 
 def test_old_versions_are_archived(server, conn, container):

@@ -12,7 +12,7 @@ import urllib.parse
 
 import pytest
 import requests
-from conftest import HERE, content, empty, eventually, md5, unique
+from containers import empty
 from libcloud.common.types import InvalidCredsError
 from libcloud.storage.base import Container, Object
 from libcloud.storage.providers import get_driver
@@ -25,6 +25,10 @@ from libcloud.storage.types import (
     ObjectHashMismatchError,
     Provider,
 )
+
+from support.build import TREE
+from support.data import content, md5, unique
+from support.waiting import eventually, eventually_true
 
 ACCOUNT = "libcloud"
 
@@ -262,8 +266,8 @@ def test_concurrent_downloads_with_gevent(server, tmp_path):
     settings = {"key": f"{account}:tester", "secret": server.key(account), "secure": False,
                 "ex_force_auth_version": "1.0", "ex_force_auth_url": server.url + "/auth",
                 "ex_force_base_url": server.storage(account)}
-    done = subprocess.run([sys.executable, os.path.join(HERE, "gevent_downloads.py"), "openstack_swift",
-                           json.dumps(settings), str(tmp_path)], capture_output=True, text=True, timeout=120)
+    command = [sys.executable, "-m", "support.gevent_downloads", "openstack_swift", json.dumps(settings), tmp_path]
+    done = subprocess.run(command, cwd=TREE / "tests", capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
     assert len(os.listdir(tmp_path)) == 60 and done.stdout == "60 downloaded\n"
 
@@ -333,8 +337,7 @@ def test_swift_extensions(server, driver, container, tmp_path):
     metadata = driver.ex_get_meta_data()
     assert metadata["container_count"] >= 1 and metadata["object_count"] >= 0 and metadata["bytes_used"] >= 0
     assert driver.ex_set_account_metadata_temp_url_key("a key") is True
-    eventually(lambda: driver.ex_get_meta_data()["temp_url_key"] == "a key"
-               or (_ for _ in ()).throw(AssertionError("no key")))
+    eventually_true(lambda: driver.ex_get_meta_data()["temp_url_key"] == "a key")
     one = driver.upload_object_via_stream(io.BytesIO(b"temporarily"), container, "a")
     for method, code in (("GET", 200), ("PUT", 201), ("GET", 200)):
         # Libcloud always returns https, and omits the port.
@@ -354,9 +357,6 @@ def test_swift_extensions(server, driver, container, tmp_path):
     path.write_bytes(content(3, 250_000))
     # A manifest's ETag is derived from its segments, so it does not match the hash of the empty body.
     driver.ex_multipart_upload_object(str(path), container, "large", chunk_size=100_000, verify_hash=False)
-
-    def joined():
-        assert b"".join(container.get_object("large").as_stream()) == path.read_bytes()
-
-    eventually(joined)
+    eventually_true(lambda: container.get_object("large").size >= 250_000)
+    assert b"".join(container.get_object("large").as_stream()) == path.read_bytes()
     assert len(driver.list_container_objects(container, prefix="large/")) == 3

@@ -6,7 +6,11 @@ import shutil
 import subprocess
 
 import pytest
-from conftest import content, empty, unique
+from containers import empty
+
+from support.data import content, unique
+
+pytestmark = pytest.mark.needs("rclone")
 
 ACCOUNT = "rclone"
 
@@ -21,9 +25,6 @@ LOGINS = {
 @pytest.fixture
 def rclone(server, tmp_path):
     """Runs rclone with a remote `s:`, and returns its output."""
-    if not shutil.which("rclone"):
-        pytest.fail("rclone is missing: tests/clients/prepare installs it")
-
     def run(*arguments, code=0, login="v1", **options):
         remote = {"type": "swift", "key": server.key(ACCOUNT), **LOGINS[login](server), **options}
         environment = {key: value for key, value in os.environ.items() if not key.startswith(("RCLONE_", "OS_"))}

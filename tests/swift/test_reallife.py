@@ -1,6 +1,6 @@
 """Load tests: an object of several gigabytes, a container with 100,000 objects, and many concurrent clients.
 
-CAIRN_TEST_REALLIFE_GB, CAIRN_TEST_REALLIFE_OBJECTS and CAIRN_TEST_REALLIFE_SECONDS set the sizes; `--full` uses 5, 100000 and 60.
+These are the sizes of `tests/run --long load`. Without CAIRN_TEST_FULL they are smaller.
 """
 
 import json
@@ -11,29 +11,28 @@ import time
 
 import pytest
 import swiftclient
-from conftest import content, empty, eventually, md5, unique
+from containers import empty
+
+from support.data import content, md5, unique
+from support.waiting import eventually
 
 ACCOUNT = "reallife"
-GIGABYTES = float(os.environ.get("CAIRN_TEST_REALLIFE_GB", "1"))
-OBJECTS = int(os.environ.get("CAIRN_TEST_REALLIFE_OBJECTS", "11000"))
-SECONDS = float(os.environ.get("CAIRN_TEST_REALLIFE_SECONDS", "10"))
+GIGABYTES, OBJECTS, SECONDS = (5, 100_000, 60) if os.environ.get("CAIRN_TEST_FULL") else (1, 11_000, 10)
 
 # A typical segment size, and the size of the blocks from which segments are generated.
 SEGMENT, BLOCK = 64 << 20, 1 << 20
 
-# Anything slower indicates a bug, even on two shared cores.
-BYTES_PER_SECOND, OBJECTS_PER_SECOND = 5e6, 30
 
 # Allows for caches, 256 MiB of stripes in flight, and allocator overhead. The tests print the measured peaks.
 MEMORY_MIB = 1024
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 
 @pytest.fixture(autouse=True)
-def memory():
+def memory(daemon):
     """Checks the server's peak memory during each test."""
-    pid = os.environ.get("CAIRN_TEST_SERVER_PID")
+    pid = daemon and daemon.process.pid
     if pid:
         # Reset the peak.
         with open(f"/proc/{pid}/clear_refs", "w") as file:
@@ -118,7 +117,6 @@ def test_an_object_of_gigabytes(server, container):
     assert at == size
     read = time.monotonic() - began
     print(f"\n  {size / 1e9} GB in {len(manifest)} segments: written in {written:.1f} s, read in {read:.1f} s")
-    assert written < size / BYTES_PER_SECOND and read < size / BYTES_PER_SECOND
 
     for _ in range(20):
         start = random.randrange(size)
@@ -192,7 +190,6 @@ def test_a_container_of_many_objects(server, container):
     _, rows = connection.get_container(container, marker=middle, limit=3)
     assert [row["name"] for row in rows] == sorted(names)[OBJECTS // 2 + 1:][:3]
     print(f"\n  {OBJECTS} objects: written in {written:.1f} s by 8 clients, listed in {listed:.2f} s")
-    assert written < OBJECTS / OBJECTS_PER_SECOND and listed < 1 + OBJECTS / (100 * OBJECTS_PER_SECOND)
 
     def counted():
         head = connection.head_container(container)

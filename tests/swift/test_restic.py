@@ -2,11 +2,14 @@
 
 import json
 import os
-import shutil
 import subprocess
 
 import pytest
-from conftest import content, empty, unique
+from containers import empty
+
+from support.data import content, unique
+
+pytestmark = pytest.mark.needs("restic")
 
 ACCOUNT = "restic"
 
@@ -22,8 +25,6 @@ LOGINS = {
 
 @pytest.mark.parametrize("login", sorted(LOGINS))
 def test_backup_check_and_restore(server, tmp_path, login):
-    if not shutil.which("restic"):
-        pytest.fail("restic is missing: tests/clients/prepare installs it")
     container = unique("restic")
     environment = {key: value for key, value in os.environ.items() if not key.startswith(("OS_", "ST_", "RESTIC_"))}
     environment |= {**LOGINS[login](server), "RESTIC_REPOSITORY": f"swift:{container}:/backups",

@@ -8,7 +8,9 @@ import time
 
 import pytest
 import requests
-from conftest import content, empty, md5, unique
+from containers import empty
+
+from support.data import content, md5, unique
 
 ACCOUNT = "cli"
 

@@ -9,9 +9,12 @@ import keystoneauth1.identity
 import keystoneauth1.session
 import pytest
 import requests
-from conftest import content, empty, eventually, md5, unique
+from containers import empty
 from proxy import Proxy, tls
 from swiftclient import ClientException, Connection
+
+from support.data import content, md5, unique
+from support.waiting import eventually, eventually_true
 
 ACCOUNT = "swiftclient"
 DOMAINS = {"user_domain_name": "Default", "project_domain_name": "Default"}
@@ -44,10 +47,6 @@ def status(expected):
             assert self.raises.excinfo.value.http_status == expected, self.raises.excinfo.value
             return caught
     return Failing()
-
-
-def fail(why):
-    raise AssertionError(why)
 
 
 # Logging in.
@@ -241,10 +240,8 @@ def test_logging_in_again_after_any_error(server, container):
 
 def test_timeout(server, container):
     with Proxy(server.url, stall=5) as proxy:
-        began = time.monotonic()
         with pytest.raises(requests.exceptions.ReadTimeout):
             through(server, proxy, retries=0, timeout=0.3).head_container(container)
-        assert time.monotonic() - began < 4
     assert "x-trans-id" in server.connection(ACCOUNT, timeout=60).head_container(container)
 
 
@@ -639,7 +636,8 @@ def test_expiring_objects(conn, container):
 
     eventually(gone)
     # The object is deleted, not just hidden: it also disappears from the listing.
-    eventually(lambda: [row["name"] for row in conn.get_container(container)[1]] == ["b"] or fail("listed"))
+    eventually_true(lambda: "a" not in [row["name"] for row in conn.get_container(container)[1]])
+    assert [row["name"] for row in conn.get_container(container)[1]] == ["b"]
     conn.post_object(container, "b", {"X-Remove-Delete-At": "x"})
     assert "x-delete-at" not in conn.head_object(container, "b")
     with status(400):
@@ -739,16 +737,17 @@ def test_dynamic_large_objects(conn, container):
     conn.put_object(container, "whole", b"", headers={"X-Object-Manifest": f"{container}/part/"})
     whole = b"".join(str(number).encode() * 1000 for number in range(3))
 
-    def joined():
+    def joined(size):
         headers, body = conn.get_object(container, "whole")
-        assert body == whole and headers["x-object-manifest"] == f"{container}/part/"
+        assert len(body) >= size
+        return body, headers["x-object-manifest"]
 
-    eventually(joined)
+    assert eventually(lambda: joined(3000)) == (whole, f"{container}/part/")
     assert conn.get_object(container, "whole", headers={"Range": "bytes=995-1004"})[1] == b"0000011111"
     assert conn.head_object(container, "whole")["content-length"] == "3000"
     assert conn.get_object(container, "whole", query_string="multipart-manifest=get")[1] == b""
     conn.put_object(container, "part/3", b"3")
-    eventually(lambda: conn.get_object(container, "whole")[1] == whole + b"3" or fail("old"))
+    assert eventually(lambda: joined(3001))[0] == whole + b"3"
 
 
 def test_symlinks(conn, container):

@@ -7,8 +7,11 @@ import time
 
 import pytest
 import requests
-from conftest import empty, eventually, md5, unique
+from containers import delete, error_status, put, read, versions
 from swiftclient import ClientException
+
+from support.data import md5, unique
+from support.waiting import eventually
 
 ACCOUNT = "cli"
 
@@ -19,58 +22,8 @@ def conn(server):
 
 
 @pytest.fixture
-def create(conn):
-    """Creates containers, and deletes them with their objects after the test."""
-    names = []
-
-    def make(headers=None):
-        name = unique("kept")
-        names.append(name)
-        conn.put_container(name, headers=headers or {})
-        return name
-
-    yield make
-    for name in names:
-        empty(conn, name)
-
-
-@pytest.fixture
 def container(create):
     return create({"X-Versions-Enabled": "true"})
-
-
-def put(conn, container, name, data, query=None, **headers):
-    """Stores an object, and returns its version ID, if it has one."""
-    response = {}
-    conn.put_object(container, name, data, headers=headers, query_string=query, response_dict=response)
-    return response["headers"].get("x-object-version-id")
-
-
-def versions(conn, container, **more):
-    """Returns (name, ID, is current, is a delete marker) for each version."""
-    rows = conn.get_container(container, query_string="versions", **more)[1]
-    return [(row["name"], row["version_id"], row["is_latest"], "x-deleted" in row["content_type"]) for row in rows]
-
-
-def read(conn, container, name, version=None):
-    """Returns the data of an object or a version, or None if it does not exist."""
-    try:
-        return conn.get_object(container, name, query_string=version and f"version-id={version}")[1]
-    except ClientException as error:
-        assert error.http_status == 404
-        return None
-
-
-def error_status(call, *arguments, **more):
-    """Returns the HTTP status with which the call fails, or None if it succeeds."""
-    try:
-        call(*arguments, **more)
-    except ClientException as error:
-        return error.http_status
-
-
-def delete(conn, container, name, version):
-    conn.delete_object(container, name, query_string=f"version-id={version}")
 
 
 def bulk_delete(conn, *paths):
@@ -157,9 +110,10 @@ def test_expiry_deletes_an_unversioned_object(conn, container):
 
     def gone():
         assert read(conn, container, "a") is None
-        assert versions(conn, container) == [("a", kept, False, False)]
+        assert len(versions(conn, container)) <= 1
 
     eventually(gone)
+    assert versions(conn, container) == [("a", kept, False, False)]
     assert read(conn, container, "a", kept) == b"kept"
 
 

@@ -5,13 +5,25 @@ import time
 
 import pytest
 import requests
-from conftest import eventually, unique
-from test_versions import conn, container, create, delete, error_status, put, read, versions  # noqa: F401 (fixtures)
+from containers import delete, error_status, put, read, versions
+
+from support.data import unique
+from support.waiting import eventually
 
 ACCOUNT = "cli"
 
 # Rounds of each race. A bug of this kind typically shows once in ten to twenty rounds.
 ROUNDS = 40
+
+
+@pytest.fixture
+def conn(server):
+    return server.connection(ACCOUNT)
+
+
+@pytest.fixture
+def container(create):
+    return create({"X-Versions-Enabled": "true"})
 
 
 @pytest.fixture
