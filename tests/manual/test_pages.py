@@ -1,7 +1,6 @@
 """Checks the manual: its links resolve, its index lists every page, and its `console` blocks run.
 
-  python3 tests/manual.py --binary target/debug/cairn                 everything
-  python3 tests/manual.py --binary target/debug/cairn --show PAGE     one page, with the output of its commands
+With `-s -k NAME`, pytest shows the output of that page's commands.
 
 Each page gets a new `cairn server` and one shell, which runs the lines that begin with `$ `. They must succeed, or fail
 if they end with `# fails`. The shell has the operator's credentials and access key, and the store in ./cairn-data.
@@ -11,22 +10,21 @@ A's settings are the page's first `toml` block, if any, in which B is the remote
 B has the same settings, with the roles swapped. The shell's directory stands in for /etc/cairn.
 """
 
-import argparse
 import json
 import os
 import re
-import socket
 import subprocess
-import sys
-import tempfile
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from support.daemon import Daemon
+import pytest
+from runner.tools import TOOLS
 
-TREE = Path(__file__).resolve().parents[1]
+from support import build
+from support.build import TREE
+from support.daemon import Daemon, free_ports
+
 MANUAL = TREE / "deploy/docs"
 # What `documents` in deploy/package installs. The manual may link to nothing else.
 INSTALLED = [TREE / "deploy" / name for name in ("docs", "grafana", "alerts.yml", "cairn.toml")]
@@ -34,6 +32,9 @@ INSTALLED = [TREE / "deploy" / name for name in ("docs", "grafana", "alerts.yml"
 # The default ports that the pages use. They are replaced with the free ports of the test's server.
 PORTS = {"address": 7800, "s3": 9000, "swift": 8080}
 TIMEOUT_SECONDS = 600
+
+# The programs that pages call, besides those that every machine for the tests has.
+NEEDS = {"aws": pytest.mark.needs("aws"), "curl": pytest.mark.needs("curl")}
 
 
 def prose(page: Path) -> str:
@@ -72,6 +73,12 @@ def commands(page: Path) -> list[tuple[str, str]]:
     return re.findall(r"(?m)^([AB]?)\$ (.*<<'EOF'.*\n(?:.*\n)*?EOF$|(?:.*\\\n)*.*)", blocks)
 
 
+def programs(page: Path) -> set[str]:
+    """The first words of the page's commands, also within pipes and substitutions."""
+    text = "\n".join(command for _, command in commands(page))
+    return set(re.findall(r"(?m)(?:^|[|;&(])\s*(?:\w+=\S+ )*([\w.-]+)(?!\S)", text))
+
+
 def script(page: Path, ready: dict[str, dict[str, str]]) -> str:
     lines = ["set -o pipefail"]
     for site, command in commands(page):
@@ -95,16 +102,11 @@ def server(binary: Path, environment: dict[str, str], *options: str, s3_port: in
     with Daemon(str(binary), f"{home}/.server-{s3_port}", *arguments, environment=environment,
                 directory=home) as daemon:
         yield daemon.ready()
+    assert "panicked at" not in daemon.log(), daemon.log()[-8000:]
 
 
 def start_sites(page: Path, binary: Path, environment: dict[str, str], stack: ExitStack) -> dict[str, dict[str, str]]:
-    ports, ready = {}, {}
-    for site in "ab":
-        # A socket that is bound, but does not listen, keeps the port free for the server.
-        reserved = stack.enter_context(socket.socket())
-        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reserved.bind(("127.0.0.1", 0))
-        ports[site] = reserved.getsockname()[1]
+    ports, ready = dict(zip("ab", free_ports(2), strict=True)), {}
     example = next(iter(re.findall(r"(?ms)^```toml\n(.*?)^```", page.read_text())), "")
     for site, other in ("A", "b"), ("B", "a"):
         settings = re.sub(r'https://[^"]*', f"http://127.0.0.1:{ports[other]}", re.sub(r"\bb\b", other, example))
@@ -114,9 +116,10 @@ def start_sites(page: Path, binary: Path, environment: dict[str, str], stack: Ex
     return ready
 
 
-def run_page(page: Path, binary: Path) -> "subprocess.CompletedProcess[str]":
-    with tempfile.TemporaryDirectory(prefix="cairn-manual-") as home, ExitStack() as stack:
-        environment = {"HOME": home, "PATH": f"{binary.parent}:{os.environ['PATH']}", "LANG": "C.UTF-8"}
+def run_page(page: Path, binary: Path, home: Path) -> "subprocess.CompletedProcess[str]":
+    with ExitStack() as stack:
+        environment = {"HOME": str(home), "PATH": f"{binary.parent}:{os.environ['PATH']}", "LANG": "C.UTF-8",
+                       "AWS_EC2_METADATA_DISABLED": "true"}
         if any(site for site, _ in commands(page)):
             ready = start_sites(page, binary, environment, stack)
         else:
@@ -124,36 +127,42 @@ def run_page(page: Path, binary: Path) -> "subprocess.CompletedProcess[str]":
             create = [str(binary), "key", "create", "operator", "--json"]
             key = json.loads(subprocess.check_output(create, cwd=home, env=environment))
             environment |= {"AWS_ACCESS_KEY_ID": key["access_key"], "AWS_SECRET_ACCESS_KEY": key["secret_key"],
-                            "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true"}
+                            "AWS_REGION": "us-east-1"}
         return subprocess.run(["bash", "-c", script(page, ready)], cwd=home, env=environment,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, errors="replace", timeout=TIMEOUT_SECONDS)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--binary", type=Path, required=True, help="the binary, which must be named cairn")
-    parser.add_argument("--show", type=Path, metavar="PAGE", help="run this page, and print the output of its commands")
-    options = parser.parse_args()
-    binary = options.binary.absolute()
-    if options.show:
-        done = run_page(options.show, binary)
-        print(done.stdout, end="")
-        sys.exit("the last command had an unexpected exit code" if done.returncode else 0)
+def with_needs(page: Path) -> object:
+    marks = [mark for program, mark in NEEDS.items() if program in programs(page)]
+    return pytest.param(page, marks=marks, id=str(page.relative_to(MANUAL)))
 
+
+PAGES = [page for page in sorted(MANUAL.rglob("*.md")) if commands(page)]
+
+
+@pytest.fixture(scope="module")
+def binary(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The binary under the name that the pages use."""
+    link = tmp_path_factory.mktemp("bin") / "cairn"
+    link.symlink_to(build.binary())
+    return link
+
+
+def test_links_resolve_and_the_index_lists_every_page() -> None:
     broken = list(broken_links())
-    print(*broken, sep="\n")
-    pages = [page for page in sorted(MANUAL.rglob("*.md")) if commands(page)]
-    failed = int(bool(broken))
-    with ThreadPoolExecutor(2) as pool:
-        for page, done in zip(pages, pool.map(lambda page: run_page(page, binary), pages), strict=True):
-            if done.returncode:
-                failed += 1
-                print(f"{page.relative_to(TREE)}: the last of these commands had an unexpected exit code")
-                print(done.stdout[-3000:])
-    print(f"test result: {'FAILED' if failed else 'ok'}. {len(pages) + 1 - failed} passed; {failed} failed; 0 ignored")
-    sys.exit(failed > 0)
+    assert not broken, "\n".join(broken)
 
 
-if __name__ == "__main__":
-    main()
+def test_every_tool_that_a_page_calls_is_declared() -> None:
+    called = {program for page in PAGES for program in programs(page)}
+    assert called & TOOLS.keys() <= {*NEEDS, "openssl"}
+
+
+@pytest.mark.timeout(TIMEOUT_SECONDS + 300)
+@pytest.mark.parametrize("page", [with_needs(page) for page in PAGES])
+def test_the_commands_of_a_page_work(page: Path, binary: Path, tmp_path: Path) -> None:
+    done = run_page(page, binary, tmp_path)
+    print(done.stdout, end="")
+    if done.returncode:
+        pytest.fail("the last command of the output had an unexpected exit code", pytrace=False)
