@@ -2,18 +2,19 @@
 
 import io
 import json
-import os
 import subprocess
 import sys
 import tarfile
 
 import libcloud.security
 import pytest
-from conftest import over_both
-from support.store import content, unique
 from libcloud.storage.providers import get_driver
 from libcloud.storage.types import ContainerDoesNotExistError, ContainerIsNotEmptyError, Provider
+
+from support.build import TREE
+from support.data import content, unique
 from support.programs import program, write_tree
+from support.store import over_both
 
 pytestmark = over_both
 
@@ -62,9 +63,8 @@ def test_a_backup_from_a_pipe(driver, tmp_path):
 
 def test_concurrent_downloads_with_gevent(store, tmp_path):
     user = store.user("libcloud:admin")
-    python = program(user, tmp_path, sys.executable)
-    script = os.path.join(os.path.dirname(__file__), "..", "gevent_downloads.py")
-    assert python(script, "s3", json.dumps(settings(user)), ".") == "60 downloaded\n"
+    python = program(user, tmp_path, sys.executable, PYTHONPATH=str(TREE / "tests"))
+    assert python("-m", "support.gevent_downloads", "s3", json.dumps(settings(user)), ".") == "60 downloaded\n"
 
 
 def test_a_static_website(store, driver, s3, bucket):

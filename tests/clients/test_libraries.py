@@ -9,15 +9,16 @@ import boto3
 import obstore
 import pytest
 import requests
-from conftest import over_both
-from support.store import MIB, content, unique
 from minio import Minio
 from minio.commonconfig import ComposeSource, CopySource
 from minio.deleteobjects import DeleteObject
 from minio.versioningconfig import VersioningConfig
 from obstore.exceptions import AlreadyExistsError, PreconditionError
 from obstore.store import S3Store
+
+from support.data import content, unique
 from support.programs import ODD_NAME, is_multipart
+from support.store import MIB, over_both
 
 pytestmark = over_both
 

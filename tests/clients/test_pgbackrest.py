@@ -8,11 +8,12 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from conftest import over_tls
-from support.programs import PATH, program
+
+from support.programs import program
+from support.store import over_tls
 
 # PostgreSQL refuses to run as root.
-AS_USER = {"user": "postgres"} if os.geteuid() == 0 else {}
+AS_USER = {"user": "nobody"} if os.geteuid() == 0 else {}
 
 SETTINGS = """\
 [global]
@@ -60,10 +61,11 @@ def database(run, home):
         run("pg_ctl", "stop", "--mode", "immediate")
 
 
+@pytest.mark.needs("pgbackrest", "postgres")
 @over_tls
 def test_backup_and_recovery(main, bucket, home):
-    run = functools.partial(program(main, home, PATH=f"/usr/lib/postgresql/15/bin:{PATH}", PGDATA=f"{home}/data",
-                                    PGBACKREST_CONFIG=f"{home}/pgbackrest.conf", PGBACKREST_STANZA="db"), **AS_USER)
+    run = functools.partial(program(main, home, PGDATA=f"{home}/data", PGBACKREST_CONFIG=f"{home}/pgbackrest.conf",
+                                    PGBACKREST_STANZA="db"), **AS_USER)
     run("initdb", "--no-sync", "--wal-segsize=1")
     with database(run, home) as sql:
         run("pgbackrest", "stanza-create")

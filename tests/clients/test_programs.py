@@ -5,18 +5,19 @@ Their settings are the defaults, except for part sizes that would need files of 
 
 import json
 import os
-import shutil
 
 import pytest
-from conftest import over_both
-from support.store import unique
-from support.programs import INSTALLED, ODD_NAME, PATH, is_multipart, program, same_trees, write_tree
+
+from support.data import unique
+from support.programs import ODD_NAME, is_multipart, program, same_trees, write_tree
+from support.store import over_both
 
 pytestmark = over_both
 
 
+@pytest.mark.needs("aws")
 def test_aws(store, main, tmp_path):
-    aws = program(main, tmp_path, "/usr/bin/aws", "--endpoint-url", store.url, "s3", trust="AWS_CA_BUNDLE")
+    aws = program(main, tmp_path, "aws", "--endpoint-url", store.url, "s3", trust="AWS_CA_BUNDLE")
     bucket, files = unique("aws"), write_tree(tmp_path / "tree", 9)
     aws("mb", f"s3://{bucket}")
     aws("sync", "tree", f"s3://{bucket}/one")
@@ -36,6 +37,7 @@ def test_a_final_response_instead_of_continue_closes_the_connection(main, bucket
     assert (response.status, response.headers["connection"]) == (200, "close")
 
 
+@pytest.mark.needs("rclone")
 def test_rclone(store, main, tmp_path):
     rclone = program(main, tmp_path, "rclone", "--s3-provider", "Other", "--s3-env-auth", "--s3-endpoint", store.url)
     bucket, files = unique("rclone"), write_tree(tmp_path / "tree", 6)
@@ -56,6 +58,7 @@ def test_rclone(store, main, tmp_path):
     assert bucket not in rclone("lsd", ":s3:")
 
 
+@pytest.mark.needs("restic")
 def test_restic(store, main, tmp_path):
     restic = program(main, tmp_path, "restic", "-r", f"s3:{store.url}/{unique('restic')}", RESTIC_PASSWORD="secret")
     write_tree(tmp_path / "tree", 3)
@@ -69,7 +72,7 @@ def test_restic(store, main, tmp_path):
     assert same_trees(tmp_path / "tree", tmp_path / "back/tree")
 
 
-@pytest.mark.skipif(not shutil.which("s5cmd", path=PATH), reason="put s5cmd or micromamba on the PATH")
+@pytest.mark.needs("s5cmd")
 def test_s5cmd(store, main, tmp_path):
     s5cmd = program(main, tmp_path, "s5cmd", "--endpoint-url", store.url)
     bucket, files = unique("s5cmd"), write_tree(tmp_path / "tree", 6)
@@ -106,7 +109,8 @@ def test_s3cmd(store, main, anonymous, tmp_path):
     assert bucket not in s3cmd("ls")
 
 
+@pytest.mark.needs("javascript")
 def test_javascript(store, main, tmp_path):
-    node = program(main, tmp_path, "node", trust="NODE_EXTRA_CA_CERTS", NODE_PATH=f"{INSTALLED}/node_modules")
+    node = program(main, tmp_path, "node", trust="NODE_EXTRA_CA_CERTS", NODE_PATH=os.environ["NODE_PATH"])
     script = os.path.join(os.path.dirname(__file__), "javascript", "bucket.cjs")
     assert node(script, store.url, unique("javascript"), ODD_NAME) == "done\n"

@@ -1,4 +1,4 @@
-"""The console over plain HTTP: permissions, CSRF protection and transfers. `tests/console/run` uses a browser."""
+"""The console over plain HTTP: permissions, CSRF protection and transfers. The tests in browser/ use Chromium."""
 
 import io
 import os
@@ -10,41 +10,18 @@ import pytest
 import requests
 
 from support.build import binary
+from support.console import PART, SAME_ORIGIN, ConsoleSession
 from support.data import unique
-from support.temporary import TemporaryServer, in_memory
-
-PART = 64 << 20
-SAME_ORIGIN = {"Sec-Fetch-Site": "same-origin"}
+from support.temporary import TemporaryServer
 
 
 @pytest.fixture(scope="module")
 def server():
-    with TemporaryServer(binary(), parent=in_memory()) as daemon:
+    with TemporaryServer(binary()) as daemon:
         for user, role in (("a:admin", "admin"), ("a:writer", "writer"), ("a:reader", "reader"), ("b:admin", "admin")):
             daemon.cairn("user", "create", user, "--role", role, "--key", "a key")
         yield daemon
     assert not daemon.faults()
-
-
-class ConsoleSession(requests.Session):
-    """A user who is logged in, in a container of account `a`."""
-
-    def __init__(self, server, user, container, key="a key"):
-        super().__init__()
-        self.url, self.params = server.ready["console"], {"account": "a", "container": container}
-        self.headers.update(SAME_ORIGIN)
-        if user:
-            self.post("login", {"user": user, "key": key})
-        else:
-            self.post("enter", {"link": server.json("console")["link"]})
-        assert self.cookies
-
-    def request(self, method, page, **more):
-        return super().request(method, f"{self.url}/{page}", **more | {"allow_redirects": False, "timeout": 120})
-
-    def upload(self, step, body=None, **fields):
-        response = self.post(f"upload-{step}", body, params=fields, headers={"Accept": "application/json"})
-        return response.json()
 
 
 @pytest.fixture

@@ -7,10 +7,10 @@ import re
 import time
 
 import pytest
+
+from support.console import ConsoleSession, is_marked
 from support.store import User, raises_s3_error
-from test_console import ConsoleSession
-from test_console_questions import browser, is_marked  # noqa: F401
-from test_notifications import INBOXES, webhook
+from support.webhooks import INBOXES, webhook
 
 KINDS = ["lifecycle", "cors", "notifications", "encryption", "lock"]
 EXPIRY = {"Status": "Enabled", "Filter/Prefix": "logs/", "Expiration/Days": "7"}

@@ -4,8 +4,9 @@ import json
 from pathlib import Path
 
 import pytest
-from support.store import unique
-from test_console import PART, ConsoleSession
+
+from support.console import PART, ConsoleSession
+from support.data import unique
 
 ENCRYPTED = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
 

@@ -4,20 +4,10 @@ import html
 import json
 import re
 
-import pytest
+from support.console import is_marked
 from support.store import raises_s3_error
-from test_console import ConsoleSession
 
 OLD = "<Date>2020-01-01T00:00:00Z</Date>"
-
-
-@pytest.fixture
-def browser(store, main, bucket):
-    for key in ("logs/a", "logs/b", "keep"):
-        main.s3.put_object(Bucket=bucket, Key=key, Body=b"data")
-    session = ConsoleSession(store, main.name, bucket, main.password)
-    session.params["account"] = main.account
-    return session
 
 
 def ask(browser, **form):
@@ -61,11 +51,6 @@ def test_fewer_versions_are_counted_first(s3, bucket, browser):
     confirm()
     s3.put_object(Bucket=bucket, Key="keep", Body=b"newest")
     assert len(s3.list_object_versions(Bucket=bucket, Prefix="keep")["Versions"]) == 5 - 3 + 1
-
-
-def is_marked(browser, bucket):
-    page = browser.get("files", params={"after": bucket[:-1]}).text
-    return re.search(rf"{bucket}.*?<td", page)[0].count(">public<") == 1
 
 
 def test_publishing_needs_a_confirmation(anonymous, bucket, browser):

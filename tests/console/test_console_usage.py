@@ -4,8 +4,10 @@ import html
 import re
 
 import pytest
-from support.store import eventually, unique
-from test_console import ConsoleSession
+
+from support.console import ConsoleSession
+from support.data import unique
+from support.waiting import eventually
 
 
 @pytest.fixture(scope="module")

@@ -1,5 +1,5 @@
 # For `promtool test rules`: the alerts on requests and space. Two nodes export sizes, as after a change of leader.
-rule_files: [../../../deploy/alerts.yml]
+rule_files: [../../deploy/alerts.yml]
 tests:
   - name: just within the thresholds
     interval: 1m

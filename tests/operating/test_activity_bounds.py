@@ -2,7 +2,6 @@
 
 import http.client
 import ipaddress
-import os
 import re
 import signal
 import statistics
@@ -12,10 +11,13 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from support.store import User, eventually
-from test_trace import tracing
+from traces import tracing
 
-pytestmark = pytest.mark.skipif(not os.environ.get("CAIRN_TEST_FULL"), reason="measures a release build: needs --full")
+from support.store import User
+from support.waiting import eventually
+
+# These measure a release build.
+pytestmark = pytest.mark.long
 
 NAMES = 100_000
 CONNECTIONS = 4

@@ -1,8 +1,10 @@
 """The totals of `cairn top` agree with what clients sent and received, at every API."""
 
 import pytest
-from support.store import eventually, unique
-from test_rights import APIS, Person
+
+from support.data import unique
+from support.people import APIS, Person
+from support.waiting import eventually, wait_until
 
 # One object is stored with its metadata, and the other as chunks.
 SIZES = [50_000, 1_000_000]
@@ -65,9 +67,8 @@ def test_bytes_agree_within_one_percent(store, api):
 def test_access_log_has_the_received_bytes_and_the_user(store, main, bucket):
     main.send("PUT", f"/{bucket}/logged", b"x" * 1234)
 
-    def check():
-        lines = [line for line in store.log().splitlines() if f"path=/{bucket}/logged " in line]
-        assert len(lines) == 1
-        assert lines[0].replace('"', "").endswith(" received=1234 user=main:admin")
+    def logged():
+        return [line for line in store.log().split("\n")[:-1] if f"path=/{bucket}/logged " in line]
 
-    eventually(check)
+    [line] = wait_until("the request is logged", logged)
+    assert line.replace('"', "").endswith(" received=1234 user=main:admin")

@@ -4,21 +4,21 @@ import contextlib
 import glob
 import os
 import re
-import socket
 import subprocess
 
 from botocore.exceptions import ClientError
-from support.store import Store
 
 from support.build import binary
-from support.temporary import TemporaryServer, in_memory
+from support.daemon import free_addresses
+from support.store import Store
+from support.temporary import TemporaryServer
 from support.waiting import eventually
 
 
 @contextlib.contextmanager
 def chunk_server(store, *locations):
     """A further chunk server of the store, with a volume at each location."""
-    server = TemporaryServer(binary(), [f"--volume={location}={location}" for location in locations], in_memory())
+    server = TemporaryServer(binary(), [f"--volume={location}={location}" for location in locations])
     for location in locations:
         os.mkdir(os.path.join(server.directory, location))
     server.command = ["chunk", "--data", server.data, "--meta", store.ready["address"],
@@ -94,8 +94,8 @@ def test_the_possible_goal_is_accepted(store):
 def test_a_wrong_secret_is_named_and_no_restore_is_advised(tmp_path):
     with Store("--cluster-tls", "required") as store:
         subprocess.run([binary(), "secret", "new", tmp_path / "secret"], check=True, capture_output=True)
-        own = free_address()
-        peers = ",".join([store.ready["address"], own, free_address()])
+        own, absent = free_addresses(2)
+        peers = ",".join([store.ready["address"], own, absent])
         command = [binary(), "meta", "--data", tmp_path / "meta", "--listen", own, "--peers", peers,
                    "--secret", tmp_path / "secret", "--cluster-tls", "required"]
         with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as node:
@@ -104,8 +104,3 @@ def test_a_wrong_secret_is_named_and_no_restore_is_advised(tmp_path):
             finally:
                 node.kill()
         assert "secret differs" in line and "backup" not in line
-
-
-def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"

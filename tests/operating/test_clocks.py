@@ -1,6 +1,5 @@
 """A server whose clock was wrong for a moment, and is right again. libfaketime gives only the server that clock."""
 
-import glob
 import json
 import shlex
 import time
@@ -10,20 +9,17 @@ import boto3
 import pytest
 import requests
 import swiftclient
-from conftest import serving
-from support.store import Store, eventually, raises_s3_error
-from test_console import SAME_ORIGIN
+
+from support.clocks import wrong_clock
+from support.console import SAME_ORIGIN
+from support.store import Store, raises_s3_error, serving
+from support.waiting import eventually, wait_until
+
+pytestmark = pytest.mark.needs("faketime")
 
 TEN_YEARS = timedelta(days=3650)
 DAY = timedelta(days=1)
 BACKUPS = ("object", "list", "backups", "--account", ".cairn")
-
-
-def wrong_clock(error):
-    """The variables for a clock that is off by `error`."""
-    [library] = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-    return {"LD_PRELOAD": library, "FAKETIME": f"{error.total_seconds():+.0f}", "DONT_FAKE_MONOTONIC": "1",
-            "NO_FAKE_STAT": "1"}
 
 
 def restart(store, error=None):
@@ -232,10 +228,11 @@ def test_a_clock_that_was_behind_ends_nothing_early():
         past = {"Filter": {"Prefix": "z"}, "Expiration": {"Date": datetime(2020, 1, 1, tzinfo=UTC)}}
         expire(s3, "office", {"Expiration": {"Days": 30}}, past)
 
-        def check():
-            assert [one["Key"] for one in s3.list_objects_v2(Bucket="office").get("Contents", [])] == ["a"]
+        def keys():
+            return [one["Key"] for one in s3.list_objects_v2(Bucket="office").get("Contents", [])]
 
-        eventually(check)
+        wait_until("z has expired", lambda: "z" not in keys())
+        assert keys() == ["a"]
 
 
 def test_a_clock_that_is_an_hour_ahead_ends_no_retention():
@@ -272,11 +269,8 @@ def test_a_gap_counts_towards_retentions_and_lifecycle_rules_only_once_it_is_con
             # A pass visits the keys in order.
             past = {"Filter": {"Prefix": "z"}, "Expiration": {"Date": datetime(2020, 1, 1, tzinfo=UTC)}}
             expire(s3, "logs", {"Expiration": {"Days": days}}, past)
-
-            def check():
-                assert versions(s3, "logs") == remaining
-
-            eventually(check)
+            wait_until("the others have expired", lambda: set(versions(s3, "logs")) <= set(remaining))
+            assert versions(s3, "logs") == remaining
 
         apply_rules(1, ["a"])
         assert b"--confirm-clock" in store.cairn(*delete, code=4)

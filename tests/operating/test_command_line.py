@@ -9,8 +9,10 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from support.store import Store, User, eventually
+
 from support.programs import program
+from support.store import Store, User
+from support.waiting import eventually
 
 READ_ONLY = json.dumps({"Version": "2012-10-17",
                         "Statement": [{"Effect": "Allow", "Action": ["s3:Get*", "s3:List*"], "Resource": "*"}]})
@@ -118,6 +120,7 @@ def running(store, *arguments):
             process.communicate()
 
 
+@pytest.mark.needs("aws", "rclone")
 def test_the_commands_of_the_welcome_message_work(store, main, tmp_path):
     ports = [f"--{name}listen=127.0.0.1:0" for name in ("", "swift-", "s3-")]
     with running(store, "server", "--data", tmp_path / "my data", "--log=warn", *ports) as server:

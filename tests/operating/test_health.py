@@ -6,11 +6,9 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
-from support.store import eventually
-
 from support.sets import SetCluster
 from support.temporary import TemporaryServer
-from support.waiting import wait_until
+from support.waiting import eventually, wait_until
 
 PATHS = ["/health/live", "/minio/health/live", "/health/ready", "/minio/health/ready", "/",
          "/minio/health/cluster/read", "/minio/health/cluster"]

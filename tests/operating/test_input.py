@@ -3,13 +3,13 @@
 import json
 import os
 import pathlib
-import shutil
 import subprocess
 
 import pytest
-from support.store import MIB, Store, content
 
 from support.build import binary
+from support.data import content
+from support.store import MIB, Store
 from support.temporary import FREE_PORTS
 from support.waiting import eventually_true
 
@@ -116,7 +116,7 @@ def test_a_store_lives_among_the_files_of_a_nas():
         assert len(warnings(store)) < 10
 
 
-@pytest.mark.skipif(not shutil.which("bindfs") or not os.access("/dev/fuse", os.W_OK), reason="needs bindfs")
+@pytest.mark.needs("bindfs")
 @pytest.mark.parametrize(("options", "variable", "lack"), [
     (["--perms=0755", "--chmod-ignore"], "CAIRN_DATA", "cannot keep a file private"),
     (["--rename-deny"], "CAIRN_VOLUMES", "file system cannot rename")])

@@ -5,6 +5,8 @@ import signal
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import pytest
+
 from support.haproxy import load_balancer
 from support.signer import Request
 from support.temporary import TemporaryServer
@@ -22,6 +24,7 @@ def unread_uploads(url):
             if local.endswith(f":{urlsplit(url).port:04X}") and int(queues.split(":")[1], 16) > len(OLD)]
 
 
+@pytest.mark.needs("haproxy")
 def test_an_abandoned_upload_never_lands_over_a_newer_one(store, main, bucket, tmp_path):
     gateway = TemporaryServer(store.binary, ["--admin-listen", "127.0.0.1:0"])
     gateway.command = ["gateway", "--meta", store.ready["address"], "--secret", f"{store.data}/secret"]

@@ -7,11 +7,12 @@ from pathlib import Path
 
 import pytest
 import requests
-from support.store import Store, User, raises_s3_error, unique
-from support.issuer import client
-from test_console import ConsoleSession
-from test_sts import READ, policy, service
 
+from support.console import ConsoleSession
+from support.data import unique
+from support.issuer import client, service
+from support.policies import READ, allowing
+from support.store import Store, User, raises_s3_error
 from support.waiting import eventually_true
 
 ACCESS_KEY = "first"
@@ -62,7 +63,7 @@ def test_default_origins_apply_where_no_bucket_has_rules(store: Store, main: Use
 
 def test_the_bucket_list_shows_what_a_key_may_list(main: User, bucket: str, is_on: bool) -> None:
     main.bucket()
-    narrow = main.with_new_key(policy=policy({"Action": "s3:ListBucket", "Resource": f"arn:aws:s3:::{bucket}"}))
+    narrow = main.with_new_key(policy=allowing({"Action": "s3:ListBucket", "Resource": f"arn:aws:s3:::{bucket}"}))
     response = narrow.send("GET", "/")
     assert (response.status, response.texts("Name")) == ((200, [bucket]) if is_on else (403, []))
 
@@ -81,7 +82,7 @@ def test_only_unknown_roles_are_ignored(store: Store, main: User, other: User, b
                 service(main).assume_role(**arguments)
             assert "arn:xxx:xxx:xxx:xxxx" in response["Error"]["Message"]
     trust = Path(store.directory, "trust.json")
-    trust.write_text(policy({"Action": "sts:AssumeRole", "Principal": {"AWS": "arn:aws:iam::main:user/admin"}}))
+    trust.write_text(allowing({"Action": "sts:AssumeRole", "Principal": {"AWS": "arn:aws:iam::main:user/admin"}}))
     store.cairn("iam", "role", "create", "main:own", "--trust-file", trust)
     role = "arn:aws:iam::main:role/own"
     assert "AssumedRoleUser" in service(main).assume_role(RoleArn=role, RoleSessionName="job")

@@ -1,9 +1,7 @@
-"""The binary under the name `minio`. tests/containers runs whole compose files."""
+"""The binary under the name `minio`. tests/packaging/containers runs whole compose files."""
 
 import json
 import subprocess
-import tempfile
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +13,6 @@ from urllib3 import encode_multipart_formdata
 from support.build import binary
 from support.daemon import ANY_PORT, Daemon
 from support.http import Http
-from support.temporary import in_memory
 
 SECRET = "first-secret"
 KEY = {"MINIO_ROOT_USER": "app", "MINIO_ROOT_PASSWORD": SECRET}
@@ -23,11 +20,10 @@ SETTINGS = {"CAIRN_LISTEN": ANY_PORT, "CAIRN_PARTITIONS": "1", "MINIO_ADDRESS": 
 
 
 @pytest.fixture
-def home() -> Iterator[Path]:
-    with tempfile.TemporaryDirectory(dir=in_memory()) as directory:
-        for name in ("minio", "cairn"):
-            Path(directory, name).symlink_to(binary())
-        yield Path(directory)
+def home(tmp_path: Path) -> Path:
+    for name in ("minio", "cairn"):
+        (tmp_path / name).symlink_to(binary())
+    return tmp_path
 
 
 def serve(home: Path, command: str, variables: dict[str, str]) -> Daemon:

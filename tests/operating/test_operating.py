@@ -3,7 +3,8 @@
 import pathlib
 import shutil
 
-from support.store import User, eventually, raises_s3_error
+from support.store import User, raises_s3_error
+from support.waiting import eventually
 
 
 def restarted(user, secret):

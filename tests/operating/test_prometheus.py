@@ -1,29 +1,23 @@
 """A real Prometheus scrapes a server and a second gateway, and evaluates the dashboards and the alerts."""
 
 import json
-import os
 import subprocess
 from pathlib import Path
 
 import pytest
 import requests
-from support.store import content, eventually
 
+from support.build import TREE
 from support.daemon import free_addresses
+from support.data import content
 from support.signer import Request
 from support.temporary import TemporaryServer
+from support.waiting import TIMEOUT_SECONDS, eventually
 
-DEPLOY = Path(__file__).resolve().parents[3] / "deploy"
+DEPLOY = TREE / "deploy"
 UPLOADS = 10
 OBJECT_BYTES = 10_000
 ODD_NAME = 'a\\"b\\\\c}é'
-
-# The gauges of sizes are renewed after 200 times the duration of their last pass, which a busy machine prolongs.
-WAIT_SECONDS = 240
-
-
-def program(name):
-    return Path(os.environ["CAIRN_S3_CLIENTS"], "prometheus/usr/bin", name)
 
 
 class Prometheus:
@@ -45,12 +39,27 @@ class Prometheus:
         def check():
             assert self.values(query) == [value], query
 
-        eventually(check, WAIT_SECONDS)
+        eventually(check, TIMEOUT_SECONDS)
 
 
 @pytest.fixture(scope="module")
 def store(start):
-    return start("--metrics-by-bucket")
+    """A server that has just started, with a bucket that is filled to its quota.
+
+    The gauges of sizes are set right after a start. Later passes cannot be ordered, and a busy machine puts minutes
+    between them. test_space.py waits for those.
+    """
+    store = start("--metrics-by-bucket")
+    s3 = store.user().client()
+    s3.create_bucket(Bucket="films")
+    for number in range(UPLOADS):
+        s3.put_object(Bucket="films", Key=str(number), Body=bytes(OBJECT_BYTES))
+    store.cairn("bucket", "set", "films", "--account", "main", "--quota", UPLOADS * OBJECT_BYTES)
+    store.cairn("account", "set", "main", "--quota", "1GiB")
+    store.cairn("object", "put", "--account", "main", ODD_NAME, "object", "-", input=b"old")
+    assert store.stop() == 0
+    store.start()
+    return store
 
 
 @pytest.fixture(scope="module")
@@ -63,16 +72,12 @@ def gateway(store):
 
 @pytest.fixture(scope="module")
 def traffic(store, gateway):
-    """Fills a bucket to its quota and reads it, half through each gateway."""
+    """Replaces each object with one of the same size and reads it, half through each gateway."""
     user = store.user()
-    user.s3.create_bucket(Bucket="films")
     for number, daemon in enumerate([store, gateway] * (UPLOADS // 2)):
         for method, body in (("PUT", content(number, OBJECT_BYTES)), ("GET", b"")):
             request = Request(daemon.ready["s3"], None, method, f"/films/{number}", body)
             assert request.sign(user.access_key, user.secret_key).send().status == 200
-    store.cairn("bucket", "set", "films", "--account", "main", "--quota", UPLOADS * OBJECT_BYTES)
-    store.cairn("account", "set", "main", "--quota", "1GiB")
-    user.swift.put_container(ODD_NAME)
     user.swift.put_object(ODD_NAME, "object", b"odd")
 
 
@@ -88,7 +93,7 @@ def prometheus(store, gateway, traffic, tmp_path_factory):
     (directory / "settings.yml").write_text(json.dumps(settings))
     [address] = free_addresses(1)
     options = ["--config.file=settings.yml", "--storage.tsdb.path=data", f"--web.listen-address={address}"]
-    with subprocess.Popen([program("prometheus"), *options], cwd=directory) as process:
+    with subprocess.Popen(["prometheus", *options], cwd=directory) as process:
         try:
             prometheus = Prometheus(address)
             prometheus.expect("sum(up)", len(targets))
@@ -97,6 +102,7 @@ def prometheus(store, gateway, traffic, tmp_path_factory):
             process.kill()
 
 
+@pytest.mark.needs("prometheus")
 def test_the_gateways_add_up(prometheus):
     puts = 'cairn_gateway_request_duration_seconds_bucket{operation="PutObject", le="60"}'
     prometheus.expect(f"count({puts})", 2)
@@ -109,11 +115,13 @@ def test_the_gateways_add_up(prometheus):
     prometheus.expect("sum(cairn_requests_total) - sum(cairn_bucket_requests_total)", 0)
 
 
+@pytest.mark.needs("prometheus")
 def test_names_arrive_unchanged(prometheus):
     for metric in ("cairn_bucket_received_bytes_total", "cairn_bucket_bytes"):
         prometheus.expect(f"sum({metric}{{bucket={json.dumps(ODD_NAME)}}})", len(b"odd"))
 
 
+@pytest.mark.needs("prometheus")
 @pytest.mark.parametrize("dashboard", sorted(path.name for path in DEPLOY.glob("grafana/*.json")))
 def test_every_panel_evaluates(prometheus, dashboard):
     for panel in json.loads((DEPLOY / "grafana" / dashboard).read_text())["panels"]:
@@ -125,6 +133,7 @@ def test_every_panel_evaluates(prometheus, dashboard):
                 prometheus.expect(f"group({query})", 1)
 
 
+@pytest.mark.needs("prometheus")
 def test_every_rule_evaluates_and_a_full_bucket_is_noticed(prometheus):
     prometheus.expect('ALERTS{alertname="CairnBucketNearQuota", bucket="films"}', 1)
     [group] = prometheus.get("rules")["groups"]
@@ -132,8 +141,9 @@ def test_every_rule_evaluates_and_a_full_bucket_is_noticed(prometheus):
     assert prometheus.values('ALERTS{alertname=~"CairnRequests.*|CairnAccountNearQuota"}') == []
 
 
+@pytest.mark.needs("prometheus")
 def test_alerts_fire_only_beyond_their_thresholds():
-    subprocess.run([program("promtool"), "test", "rules", Path(__file__).with_name("alert-cases.yml")], check=True)
+    subprocess.run(["promtool", "test", "rules", Path(__file__).with_name("alert-cases.yml")], check=True)
 
 
 def test_metrics_name_no_account_or_bucket_by_default(http_store):

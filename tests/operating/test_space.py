@@ -1,4 +1,4 @@
-"""`cairn usage` against what was stored and against `du`. With `--full`, the store holds more than 1 GiB."""
+"""`cairn usage` against what was stored and against `du`. With CAIRN_TEST_FULL, the store holds more than 1 GiB."""
 
 import contextlib
 import json
@@ -9,13 +9,12 @@ from pathlib import Path
 
 import pytest
 import requests
-from conftest import serving
-from support.store import MIB, eventually
 
 from support.build import binary
 from support.daemon import Daemon, free_addresses
 from support.server import Store
-from support.waiting import wait_until
+from support.store import MIB, serving
+from support.waiting import eventually, wait_until
 
 FULL = bool(os.environ.get("CAIRN_TEST_FULL"))
 UNIT = (128 if FULL else 1) * MIB
@@ -193,7 +192,7 @@ def test_an_admin_sees_the_space_of_one_account(store, tmp_path):
         store.cairn(command, "-a", "absent-account", code=5)
 
 
-@pytest.mark.skipif(not FULL, reason="waits a minute for the first sample: needs --full")
+@pytest.mark.long
 def test_gauges_of_space_follow_buckets_and_the_forecast_survives_a_restart():
     [address] = free_addresses(1)
     with serving("--listen", address, "--metrics-by-bucket") as store:
@@ -216,7 +215,7 @@ def test_gauges_of_space_follow_buckets_and_the_forecast_survives_a_restart():
         wait_until("there is a forecast", lambda: b"At the rate of the last 1d 0h" in store.cairn("usage"))
 
 
-@pytest.mark.skipif(not FULL, reason="starts three servers: needs --full")
+@pytest.mark.long
 def test_the_space_of_three_servers_of_which_one_stops(tmp_path):
     secret = str(tmp_path / "secret")
     subprocess.run([binary(), "secret", "new", secret], check=True, capture_output=True)

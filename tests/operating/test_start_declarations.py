@@ -6,8 +6,11 @@ import tarfile
 from datetime import timedelta
 
 import pytest
-from support.store import Store, User, eventually, raises_s3_error
-from test_clocks import wrong_clock
+
+from support.build import TREE
+from support.clocks import wrong_clock
+from support.store import Store, User, raises_s3_error
+from support.waiting import eventually
 
 SECRET = "first-secret"
 READ = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}
@@ -246,7 +249,7 @@ def test_a_conflict_keeps_nothing_alive_that_is_revoked():
 def upgraded(text, **variables):
     """A server on a store of release 0.3, which has the users acme:reader and acme:denied."""
     store = Declaring(text, **variables)
-    with tarfile.open(pathlib.Path(__file__).parents[2] / "released" / "f114170-rights.tar.xz") as archive:
+    with tarfile.open(TREE / "tests/released/f114170-rights.tar.xz") as archive:
         archive.extractall(store.directory)
     pathlib.Path(store.directory, "store").rename(store.data)
     del store.environment["CAIRN_PARTITIONS"]
@@ -266,6 +269,7 @@ def test_the_first_start_after_an_upgrade_revives_no_key(user):
         assert store.unapplied() == ""
 
 
+@pytest.mark.needs("faketime")
 def test_a_start_without_declarations_does_not_count_as_the_first_after_an_upgrade():
     with upgraded("") as store:
         store.declare('[account.acme.user.reader]\nkeys.REVOKED.secret.env = "SECRET"\n')

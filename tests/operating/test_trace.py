@@ -1,56 +1,15 @@
 """Traces show no signature, and no name that their reader may not list."""
 
-import contextlib
 import json
-import subprocess
-from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
-from support.store import eventually, unique
-from test_rights import Person
+from traces import tracing
 
+from support.data import unique
+from support.people import Person
 from support.signer import Response
-from support.waiting import wait_until
-
-
-class Trace:
-    """A `cairn trace --json` that writes to files."""
-
-    def __init__(self, store, credentials, flags):
-        self.output = Path(store.directory, unique("trace"))
-        self.notes = self.output.with_suffix(".notes")
-        with self.output.open("w") as output, self.notes.open("w") as notes:
-            self.process = subprocess.Popen([store.binary, "trace", "--json", "--credentials", credentials, *flags],
-                                            stdout=output, stderr=notes, env=store.environment)
-
-    def wait_for_note(self, field):
-        def has_note():
-            notes = self.notes.read_text()
-            assert not self.process.poll(), notes
-            return f'"{field}"' in notes
-
-        wait_until(f"the trace reports {field}", has_note)
-
-    def records_until(self, name):
-        """All records, once the object `name` has one."""
-        def read():
-            records = [json.loads(line) for line in self.output.read_text().split("\n")[:-1]]
-            assert any(record["object"] == name for record in records), (records, self.notes.read_text())
-            return records
-
-        return eventually(read)
-
-
-@contextlib.contextmanager
-def tracing(store, *flags, credentials=None):
-    trace = Trace(store, credentials or store.ready["credentials"], flags)
-    try:
-        trace.wait_for_note("started")
-        yield trace
-    finally:
-        trace.process.kill()
-        trace.process.wait()
+from support.waiting import eventually
 
 
 @pytest.mark.parametrize(("version", "parameter"), [("s3v4", "X-Amz-Signature"), ("s3", "Signature")])
@@ -85,15 +44,15 @@ def test_a_deny_of_listing_hides_names(store, holder):
         admin.user.s3.put_bucket_policy(Bucket=bucket, Policy=policy)
     assert "s3:ListBucket" in admin.native(f"object list {bucket}")
 
-    def check_top():
+    def top_with_upload():
         shown = admin.native("top --json")
         assert "PutObject" in shown
-        assert "private" not in shown
+        return shown
 
     with (tracing(store, credentials=admin.credentials) as whole,
           tracing(store, "--prefix", "p", credentials=admin.credentials) as filtered):
         with admin.user.request("PUT", f"/{bucket}/private", b"text").open() as connection:
-            eventually(check_top)
+            assert "private" not in eventually(top_with_upload)
             connection.sendall(b"text")
             assert Response(connection).status == 200
         admin.s3("PUT", f"/{bucket}/public")

@@ -8,20 +8,20 @@ import pytest
 
 from support.build import binary
 
-RELEASED = pathlib.Path(__file__).parents[2] / "released"
+RELEASED = pathlib.Path(__file__).parent
 
 
-def run_script(name, *arguments):
+def run_script(name: str, *arguments: str | pathlib.Path) -> None:
     done = subprocess.run([sys.executable, "-B", RELEASED / name, *arguments], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
 
 
-def test_a_store_of_release_0_2_responds_as_before():
+def test_a_store_of_release_0_2_responds_as_before() -> None:
     run_script("s3_store.py", "check", binary(), RELEASED / "ba7f173-s3.tar.xz")
 
 
 @pytest.mark.parametrize("kind", ["s3", "rights"])
-def test_a_store_of_release_0_3_responds_as_before(kind):
+def test_a_store_of_release_0_3_responds_as_before(kind: str) -> None:
     run_script(f"{kind}_store.py", "check", binary(), RELEASED / f"f114170-{kind}.tar.xz")
 
 
@@ -32,5 +32,5 @@ def test_a_store_of_release_0_4_responds_as_before(kind: str) -> None:
 
 
 @pytest.mark.timeout(900)
-def test_metadata_of_release_0_2_is_restored_after_two_conversions():
+def test_metadata_of_release_0_2_is_restored_after_two_conversions() -> None:
     run_script("reencoding.py", "restore", binary())

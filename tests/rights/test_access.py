@@ -5,8 +5,8 @@ import json
 import time
 
 import pytest
-from conftest import over_both
-from support.store import MIB, raises_s3_error
+
+from support.store import MIB, over_both, raises_s3_error
 
 
 def denied():

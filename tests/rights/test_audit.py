@@ -6,10 +6,11 @@ import subprocess
 
 import pytest
 import requests
-from support.store import Store, User, eventually, raises_s3_error
 
 from support.build import binary
+from support.store import Store, User, raises_s3_error
 from support.temporary import FREE_PORTS
+from support.waiting import eventually, eventually_true, wait_until
 
 
 def test_lines_name_who_deleted_what_and_reach_the_bucket_after_a_crash():
@@ -113,10 +114,8 @@ def test_every_api_and_expiry_spell_a_version_as_s3_does(audited):
         assert logged(audited, "version", api=api, bucket=bucket, object=api) == [version]
     user.swift.post_object(bucket, "swift", {"x-delete-after": "2"})
 
-    def expired():
-        assert logged(audited, "version", api="expiry", bucket=bucket, object="swift", result="ok") == [ids["swift"]]
-
-    eventually(expired)
+    expiry = {"api": "expiry", "bucket": bucket, "object": "swift", "result": "ok"}
+    assert wait_until("the expiry is logged", lambda: logged(audited, "version", **expiry)) == [ids["swift"]]
 
 
 def test_a_full_disk_fails_no_request_and_is_reported():
@@ -157,10 +156,8 @@ def test_a_tenant_reads_the_lines_of_its_own_account():
             assert not list(pathlib.Path(store.directory).glob("*.upload-*"))
             return {one["Prefix"] for one in listed["CommonPrefixes"]}
 
-        def has_folders():
-            assert folders() == {"accounts/acme/", "accounts/other/"}
-
-        eventually(has_folders)
+        eventually_true(lambda: len(folders()) >= 2)
+        assert folders() == {"accounts/acme/", "accounts/other/"}
         grant = {"Effect": "Allow", "Principal": {"AWS": "acme"}}
         auditor.put_bucket_policy(Bucket="audit", Policy=json.dumps({"Version": "2012-10-17", "Statement": [
             grant | {"Action": "s3:GetObject", "Resource": "arn:aws:s3:::audit/accounts/acme/*"},

@@ -7,10 +7,12 @@ from pathlib import Path
 import pytest
 import requests
 from botocore.exceptions import ClientError
-from support.store import User, unique
+
+from support.console import ConsoleSession
+from support.data import unique
 from support.issuer import client
 from support.objects import encrypt_by_default
-from test_console import ConsoleSession
+from support.store import User
 
 # A refusal after the start of a response breaks the connection.
 BROKEN = (requests.ConnectionError, requests.exceptions.ChunkedEncodingError)

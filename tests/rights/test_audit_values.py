@@ -5,9 +5,21 @@ import json
 
 import pytest
 from botocore.exceptions import ClientError
-from support.store import unique
+from restricted import Person
+
+from support.data import unique
 from support.objects import encrypt_by_default
-from test_denials import Person, document, main, statement, store  # noqa: F401
+from support.policies import document, statement
+
+
+@pytest.fixture(scope="module")
+def store(start):
+    return start("--audit-file", "audit.jsonl")
+
+
+@pytest.fixture
+def main(store):
+    return store.user("a:owner")
 
 
 @contextlib.contextmanager

@@ -5,10 +5,11 @@ import pathlib
 import time
 
 import pytest
-from support.store import content, unique
-from test_indirect_paths import document, statement, swift
 
+from support.data import content, unique
+from support.policies import document, s3_statement
 from support.signer import Response
+from support.swift import swift
 
 SETTINGS = '[gateway]\ntrusted_proxies = ["127.0.0.0/8"]\nanonymous_limits = { requests = 1 }\n'
 
@@ -85,7 +86,7 @@ def test_anonymous_callers_count_by_their_forwarded_address(store, anonymous, bu
 def test_policies_see_the_address_that_a_trusted_proxy_forwards(store, http_store):
     for user, expected in ((store.user(), True), (http_store.user(), False)):
         bucket, outside = user.bucket(), {"NotIpAddress": {"aws:SourceIp": "192.0.2.0/24"}}
-        policy = document(statement("ListBucket", bucket, Principal="*", Condition=outside))
+        policy = document(s3_statement("ListBucket", bucket, Principal="*", Condition=outside))
         user.s3.put_bucket_policy(Bucket=bucket, Policy=policy)
         for hops, is_allowed in (("192.0.2.1", expected), ("192.0.2.1, 198.51.100.1", False)):
             assert (user.send("GET", f"/{bucket}", headers={"x-forwarded-for": hops}).status != 403) == is_allowed

@@ -1,10 +1,22 @@
 """`cairn iam check` gives the answer of the API that it is asked about, also to tenants."""
 
 import pytest
-from support.store import unique
-from test_denials import DENIED, Person, document, main, statement, store  # noqa: F401
+from restricted import DENIED, Person
+
+from support.data import unique
+from support.policies import document, statement
 
 ENABLE = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
+
+@pytest.fixture(scope="module")
+def store(start):
+    return start("--audit-file", "audit.jsonl")
+
+
+@pytest.fixture
+def main(store):
+    return store.user("a:owner")
 
 
 def check(asker, principal, action, resource, protocol="s3"):

@@ -7,9 +7,10 @@ import urllib.request
 
 import pytest
 import requests
-from conftest import over_tls
-from support.store import raises_s3_error, unique
-from test_console import SAME_ORIGIN
+
+from support.console import SAME_ORIGIN
+from support.data import unique
+from support.store import over_tls, raises_s3_error
 
 
 def bucket_policy(bucket, *conditions, effect="Deny"):

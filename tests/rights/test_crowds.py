@@ -1,6 +1,6 @@
 """Sessions, policies and wrong logins use bounded memory, and leave other accounts working.
 
-`tests/clients/run --full s3 -k crowd -s` runs the crowd at full size.
+`tests/run --long crowd` runs the crowd at full size.
 """
 
 import itertools
@@ -13,8 +13,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
-from support.store import MIB, Store, User, content, eventually
-from test_iam import client
+
+from support.data import content
+from support.iam import client
+from support.store import Store, User
+from support.waiting import eventually
 
 LIMIT_MIB = 512
 
@@ -32,7 +35,7 @@ class LimitedStore(Store):
 
     def start(self):
         binary, command = self.binary, self.command
-        self.binary, self.command = "prlimit", [f"--data={LIMIT_MIB * MIB}", binary, *command]
+        self.binary, self.command = "sh", ["-c", f'ulimit -d {LIMIT_MIB * 1024} && exec "$0" "$@"', binary, *command]
         try:
             super().start()
         finally:

@@ -1,14 +1,14 @@
 """Every call has an action that a Deny binds, and is judged by all of its effects."""
 
-import json
-import pathlib
-import subprocess
 
 import pytest
-from support.store import eventually, raises_s3_error, unique
-from test_console import ConsoleSession
+from restricted import DENIED, Person
 
-DENIED = 4
+from support.data import unique
+from support.policies import document, statement
+from support.store import raises_s3_error
+from support.waiting import eventually
+
 CONFLICT = 6
 
 
@@ -20,50 +20,6 @@ def store(start):
 @pytest.fixture
 def main(store):
     return store.user("a:owner")
-
-
-def statement(effect, action, resource="*", **more):
-    return {"Effect": effect, "Action": action, "Resource": resource, **more}
-
-
-def document(*statements):
-    return json.dumps({"Version": "2012-10-17", "Statement": statements})
-
-
-class Person:
-    """A new user with a policy of these statements, at every API."""
-
-    def __init__(self, store, role, *statements, account="a"):
-        self.store, name = store, unique("user")
-        self.user = store.user(name if role in ("reseller", "operator") else f"{account}:{name}", role)
-        self.name = self.user.name
-        if statements:
-            store.cairn("iam", "policy", "put", self.name, "-", input=document(*statements).encode())
-            store.cairn("iam", "user", "set", self.name, "--attach", name)
-        self.credentials = pathlib.Path(store.directory, f"{name}.toml")
-        self.credentials.touch(0o600)
-        self.credentials.write_text(
-            f'address = "{store.ready["address"]}"\nuser = "{self.name}"\nkey = "{self.user.password}"\n')
-        self.token = None
-
-    def run(self, line):
-        return subprocess.run([self.store.binary, *line.split(), "--credentials", self.credentials], input="data",
-                              text=True, capture_output=True, env=self.store.environment, timeout=120)
-
-    def codes(self, lines):
-        return {line: self.run(line).returncode for line in lines}
-
-    def swift(self, method, path="", headers=None):
-        if not self.token:
-            name = self.name if ":" in self.name else f"a:{self.name}"
-            login = {"x-auth-user": name, "x-auth-key": self.user.password}
-            response = self.store.fetch("GET", self.store.ready["swift"] + "/auth/v1.0", headers=login)
-            self.token = response.headers["x-auth-token"]
-        url = f"{self.store.ready['swift']}/v1/AUTH_a/{path}"
-        return self.store.fetch(method, url, b"", {"x-auth-token": self.token} | (headers or {})).status
-
-    def console(self, bucket=""):
-        return ConsoleSession(self.store, self.name, bucket, self.user.password)
 
 
 def in_bucket(bucket):

@@ -1,15 +1,16 @@
 """What a caller can make the server keep or read stays bounded."""
 
 import json
-import os
 import pathlib
 import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
-from support.store import MIB, Store, eventually, raises_s3_error
-from test_iam import client, manager
+
+from support.iam import client, manager
+from support.store import MIB, Store, raises_s3_error
+from support.waiting import eventually
 
 
 def allocated_mib(store):
@@ -59,7 +60,7 @@ def test_a_page_of_users_costs_the_same_in_a_large_account():
         assert cost_with(range(20, 1500)) < 3 * few + 20
 
 
-@pytest.mark.skipif(not os.environ.get("CAIRN_TEST_FULL"), reason="writes 3,000 policies; `tests/long crowd` runs it")
+@pytest.mark.long
 def test_an_account_stores_at_most_64_mib_of_policies():
     statement = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": [f"arn:aws:s3:::b/{'k' * 980}"] * 20}
     document = json.dumps({"Version": "2012-10-17", "Statement": statement})

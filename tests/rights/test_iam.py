@@ -1,51 +1,23 @@
-"""The IAM API and the console's pages for it: their bounds, and what `tests/clients/s3-tests iam` does not cover."""
+"""The IAM API and the console's pages for it: their bounds, and what ceph's tests of IAM do not cover."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import boto3
 import pytest
 import requests
-from botocore.config import Config
-from support.store import User, raises_s3_error, unique
+
+from support.data import unique
+from support.iam import client, denied, manager, new_user, policy
+from support.store import User, raises_s3_error
 
 BUILT_IN = "arn:aws:iam::aws:policy/"
 TRUST = json.dumps({"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "*"}}})
 
 
-def policy(action, resource="*", effect="Allow"):
-    statement = {"Effect": effect, "Action": action, "Resource": resource}
-    return json.dumps({"Version": "2012-10-17", "Statement": statement})
-
-
-def client(user, service="iam", token=None):
-    return boto3.client(service, "us-east-1", endpoint_url=user.store.url, aws_access_key_id=user.access_key,
-                        aws_secret_access_key=user.secret_key, aws_session_token=token,
-                        config=Config(retries={"total_max_attempts": 1}))
-
-
 def assume(user, role):
     keys = client(user, "sts").assume_role(RoleArn=role["Arn"], RoleSessionName="test")["Credentials"]
     return client(User(user.store, "", None, keys["AccessKeyId"], keys["SecretAccessKey"]), token=keys["SessionToken"])
-
-
-def manager(store, name, role="admin"):
-    user = store.user(name, role)
-    store.cairn("iam", "user", "set", name, "--attach", "IAMFullAccess")
-    return user
-
-
-def new_user(store, iam, name, **more):
-    iam.create_user(UserName=name, **more)
-    key = iam.create_access_key(UserName=name)["AccessKey"]
-    return User(store, name, None, key["AccessKeyId"], key["SecretAccessKey"])
-
-
-def denied(call, **parameters):
-    with raises_s3_error(403, "AccessDenied") as response:
-        call(**parameters)
-    return response["Error"]["Message"]
 
 
 @pytest.fixture(scope="module")

@@ -4,9 +4,10 @@ import html
 import re
 
 import pytest
-from support.store import unique
-from test_console import ConsoleSession
-from test_iam import client
+
+from support.console import ConsoleSession
+from support.data import unique
+from support.iam import client
 
 NAMES = ["alice", "Bob", "bob2", "CAROL", "dave"]
 

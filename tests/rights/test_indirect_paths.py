@@ -14,8 +14,13 @@ import time
 
 import pytest
 import requests
-from support.store import eventually, md5, raises_s3_error, unique
-from test_console import ConsoleSession
+
+from support.console import ConsoleSession
+from support.data import md5, unique
+from support.policies import document, s3_statement
+from support.store import raises_s3_error
+from support.swift import swift
+from support.waiting import eventually
 
 DATA = b"the data"
 BLOCKS = ("BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets")
@@ -24,7 +29,7 @@ FAR_FUTURE = 9_000_000_000
 
 @pytest.fixture(scope="module")
 def store(start):
-    return start("--audit-file", "audit.jsonl", "--cdn-listen", "127.0.0.1:0", "--lifecycle-day", "1s")
+    return start("--audit-file", "audit.jsonl", "--cdn-listen", "127.0.0.1:0", "--lifecycle-day", "3s")
 
 
 @pytest.fixture
@@ -35,20 +40,12 @@ def bucket(main):
     return name
 
 
-def statement(action, resource, effect="Deny", **more):
-    return {"Effect": effect, "Action": f"s3:{action}", "Resource": f"arn:aws:s3:::{resource}", **more}
-
-
-def document(*statements):
-    return json.dumps({"Version": "2012-10-17", "Statement": statements})
-
-
 @pytest.fixture
 def deny(s3, bucket):
     """Replaces the bucket's policy with a Deny for everybody."""
     def put(action, keys="/secret/*", *others, **more):
         s3.put_bucket_policy(Bucket=bucket,
-                             Policy=document(statement(action, bucket + keys, Principal="*", **more), *others))
+                             Policy=document(s3_statement(action, bucket + keys, Principal="*", **more), *others))
     return put
 
 
@@ -57,13 +54,6 @@ def attach(user, *statements):
     user.store.cairn("iam", "policy", "put", f"main:{name}", "-", input=document(*statements).encode())
     user.store.cairn("iam", "user", "set", user.name, "--attach", name)
     return user
-
-
-def swift(user, method, path, body=b"", listener="swift", **headers):
-    headers = {name.replace("_", "-"): value for name, value in headers.items()}
-    if user.name:
-        headers["x-auth-token"] = user.swift.token or user.swift.get_auth()[1]
-    return user.store.fetch(method, f"{user.store.ready[listener]}/v1/AUTH_main/{path}", body, headers)
 
 
 def is_allowed_natively(user, *command):
@@ -168,8 +158,8 @@ def test_manifests_and_symlinks_are_decided_when_they_are_read(store, writer, bu
 def test_an_allow_reaches_no_further_through_references(store, writer, bucket):
     names = put_references(writer, bucket, "open") | put_references(writer, bucket, "secret")
     member = attach(store.user("main:member", "member"),
-                    *(statement("GetObject", f"{bucket}/{keys}", "Allow") for keys in ("open*", "secret-*")),
-                    statement("ListBucket", bucket, "Allow", Condition={"StringLike": {"s3:prefix": "open/*"}}))
+                    *(s3_statement("GetObject", f"{bucket}/{keys}", "Allow") for keys in ("open*", "secret-*")),
+                    s3_statement("ListBucket", bucket, "Allow", Condition={"StringLike": {"s3:prefix": "open/*"}}))
     for name in names:
         assert (swift(member, "GET", f"{bucket}/{name}").body == DATA) == name.startswith("open"), name
     queries = ("prefix=open/", "path=open", "", "prefix=open/&path=secret", "prefix=open/&versions")
@@ -247,7 +237,7 @@ def test_each_file_of_a_downloaded_tar_is_decided(store, writer, bucket, deny):
 
 
 def test_presigned_urls_and_forms_have_the_signers_rights(store, bucket):
-    signer = attach(store.user("main:signer"), statement("*", f"{bucket}/secret/*")).s3
+    signer = attach(store.user("main:signer"), s3_statement("*", f"{bucket}/secret/*")).s3
     for key, statuses in (("open/a", (200, 204)), ("secret/a", (403, 403))):
         read = store.fetch("GET", signer.generate_presigned_url("get_object", {"Bucket": bucket, "Key": key}))
         form = signer.generate_presigned_post(bucket, key)
@@ -276,7 +266,7 @@ def test_temporary_urls_and_swift_forms_are_denied_as_anonymous(store, main, ano
 
 
 def test_a_denied_admin_gets_no_key_or_acl_that_would_let_it_in(store, main, bucket):
-    admin = attach(store.user("main:denied"), statement("*BucketAcl", bucket))
+    admin = attach(store.user("main:denied"), s3_statement("*BucketAcl", bucket))
     for path, header in ((bucket, "x-container-meta-temp-url-key"), (bucket, "x-container-read"),
                          ("", "x-account-meta-temp-url-key")):
         assert [swift(user, "POST", path, **{header: "text"}).status for user in (main, admin)] == [204, 403]
@@ -297,7 +287,7 @@ def public_reads(store, bucket, folder):
 
 
 def test_denies_bind_public_acls_the_cdn_and_websites(store, main, bucket, deny):
-    deny("GetObject", "/secret/a", statement("GetObject", f"{bucket}/*", "Allow", Principal="*"))
+    deny("GetObject", "/secret/a", s3_statement("GetObject", f"{bucket}/*", "Allow", Principal="*"))
     main.s3.put_bucket_website(Bucket=bucket, WebsiteConfiguration={"IndexDocument": {"Suffix": "a"},
                                                                     "ErrorDocument": {"Key": "secret/a"}})
     assert store.website(bucket, "/open/").body == DATA
@@ -364,7 +354,7 @@ def test_changes_made_elsewhere_hold_after_five_seconds(start):
     bucket = user.bucket()
     for key in ("by-bucket", "by-user"):
         user.s3.put_object(Bucket=bucket, Key=key)
-    policy = document(statement("GetObject", f"{bucket}/by-bucket", Principal="*"))
+    policy = document(s3_statement("GetObject", f"{bucket}/by-bucket", Principal="*"))
     user.s3.put_bucket_policy(Bucket=bucket, Policy=policy)
 
     def statuses(key):
@@ -373,7 +363,7 @@ def test_changes_made_elsewhere_hold_after_five_seconds(start):
     store.cairn("cluster", "set", "--policies-bind", "s3", "--yes")
     assert (statuses("by-bucket"), statuses("by-user")) == ((403, 200), (200, 200))
     store.cairn("cluster", "set", "--policies-bind", "all", "--yes")
-    attach(user, statement("GetObject", f"{bucket}/by-user"))
+    attach(user, s3_statement("GetObject", f"{bucket}/by-user"))
     # Requests in between must not prolong the life of cached entries.
     for _ in range(5):
         statuses("by-bucket")

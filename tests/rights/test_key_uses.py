@@ -2,8 +2,10 @@
 
 import time
 
-from support.store import Store, User, eventually, raises_s3_error, unique
-from test_iam import client, denied, manager, new_user, policy
+from support.data import unique
+from support.iam import client, denied, manager, new_user, policy
+from support.store import Store, User, raises_s3_error
+from support.waiting import wait_until
 
 
 def last_used(user):
@@ -23,13 +25,13 @@ def test_a_valid_signature_is_a_use(store):
         assert user.send("PUT", f"/{unique('bucket')}").status == 403
     iam = client(admin)
 
-    def check():
+    def recorded():
         response = iam.get_access_key_last_used(AccessKeyId=restricted.access_key)
         assert response["UserName"] == "admin"
-        assert "LastUsedDate" in response["AccessKeyLastUsed"]
-        return response["AccessKeyLastUsed"]["LastUsedDate"].timestamp()
+        return response["AccessKeyLastUsed"].get("LastUsedDate")
 
-    assert began <= eventually(check, 60) == last_used(restricted) <= time.time()
+    used = wait_until("the use is recorded", recorded, pause=0.2)
+    assert began <= used.timestamp() == last_used(restricted) <= time.time()
     assert last_used(mistyped) is last_used(disabled) is None
     assert b"not recorded" in store.cairn("key", "list", admin.name)
 

@@ -11,8 +11,9 @@ import subprocess
 from typing import NamedTuple
 
 import pytest
+
+from support.console import ConsoleSession
 from support.store import Store
-from test_console import ConsoleSession
 
 APIS = ("s3", "swift", "console", "native")
 VERSIONING = b"<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>"

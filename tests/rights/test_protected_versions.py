@@ -12,8 +12,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 import swiftclient
-from support.store import MIB, content, raises_s3_error, unique
 
+from support.data import content, unique
+from support.store import MIB, raises_s3_error
 from support.waiting import eventually_true
 
 CHUNKED, SMALL = content(1, 300_000), content(2, 1000)

@@ -5,8 +5,10 @@ import shutil
 from pathlib import Path
 
 import pytest
-from support.store import Store, content, raises_s3_error
+
+from support.data import content
 from support.objects import Key, by_kms
+from support.store import Store, raises_s3_error
 
 DATA = content(1, 300_000)
 

@@ -1,24 +1,19 @@
 """Tests every cell of the table in deploy/docs/reference/roles.md. An action succeeded if its effect is visible."""
 
-import base64
-import functools
-import hashlib
 import io
 import json
 import re
-import subprocess
 import tarfile
 import time
-import tomllib
 from pathlib import Path
 
 import pytest
 import requests
-from support.store import unique
 
 from support.build import TREE
+from support.data import unique
+from support.people import APIS, Person
 
-APIS = ["s3", "swift", "console", "native"]
 RANKS = {"service": 0, "member": 0, "reader": 1, "writer": 2, "admin": 3, "reseller": 4, "operator": 5, "nobody": 6}
 RATE = 5
 
@@ -30,60 +25,6 @@ def table():
     rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in text.partition("\n\n")[0].splitlines()[1:]]
     cells = {(action, api): role for action, *roles in rows for api, role in zip(APIS, roles, strict=True)}
     return {cell: role for cell, role in cells.items() if role != "-"}
-
-
-class Person:
-    """A user at all four APIs, who works in `account`. Each method returns the response's text."""
-
-    def __init__(self, store, name, role, account):
-        self.store, self.name, self.role, self.account = store, name, role, account
-        self.user = store.user(name, role)
-
-    def s3(self, method, target, body="", headers=None):
-        digest = base64.b64encode(hashlib.md5(body.encode()).digest()).decode()
-        return self.user.send(method, target, body, {"content-md5": digest} | (headers or {})).body.decode()
-
-    @functools.cached_property
-    def swift_session(self):
-        session, login = requests.Session(), {"X-Auth-User": self.name, "X-Auth-Key": self.user.password}
-        response = session.get(self.store.ready["swift"] + "/auth/v1.0", headers=login)
-        session.headers["X-Auth-Token"] = response.headers["X-Auth-Token"]
-        return session
-
-    def swift(self, method, path, headers=None, body=None):
-        url = f"{self.store.ready['swift']}/v1/AUTH_{self.account}/{path}"
-        response = self.swift_session.request(method, url, headers=headers, data=body, timeout=120)
-        return f"{response.status_code} {dict(response.headers.lower_items())} {response.text}"
-
-    @functools.cached_property
-    def console_session(self):
-        session = requests.Session()
-        session.headers["Sec-Fetch-Site"] = "same-origin"
-        login = {"user": self.name, "key": self.user.password}
-        session.post(self.store.ready["console"] + "/login", login, allow_redirects=False)
-        assert session.cookies
-        return session
-
-    def console(self, method, page, container=None, body=None, **fields):
-        return self.console_session.request(
-            method, f"{self.store.ready['console']}/{page}", data=body, allow_redirects=False, timeout=120,
-            params={"account": self.account, "container": container} | fields).text
-
-    @functools.cached_property
-    def credentials(self):
-        fields = tomllib.loads(Path(self.store.ready["credentials"]).read_text())
-        path = Path(self.store.directory, unique("credentials"))
-        path.touch(0o600)
-        fields |= {"user": self.name, "key": self.user.password}
-        path.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in fields.items()))
-        return path
-
-    def native(self, line, body=""):
-        words = line.split()
-        words += ["--account", self.account] if words[0] in ("container", "object") else []
-        done = subprocess.run([self.store.binary, *words, "--credentials", self.credentials], input=body, text=True,
-                              capture_output=True, env=self.store.environment, timeout=120)
-        return done.stdout + done.stderr
 
 
 class World:

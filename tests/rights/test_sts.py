@@ -7,20 +7,16 @@ from pathlib import Path
 
 import pytest
 import requests
-from support.store import Store, eventually, raises_s3_error, unique
-from support.issuer import CLIENT_SECRET, Issuer, Signer, client
-from test_console import SAME_ORIGIN
 
+from support.console import SAME_ORIGIN
+from support.data import unique
+from support.issuer import CLIENT_SECRET, Issuer, Signer, client, service
+from support.policies import READ, allowing
+from support.store import Store, raises_s3_error
 from support.temporary import TemporaryServer
+from support.waiting import eventually
 
 HOME = "arn:aws:iam::main:role/home"
-
-
-def policy(*statements):
-    return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow"} | one for one in statements]})
-
-
-READ = policy({"Action": "s3:GetObject", "Resource": "*"})
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +36,7 @@ def dead_issuer():
 def store(issuer, dead_issuer, tmp_path_factory):
     files = tmp_path_factory.mktemp("sts")
     (files / "secret").write_text(CLIENT_SECRET + "\r\n", encoding="utf-16")
-    (files / "home.json").write_text(policy({"Action": "s3:*", "Resource": "arn:aws:s3:::homes/${jwt:sub}/*"}))
+    (files / "home.json").write_text(allowing({"Action": "s3:*", "Resource": "arn:aws:s3:::homes/${jwt:sub}/*"}))
     trust = f'issuer = "{issuer.url}", audience = "cairn"'
     (files / "store.toml").write_text(f"""
         [account.main.bucket.homes]
@@ -68,10 +64,6 @@ def audit(store):
     return [json.loads(line) for line in Path(store.directory, "audit.jsonl").read_text().splitlines()]
 
 
-def service(user, name="sts"):
-    return client(user.store.url, name, {"AccessKeyId": user.access_key, "SecretAccessKey": user.secret_key})
-
-
 def key_of(store, response):
     key = response["Credentials"]
     store.secrets += [key["SecretAccessKey"], key["SessionToken"][-30:]]
@@ -85,7 +77,7 @@ def assume(store, token, **more):
 
 def create_role(main, name, user, **statement):
     principal = {"AWS": service(user).get_caller_identity()["Arn"]}
-    trust = policy({"Action": "sts:AssumeRole", "Principal": principal} | statement)
+    trust = allowing({"Action": "sts:AssumeRole", "Principal": principal} | statement)
     return service(main, "iam").create_role(RoleName=name, AssumeRolePolicyDocument=trust)["Role"]["Arn"]
 
 
@@ -120,7 +112,7 @@ def test_a_token_needs_its_own_key_and_cluster(store, main, http_store):
 
 def test_a_session_cannot_widen_its_rights(store, main, reader, bucket):
     main.s3.put_object(Bucket=bucket, Key="a")
-    everything = policy({"Action": ["s3:*", "kms:Decrypt"], "Resource": "*"})
+    everything = allowing({"Action": ["s3:*", "kms:Decrypt"], "Resource": "*"})
     for user, text in ((main, READ), (reader, everything), (main.with_new_key(policy=READ), everything)):
         s3 = client(store.url, "s3", key_of(store, service(user).assume_role(Policy=text)))
         s3.get_object(Bucket=bucket, Key="a")
@@ -211,7 +203,7 @@ def test_a_provider_record_without_audiences_accepts_no_token(store, issuer):
     store.cairn("iam", "user", "set", store.user("bare:admin").name, "--attach", "IAMFullAccess")
     iam = service(store.user("bare:admin"), "iam")
     provider = iam.create_open_id_connect_provider(Url=issuer.url, ClientIDList=["cairn"])["OpenIDConnectProviderArn"]
-    trust = policy({"Action": "sts:AssumeRoleWithWebIdentity", "Principal": {"Federated": provider}})
+    trust = allowing({"Action": "sts:AssumeRoleWithWebIdentity", "Principal": {"Federated": provider}})
     role = iam.create_role(RoleName="any", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
     assume(store, issuer.token(), RoleArn=role)
     iam.remove_client_id_from_open_id_connect_provider(OpenIDConnectProviderArn=provider, ClientID="cairn")

@@ -9,10 +9,13 @@ from types import SimpleNamespace
 import pytest
 import requests
 from botocore.exceptions import ClientError
-from support.store import Store, User, eventually, raises_s3_error, unique
-from support.issuer import Issuer, client
 from swiftclient.utils import generate_temp_url
-from test_console import ConsoleSession
+
+from support.console import ConsoleSession
+from support.data import unique
+from support.issuer import Issuer, client
+from support.store import Store, User, raises_s3_error
+from support.waiting import eventually
 
 # The promised five seconds, and time for the last request that began within them.
 DELAY_SECONDS = 5.2

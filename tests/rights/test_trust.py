@@ -4,8 +4,10 @@ import json
 import re
 
 import pytest
-from support.store import Store, raises_s3_error, unique
+
+from support.data import unique
 from support.issuer import Signer, client
+from support.store import Store, raises_s3_error
 
 GITHUB, GOOGLE, PRIVATE = "token.actions.githubusercontent.com", "accounts.google.com", "sso.test"
 SIGNERS = {name: Signer(f"https://{name}") for name in (GITHUB, GOOGLE, PRIVATE)}

@@ -8,10 +8,10 @@ import zlib
 
 import pytest
 import xxhash
-from conftest import over_both
-from support.store import MIB, content, md5
 
+from support.data import content, md5
 from support.signer import Response, sha256
+from support.store import MIB, over_both
 
 SIGNED = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 SIGNED_TRAILER, UNSIGNED_TRAILER = f"{SIGNED}-TRAILER", "STREAMING-UNSIGNED-PAYLOAD-TRAILER"

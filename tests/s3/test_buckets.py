@@ -4,7 +4,9 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.store import raises_s3_error, unique
+
+from support.data import unique
+from support.store import raises_s3_error
 
 TAGS = [{"Key": "a", "Value": "<é>"}]
 

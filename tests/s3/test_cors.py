@@ -1,6 +1,7 @@
 """Cross-origin requests."""
 
 import pytest
+
 from support.store import raises_s3_error
 
 APP = "https://app.pages.test"

@@ -6,10 +6,11 @@ import json
 import pathlib
 
 import pytest
-from conftest import over_tls
-from support.store import md5, raises_s3_error, unique
-from support.objects import BY_CLUSTER, LARGE, Key, by_customer, crc32, encrypt_by_default, etag
 from swiftclient import ClientException
+
+from support.data import md5, unique
+from support.objects import BY_CLUSTER, LARGE, Key, by_customer, crc32, encrypt_by_default, etag
+from support.store import over_tls, raises_s3_error
 
 
 def b64(data):

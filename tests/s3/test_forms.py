@@ -1,7 +1,8 @@
 """Uploads from forms in browsers."""
 
 import pytest
-from support.store import content, md5
+
+from support.data import content, md5
 
 END = b"--bound--\r\n"
 

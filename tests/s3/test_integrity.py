@@ -6,7 +6,9 @@ import zlib
 
 import pytest
 from botocore.exceptions import BotoCoreError
-from support.store import MIB, content
+
+from support.data import content
+from support.store import MIB
 
 # A block is a fragment, its checksum, and the checksum of its stripe.
 FRAGMENT = 64 * 1024

@@ -6,10 +6,13 @@ import pathlib
 import subprocess
 
 import pytest
-from support.store import eventually, raises_s3_error, unique
-from support.objects import BY_CLUSTER, Key, by_kms, encrypt_by_default
 from swiftclient.utils import generate_temp_url
-from test_console import ConsoleSession
+
+from support.console import ConsoleSession
+from support.data import unique
+from support.objects import BY_CLUSTER, Key, by_kms, encrypt_by_default
+from support.store import raises_s3_error
+from support.waiting import eventually
 
 DATA = b"the clear text"
 READS = {"s3 get", "s3 copy", "s3 part copy", "s3 symlink", "s3 manifest", "swift get", "swift copy", "swift symlink",

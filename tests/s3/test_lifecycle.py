@@ -1,4 +1,4 @@
-"""Lifecycle rules, applied by real passes in days of half a second.
+"""Lifecycle rules, applied by real passes in days of two seconds.
 
 A pass visits the keys in order. So an object has survived a pass once a newer object with a later key is gone.
 """
@@ -7,7 +7,9 @@ from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
 
 import pytest
-from support.store import eventually, raises_s3_error
+
+from support.store import raises_s3_error
+from support.waiting import eventually, wait_until
 
 EXPIRE = {"Expiration": {"Days": 1}}
 NONCURRENT = {"NoncurrentVersionExpiration": {"NoncurrentDays": 1}}
@@ -17,7 +19,8 @@ PAST = {"Expiration": {"Date": datetime(2020, 1, 1, tzinfo=UTC)}}
 
 @pytest.fixture(scope="module")
 def store(start):
-    return start("--lifecycle-day", "500ms")
+    # No command orders a pass. The server polls for jobs ten times a day, so a shorter day keeps it busy.
+    return start("--lifecycle-day", "2s")
 
 
 class Bucket:
@@ -39,11 +42,15 @@ class Bucket:
         self.s3.delete_objects(Bucket=self.name, Delete={"Objects": [{"Key": key} for key in keys], "Quiet": True})
 
     def wait_for(self, versions, markers=()):
-        def check():
+        """Waits until only these versions and markers are left. The loss of one of the versions is no timeout."""
+        def listed():
             page = self.s3.list_object_versions(Bucket=self.name, MaxKeys=20)
-            assert [(one["Key"], one["VersionId"]) for one in page.get("Versions", [])] == versions
-            assert [one["Key"] for one in page.get("DeleteMarkers", [])] == list(markers)
-        eventually(check, 90)
+            found = [(one["Key"], one["VersionId"]) for one in page.get("Versions", [])]
+            assert page["IsTruncated"] or set(versions) <= set(found)
+            return found, [one["Key"] for one in page.get("DeleteMarkers", [])]
+
+        expected = versions, list(markers)
+        wait_until(f"only {expected} are left", lambda: listed() == expected, pause=0.2)
 
 
 @pytest.fixture

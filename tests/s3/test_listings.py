@@ -1,6 +1,7 @@
 """Object and version listings, checked against a simple model and in the edge cases where other stores fail."""
 
 import pytest
+
 from support.store import raises_s3_error
 
 KEYS = sorted(["a", "a/", "a/b", "a/b/c", "a//d", "a b+c", "a--b--c", "b%2F", "b/*=&<>", "c\x01\r", "é/ü"])

@@ -8,12 +8,12 @@ import re
 import resource
 import subprocess
 
-import pytest
-from support.store import MIB, content, eventually, md5
-
 from support.daemon import log_errors
+from support.data import content, md5
 from support.signer import Request, Response, sha256
+from support.store import MIB, serving
 from support.temporary import TemporaryServer
+from support.waiting import TimedOut, eventually
 
 LIMIT_MIB = 256
 
@@ -47,26 +47,20 @@ def bounded_gateway(store):
     assert not gateway.faults()
 
 
-@pytest.fixture
-def run_on_new_store(start):
+def run_on_new_store(scenario):
     """Runs a scenario with a store and a gateway of its own.
 
     The scenarios fill up to a gigabyte of new pages, for which a virtual machine may stall for seconds. Uploads then
-    fail as they must with hung disks, so a scenario is repeated once if its volumes were marked down.
+    fail as they must with hung disks, so a failure counts as a timeout if the volumes were marked down.
     """
-
-    def run(scenario):
-        for may_repeat in True, False:
-            store = start()
-            with bounded_gateway(store) as gateway:
-                try:
-                    main = store.user("main:admin")
-                    return scenario(store, gateway, main, main.bucket())
-                except (AssertionError, OSError):
-                    if not (may_repeat and "is marked down" in store.log()):
-                        raise
-
-    return run
+    with serving() as store, bounded_gateway(store) as gateway:
+        try:
+            main = store.user("main:admin")
+            scenario(store, gateway, main, main.bucket())
+        except (AssertionError, OSError) as failure:
+            if "is marked down" in store.log():
+                raise TimedOut(f"the volumes have stalled: {failure}") from failure
+            raise
 
 
 def chunk_files(store):
@@ -75,7 +69,7 @@ def chunk_files(store):
     return [f"{path}/{name}" for folder in folders for path, _, files in os.walk(folder) for name in files]
 
 
-def test_aborting_half_of_64_uploads_leaves_no_chunks_of_them(run_on_new_store):
+def test_aborting_half_of_64_uploads_leaves_no_chunks_of_them():
     run_on_new_store(abort_half_of_64_uploads)
 
 
@@ -115,7 +109,7 @@ def abort_half_of_64_uploads(store, gateway, main, bucket):
     assert main.read(bucket, keys[0]) == data
 
 
-def test_a_signed_chunk_of_a_gibibyte_passes_a_limited_gateway(run_on_new_store):
+def test_a_signed_chunk_of_a_gibibyte_passes_a_limited_gateway():
     run_on_new_store(send_signed_gibibyte)
 
 

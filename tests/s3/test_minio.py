@@ -4,8 +4,9 @@ import io
 
 import minio
 import pytest
-from support.store import User
 from minio.commonconfig import SnowballObject
+
+from support.store import User
 
 
 @pytest.fixture

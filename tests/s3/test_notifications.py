@@ -1,84 +1,13 @@
 """Events of buckets, delivered to webhooks that the tests run on 127.0.0.1."""
 
-import contextlib
-import hmac
-import json
-import ssl
 import threading
-from collections import defaultdict
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from support.store import Store, eventually, make_certificates, md5, raises_s3_error
 
-SECRET, TARGET = "the secret of the webhooks", "/events?token=not-for-the-log"
-ALL = ["s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:LifecycleExpiration:*"]
-HANG_UP = 0
-ThreadingHTTPServer.request_queue_size = 64
-
-
-class Inbox:
-    """The messages about one bucket, and the status that they get."""
-
-    def __init__(self):
-        self.status, self.statuses, self.records, self.tests = 200, [], [], 0
-        self.hangs_until, self.states = None, []
-
-    def receive(self, message):
-        self.statuses.append(status := self.status)
-        if message.get("Event") == "storage.container.state":
-            self.states.append((status, message["Objects"], message["Bytes"]))
-        if self.hangs_until:
-            self.hangs_until.wait(120)
-        if status == 200:
-            self.tests += message.get("Event") == "s3:TestEvent"
-            self.records += [record for record in message.get("Records", []) if record not in self.records]
-        return status
-
-    def wait_for(self, *events):
-        def check():
-            assert [f"{one['eventName']} {one['s3']['object']['key']}" for one in self.records] == list(events)
-        eventually(check, 120)
-
-    def fails_with(self, status):
-        def check():
-            assert status in self.statuses
-        self.status = status
-        eventually(check, 120)
-
-
-INBOXES = defaultdict(Inbox)
-
-
-class Webhook(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["content-length"]))
-        assert self.headers["x-cairn-signature"] == "sha256=" + hmac.digest(SECRET.encode(), body, "sha256").hex()
-        assert self.path == TARGET
-        message = json.loads(body)
-        status = INBOXES[message.get("Bucket") or message["Records"][0]["s3"]["bucket"]["name"]].receive(message)
-        # Every second response closes the connection without announcing it.
-        self.close_connection = status == HANG_UP or hasattr(self, "answered")
-        self.answered = True
-        if status != HANG_UP:
-            self.wfile.write(f"HTTP/1.1 {status} -\r\nLocation: {TARGET}\r\nContent-Length: 2\r\n\r\nok".encode())
-
-
-@contextlib.contextmanager
-def webhook(name, certificates=None, account="main"):
-    """Runs a webhook, and yields its section of the configuration file."""
-    with ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as server:
-        if certificates:
-            make_certificates(certificates)
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(certificates / "server.pem", certificates / "server.key")
-            server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, args=[0.1], daemon=True).start()
-        url = f"{'https' if certificates else 'http'}://127.0.0.1:{server.server_port}{TARGET}"
-        yield f'[[s3.webhook]]\nname = "{name}"\nurl = "{url}"\nsecret = "{SECRET}"\naccounts = ["{account}"]\n'
-        server.shutdown()
+from support.data import md5
+from support.store import Store, raises_s3_error
+from support.waiting import eventually
+from support.webhooks import ALL, HANG_UP, INBOXES, SECRET, notify, webhook
 
 
 @pytest.fixture(scope="module")
@@ -93,14 +22,6 @@ def store(tmp_path_factory):
             yield store
     assert not store.faults()
     assert SECRET not in store.final_log and "not-for-the-log" not in store.final_log
-
-
-def notify(s3, bucket, name="plain", skip=False, **more):
-    inbox, rules = INBOXES[bucket], [{"Id": "rule", "QueueArn": f"arn:cairn:sqs:::{name}", "Events": ALL} | more]
-    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={"QueueConfigurations": rules},
-                                             SkipDestinationValidation=skip)
-    assert s3.get_bucket_notification_configuration(Bucket=bucket)["QueueConfigurations"] == rules
-    return inbox
 
 
 @pytest.mark.parametrize("name", ["plain", "secured"])

@@ -3,10 +3,12 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.store import eventually, md5, raises_s3_error
-from support.objects import Key, crc32, set_versioning
 
+from support.data import md5
+from support.objects import Key, crc32, set_versioning
 from support.signer import Response
+from support.store import raises_s3_error
+from support.waiting import eventually, wait_until
 
 METADATA = {"ContentType": "text/x", "CacheControl": "no-cache", "ContentDisposition": "inline",
             "ContentLanguage": "de", "ContentEncoding": "br", "Metadata": {"color": "red", "empty": ""}}
@@ -198,11 +200,10 @@ def test_the_access_log_records_a_complete_download(store, main, bucket):
     main.s3.put_object(Bucket=bucket, Key="\x9b", Body=bytes(100_000))
     assert len(main.send("GET", f"/{bucket}/\x9b").body) == 100_000
 
-    def is_logged():
-        lines = [line for line in store.log().splitlines() if f"method=GET path=/{bucket}/%C2%9B " in line]
-        assert ["whole=true" in line for line in lines] == [True]
+    def logged():
+        return [line for line in store.log().split("\n")[:-1] if f"method=GET path=/{bucket}/%C2%9B " in line]
 
-    eventually(is_logged)
+    assert ["whole=true" in line for line in wait_until("the request is logged", logged)] == [True]
 
 
 def test_a_412_names_its_condition(key):

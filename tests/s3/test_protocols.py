@@ -4,9 +4,10 @@ import json
 
 import pytest
 import requests
-from support.store import md5
-from support.objects import BY_CLUSTER, LARGE, Key, set_versioning
 from swiftclient import ClientException
+
+from support.data import md5
+from support.objects import BY_CLUSTER, LARGE, Key, set_versioning
 
 
 @pytest.fixture

@@ -6,8 +6,10 @@ import json
 import shlex
 
 import pytest
-from conftest import over_tls
-from support.store import MIB, content
+
+from support.data import content
+from support.objects import put_in_parts, version_ids
+from support.store import MIB, over_tls
 
 
 @pytest.fixture
@@ -40,19 +42,6 @@ def state(main, bucket):
                 main.s3.get_object_acl(Bucket=bucket, Key=key)["Grants"])
 
     return {key: describe(key) for key in main.keys(bucket)}
-
-
-def version_ids(s3, bucket):
-    listing = s3.list_object_versions(Bucket=bucket)
-    return {(one["Key"], one["VersionId"]) for one in listing["Versions"] + listing.get("DeleteMarkers", [])}
-
-
-def put_in_parts(s3, bucket, key, bodies, **options):
-    upload = {"Bucket": bucket, "Key": key}
-    upload["UploadId"] = s3.create_multipart_upload(**upload, **options)["UploadId"]
-    parts = [{"PartNumber": number, "ETag": s3.upload_part(**upload, PartNumber=number, Body=body)["ETag"]}
-             for number, body in enumerate(bodies, 1)]
-    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
 
 
 def test_a_rewind_restores_every_kind_of_object_and_can_be_undone(store, main, s3, bucket, now, rewind):

@@ -6,9 +6,11 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.store import MIB, Store, User, content
+
+from support.data import content
 from support.issuer import client
-from test_rewind import put_in_parts, version_ids
+from support.objects import put_in_parts, version_ids
+from support.store import MIB, Store, User
 
 OBJECTS = 10_000 if os.environ.get("CAIRN_TEST_FULL") else 60
 TAGS = {"TagSet": [{"Key": "expire", "Value": "now"}]}

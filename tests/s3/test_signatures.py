@@ -7,9 +7,9 @@ import pytest
 from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from support.store import User, raises_s3_error
 
 from support.signer import REGION
+from support.store import User, raises_s3_error
 
 ODD_KEY = "a*b%41+c=d &é~(x)//../y"
 

@@ -8,8 +8,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from support.store import Store, User, content, eventually, raises_s3_error
+
+from support.data import content
 from support.objects import BY_CLUSTER, LARGE, Key, by_customer, set_versioning
+from support.store import Store, User, raises_s3_error
+from support.waiting import eventually
 
 PAST = datetime(2020, 1, 1, tzinfo=UTC)
 

@@ -4,10 +4,11 @@ import base64
 import hashlib
 
 import pytest
-from support.store import md5, raises_s3_error
-from support.objects import LARGE, Key, crc32, etag, set_versioning
 
+from support.data import md5
+from support.objects import LARGE, Key, crc32, etag, set_versioning
 from support.signer import Response
+from support.store import raises_s3_error
 
 
 @pytest.fixture

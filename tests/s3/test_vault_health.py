@@ -9,11 +9,13 @@ from pathlib import Path
 
 import pytest
 import requests
-from support.store import Store, eventually, raises_s3_error, unique
-from support.objects import Key, by_kms, encrypt_by_default
-from test_console import ConsoleSession
 
+from support.console import ConsoleSession
+from support.data import unique
+from support.objects import Key, by_kms, encrypt_by_default
+from support.store import Store, raises_s3_error
 from support.temporary import TemporaryServer
+from support.waiting import eventually
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

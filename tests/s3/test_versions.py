@@ -1,8 +1,9 @@
 """Versions, delete markers and locks."""
 
 import pytest
-from support.store import raises_s3_error
+
 from support.objects import Key, set_versioning
+from support.store import raises_s3_error
 
 RETAINED = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": "2100-01-01"}
 

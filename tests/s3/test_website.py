@@ -1,7 +1,8 @@
 """Buckets as websites."""
 
 import pytest
-from support.store import unique
+
+from support.data import unique
 
 INDEX = {"IndexDocument": {"Suffix": "index.html"}}
 

@@ -1,28 +1,30 @@
 """The first minute, the ways in, and the ways that are barred."""
 
 import contextlib
-import http.server
 import os
 import pty
 import re
 import subprocess
-import threading
 import time
 import urllib.request
 
-from conftest import BINARY, Console
+import pytest
 from playwright.sync_api import expect
+from servers import Console, website
 
 from support.browser import OTHER_MACHINE
+from support.build import binary
 from support.daemon import ANY_PORT, ENVIRONMENT
 from support.waiting import TIMEOUT_SECONDS, wait_until
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
 
 
 @contextlib.contextmanager
 def printed_link(data):
     """The link that a new `cairn server` prints to a terminal."""
     ours, theirs = pty.openpty()
-    command = [BINARY, "server", "--data", data, "--listen", ANY_PORT, "--swift-listen", ANY_PORT]
+    command = [binary(), "server", "--data", data, "--listen", ANY_PORT, "--swift-listen", ANY_PORT]
     with subprocess.Popen(command, stdout=theirs, stderr=subprocess.DEVNULL, env=ENVIRONMENT) as server:
         os.close(theirs)
         try:
@@ -118,21 +120,6 @@ def test_a_new_key_ends_a_stolen_session(new_tab, server, tab):
     owner.press("Log out")
     owner.says("Log in")
     assert not owner.context.cookies()
-
-
-@contextlib.contextmanager
-def website(html):
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self):
-            self.send_response(200)
-            self.send_header("Content-Type", "text/html")
-            self.end_headers()
-            self.wfile.write(html.encode())
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as site:
-        threading.Thread(target=site.serve_forever, daemon=True).start()
-        yield site.server_address[1]
-        site.shutdown()
 
 
 def test_a_page_on_another_port_cannot_post(new_tab, server):

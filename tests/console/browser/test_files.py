@@ -5,9 +5,12 @@ import tarfile
 import urllib.request
 from urllib.parse import quote
 
+import pytest
 from playwright.sync_api import expect
 
 from support.browser import Proxy
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
 
 PART = 64 << 20
 

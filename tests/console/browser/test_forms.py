@@ -1,6 +1,9 @@
 """The forms for a bucket's configurations, and for a key for one bucket."""
 
+import pytest
 from playwright.sync_api import expect
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
 
 
 def test_a_lifecycle_rule_is_planned_changed_and_removed(server, tab):

@@ -2,6 +2,10 @@
 
 import json
 
+import pytest
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
+
 
 def policy(action):
     return json.dumps({"Statement": {"Effect": "Allow", "Action": action, "Resource": "*"}})

@@ -8,14 +8,18 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from conftest import BINARY, Console
+import pytest
 from playwright.sync_api import expect
+from servers import Console
 
 from support.browser import Tab
+from support.build import binary
 from support.daemon import ANY_PORT, Daemon, free_addresses
 from support.http import Http
 from support.server import Store
 from support.waiting import wait_until
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
 
 
 def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_path):
@@ -185,12 +189,12 @@ def test_a_goal_is_refused_planned_and_reached(new_tab: Callable[[str], Tab], tm
 
 def test_without_a_majority_health_names_the_silent_nodes(new_tab, tmp_path):
     secret, credentials, addresses = str(tmp_path / "secret"), str(tmp_path / "root.toml"), free_addresses(3)
-    store, peers = Store(BINARY, credentials, Http("")), ",".join(addresses)
+    store, peers = Store(binary(), credentials, Http("")), ",".join(addresses)
     store.cli("secret", "new", secret)
     with contextlib.ExitStack() as stack:
 
         def start(name, role, *options):
-            return stack.enter_context(Daemon(BINARY, str(tmp_path / name), role, "--secret", secret, *options))
+            return stack.enter_context(Daemon(binary(), str(tmp_path / name), role, "--secret", secret, *options))
 
         founding = ["--peers", peers, "--partitions", "2"]
         metas = [start(at, "meta", "--listen", at, "--data", f"{tmp_path}/{at}", *founding) for at in addresses]
@@ -214,7 +218,7 @@ def test_without_a_majority_health_names_the_silent_nodes(new_tab, tmp_path):
         stranger.forgive("503")
         stranger.check("outage")
 
-        metas[1].start(BINARY)
+        metas[1].start(binary())
         wait_until("the node is back", metas[1].announced)
         tab.says("2 of 3 nodes respond")
         tab.forgive("503")

@@ -5,11 +5,12 @@ from pathlib import Path
 import boto3
 import pytest
 from botocore.config import Config
-from conftest import Console
 from playwright.sync_api import Browser
-from test_entering import website
+from servers import Console, website
 
 from support.http import Http
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
 
 # The ETag, or null if the browser refuses.
 UPLOAD = """url =>

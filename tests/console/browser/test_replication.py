@@ -1,5 +1,9 @@
 """An operator sees the state of replication."""
 
+import pytest
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
+
 
 def test_a_failing_source_is_on_the_health_page_and_in_its_settings(tab, server):
     bucket = server.container()

@@ -4,6 +4,9 @@ import datetime
 import re
 
 import boto3
+import pytest
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
 
 
 def test_a_bucket_is_rewound_after_a_plan(tab, server):

@@ -3,10 +3,13 @@
 import os
 from pathlib import Path
 
-from conftest import Console
+import pytest
 from playwright.sync_api import expect
+from servers import Console
 
 from support.waiting import wait_until
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
 
 MARKUP = "<img src=x onerror=alert(1)>\"'&amp;"
 

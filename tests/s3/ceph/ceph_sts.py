@@ -15,8 +15,9 @@ from typing import Any
 import ceph_iam
 import pytest
 from botocore.client import BaseClient
-from support.store import Store
+
 from support.issuer import CLIENT_ID, Signer
+from support.store import Store
 
 PLUGINS = ["ceph_sts"]
 

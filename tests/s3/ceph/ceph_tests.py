@@ -1,15 +1,16 @@
 """Runs ceph/s3-tests against a `cairn server` of their own.
 
-  tests/clients/s3-tests                  the main selection
-  tests/clients/s3-tests -k multipart     some of it
-  tests/clients/s3-tests encryption       the tests of SSE-C, SSE-S3 and SSE-KMS, over TLS
-  tests/clients/s3-tests lifecycle        those of lifecycle passes, with days of some seconds
-  tests/clients/s3-tests transition       those of lifecycle transitions, with three storage classes, over TLS
-  tests/clients/s3-tests iam              those of the IAM API and of identity policies
-  tests/clients/s3-tests sts              those of temporary keys
+  tests/run --long s3-tests                     all selections
+  tests/run --long s3-tests main                those that are in no other selection
+  tests/run --long s3-tests main -k multipart   some of them
+  tests/run --long s3-tests encryption          the tests of SSE-C, SSE-S3 and SSE-KMS, over TLS
+  tests/run --long s3-tests lifecycle           those of lifecycle passes, with days of some seconds
+  tests/run --long s3-tests transition          those of lifecycle transitions, with three storage classes, over TLS
+  tests/run --long s3-tests iam                 those of the IAM API and of identity policies
+  tests/run --long s3-tests sts                 those of temporary keys
 
-Every test must pass, except those in s3/known-SELECTION.txt, and those must not. CAIRN_TEST_BIN names the binary, or cargo
-builds it. S3_TESTS names a clone of ceph/s3-tests, or the commit is fetched. Concurrent runs are safe.
+Every test must pass, except those in known-SELECTION.txt, and those must not. CAIRN_TEST_BIN names the binary.
+S3_TESTS names a clone of ceph/s3-tests, or the commit is fetched. Concurrent runs are safe.
 """
 
 import argparse
@@ -26,10 +27,12 @@ import time
 from pathlib import Path
 
 from support import known
-from support.store import Store
-
+from support.build import TREE
 from support.daemon import log_errors
 from support.signer import REGION
+from support.store import Store
+
+HERE = Path(__file__).resolve().parent
 
 ORIGIN, COMMIT = "https://github.com/ceph/s3-tests", "8f0ae7b404a3a2fcf7038bf1e6bf29544fe9b6a3"
 
@@ -110,11 +113,12 @@ def configure(store, selection, set_up):
 def run(store, selection, set_up, only):
     """Runs the tests, and returns their outcomes."""
     environment = dict(os.environ, S3TEST_CONF=configure(store, selection, set_up), S3_USE_SIGV4="1",
-                       CAIRN_TEST_FUNCTIONAL=store.directory)
+                       CAIRN_TEST_FUNCTIONAL=store.directory, PYTHONPATH=f"{TREE}/tests{os.pathsep}{HERE}")
     # Some tests of forms verify the server's certificate in spite of `ssl_verify`.
     environment["CAIRN_TEST_AUTHORITY"] = store.certificate or ""
-    command = [sys.executable, "-m", "pytest", "-p", "loopback", "-p", "functional_plugin", "-p", "no:cacheprovider",
-               "-q", "-W", "ignore", "--tb=short", "--no-summary", f"--timeout={TEST_SECONDS}", "-k", only]
+    command = [sys.executable, "-m", "pytest", "-p", "support.loopback", "-p", "support.functional_plugin",
+               "-p", "no:cacheprovider", "-q", "-W", "ignore", "--tb=short", "--no-summary",
+               f"--timeout={TEST_SECONDS}", "-k", only]
     for plugin in getattr(set_up, "PLUGINS", []):
         command += ["-p", plugin]
     if selection in FILES:
@@ -123,22 +127,15 @@ def run(store, selection, set_up, only):
         command += ["-m", f"({SELECTIONS[selection]}) and not ({LEFT_OUT})",
                     "s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py"]
     code = subprocess.run(command, cwd=source(), env=environment, stdin=subprocess.DEVNULL).returncode
-    if code not in (0, 1):
+    # 0: all passed; 1: some failed; 5: none was selected.
+    if code not in (0, 1, 5):
         sys.exit(f"pytest ended with {code}")
     return known.read_outcomes(store.directory, "s3tests/functional/")
 
 
-def main():
-    parser = argparse.ArgumentParser(prog="tests/clients/s3-tests", description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("selection", nargs="?", default="main", choices=[*SELECTIONS, *FILES])
-    parser.add_argument("-k", dest="only", default="", metavar="EXPRESSION", help="only these tests, as for pytest")
-    parser.add_argument("--outcomes", metavar="FILE", help="write a line for each test")
-    parser.add_argument("--log", metavar="FILE", type=Path, help="keep the server's log")
-    arguments = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended"))
-
-    began, selection = time.monotonic(), arguments.selection
+def check(selection, arguments):
+    """Runs a selection on a new server. Returns whether all went as known, or None if `-k` has left no test."""
+    began = time.monotonic()
     # Some tests wait two days for a rule of one. Rounding up to midnight can take all of that, so days are shorter.
     options = ["--lifecycle-day", f"{DAY_SECONDS - 1}s"] if selection in ("lifecycle", "transition") else []
     set_up = importlib.import_module(SET_UPS[selection]) if selection in SET_UPS else None
@@ -153,9 +150,32 @@ def main():
     if arguments.log:
         arguments.log.write_text(store.final_log)
     print(log_errors(store.final_log), *store.faults(), sep="\n")
-    listed = Path(__file__).parent / f"known-{selection}.txt"
-    as_known = known.compare("s3-tests", outcomes, listed, not arguments.only, time.monotonic() - began)
-    sys.exit(0 if as_known and not store.faults() else 1)
+    if arguments.only and not outcomes and not store.faults():
+        return None
+    listed = HERE / f"known-{selection}.txt"
+    as_known = known.compare(f"s3-tests {selection}", outcomes, listed, not arguments.only, time.monotonic() - began)
+    return as_known and not store.faults()
+
+
+def main():
+    selections = [*SELECTIONS, *FILES]
+    parser = argparse.ArgumentParser(prog="tests/run --long s3-tests", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("selection", nargs="?", choices=selections)
+    parser.add_argument("-k", dest="only", default="", metavar="EXPRESSION", help="only these tests, as for pytest")
+    parser.add_argument("--outcomes", metavar="FILE", type=Path, help="write a line for each test")
+    parser.add_argument("--log", metavar="FILE", type=Path, help="keep the server's log")
+    arguments = parser.parse_args()
+    if (arguments.outcomes or arguments.log) and not arguments.selection:
+        parser.error("--outcomes and --log need a selection")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended"))
+    sys.stdout.reconfigure(line_buffering=True)
+
+    results = {one: check(one, arguments) for one in ([arguments.selection] if arguments.selection else selections)}
+    if failed := [selection for selection, has_passed in results.items() if has_passed is False]:
+        sys.exit(f"not as known: {', '.join(failed)}")
+    if not any(results.values()):
+        sys.exit(f"no test matches {arguments.only}")
 
 
 if __name__ == "__main__":
