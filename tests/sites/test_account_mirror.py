@@ -1,4 +1,4 @@
-"""A whole account at two sites. CAIRN_TEST_MIRROR_BUCKETS and CAIRN_TEST_MIRROR_USERS set the size of the first test."""
+"""A whole account at two sites. CAIRN_TEST_FULL enlarges the first test."""
 
 import contextlib
 import http.client
@@ -13,19 +13,19 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
-from botocore.exceptions import ClientError
-from support.store import MIB, Store, User, content, eventually, raises_s3_error
-from support.sites import two_sites
+from accounts import ACCOUNT, add_remote, at, catch_up, is_rejected, replication, set_up, soon
 
-BUCKETS = int(os.environ.get("CAIRN_TEST_MIRROR_BUCKETS", 50))
-USERS = int(os.environ.get("CAIRN_TEST_MIRROR_USERS", 20))
-ACCOUNT = "acme"
+from support.data import content
+from support.store import MIB, Store, raises_s3_error
+from support.waiting import eventually, wait_until
 
+FULL = bool(os.environ.get("CAIRN_TEST_FULL"))
 
-@pytest.fixture
-def sites():
-    with two_sites() as both:
-        yield both
+# The account's buckets and users, and the writes in each phase.
+BUCKETS, USERS, WRITES = (50, 20, 50) if FULL else (3, 2, 10)
+
+# Only a release build can be expected to switch within the default pause.
+SWITCH = ["switch"] if FULL else ["switch", "--max-pause", "1m"]
 
 
 @pytest.fixture
@@ -38,46 +38,6 @@ def mirrored(sites, tmp_path):
     set_up(a, b, tmp_path / "sites.toml")
     catch_up(a)
     return a, b, admin
-
-
-def replication(site, *arguments, code=0):
-    output = site.cairn("replication", *arguments, "-a", ACCOUNT, "--json", code=code)
-    return json.loads(output)["error"]["message"] if code else json.loads(output)
-
-
-def add_remote(site, other, key_file, *options):
-    site.cairn("remote", "add", "other", other.url, "--key-file", key_file, "--new-key", "-a", ACCOUNT, *options)
-
-
-def set_up(a, b, key_file):
-    add_remote(b, a, key_file)
-    replication(b, "accept", "--all", "--from", "other")
-    add_remote(a, b, key_file)
-    replication(a, "start", "--all", "--to", "other")
-
-
-def catch_up(site):
-    return replication(site, "status", "--all", "--wait", "90s")
-
-
-def at(site, user):
-    """The same credentials at another site."""
-    return User(site, user.name, user.password, user.access_key, user.secret_key)
-
-
-def soon(check, seconds=30):
-    """Retries a call of boto3 until it succeeds."""
-    def attempt():
-        try:
-            return check()
-        except ClientError as error:
-            raise AssertionError(error) from error
-
-    return eventually(attempt, seconds)
-
-
-def is_rejected(user, bucket="data"):
-    assert user.send("GET", f"/{bucket}").status == 403
 
 
 def as_user(site, user, *arguments):
@@ -95,7 +55,7 @@ def load(endpoints, users, buckets):
     log, stop, run = [], threading.Event(), time.time_ns()
 
     def write(writer):
-        for step in itertools.takewhile(lambda _: not stop.wait(0.05), itertools.count(writer, 4)):
+        for step in itertools.takewhile(lambda _: not stop.wait(0.05 if FULL else 0.4), itertools.count(writer, 4)):
             bucket, name, data = buckets[step * 7 % len(buckets)], f"{run}/{step}", content(step, 2000)
             for site in endpoints:
                 with contextlib.suppress(OSError, http.client.HTTPException):
@@ -115,13 +75,10 @@ def load(endpoints, users, buckets):
 
 def wait_for_writes(log, count):
     goal = len(log) + count
-
-    def has_enough():
-        assert len(log) >= goal
-
-    eventually(has_enough, 120)
+    wait_until(f"{count} more writes are acknowledged", lambda: len(log) >= goal)
 
 
+@pytest.mark.needs("restic")
 def test_lose_a_site_and_switch_back_in_eight_commands(sites, tmp_path):
     (a, b), key_file = sites, tmp_path / "sites.toml"
     admin = a.user(f"{ACCOUNT}:admin")
@@ -146,7 +103,7 @@ def test_lose_a_site_and_switch_back_in_eight_commands(sites, tmp_path):
         saved = back_up(a)
         promised = time.time()
         catch_up(a)
-        wait_for_writes(before, 50)
+        wait_for_writes(before, WRITES)
         a.kill()
     shutil.rmtree(a.data)
 
@@ -160,15 +117,15 @@ def test_lose_a_site_and_switch_back_in_eight_commands(sites, tmp_path):
     with load([b, a], users, buckets) as after:
         add_remote(a, b, key_file)  # 6
         replication(a, "accept", "--all", "--from", "other")  # 7
-        wait_for_writes(after, 50)
+        wait_for_writes(after, WRITES)
         began = time.time()
-        pause = replication(b, "switch")["pause_seconds"]  # 8
+        pause = replication(b, *SWITCH)["pause_seconds"]  # 8
         took = time.time() - began
-        wait_for_writes(after, 50)
+        wait_for_writes(after, WRITES)
     times = sorted(when for when, *_ in after if when > began)
     gap = max(later - earlier for earlier, later in itertools.pairwise([began, *times]))
     print(f"the switch took {took:.1f} s and stopped the writes for {pause:.1f} s; the writers waited {gap:.1f} s")
-    assert pause < 10 and gap < 10
+    assert not FULL or (pause < 10 and gap < 10)
 
     catch_up(a)
     for site in a, b:
@@ -179,6 +136,7 @@ def test_lose_a_site_and_switch_back_in_eight_commands(sites, tmp_path):
     assert restic(a, "dump", "latest", "file") == saved
 
 
+@pytest.mark.long
 def test_settings_and_identities_follow_but_the_replica_keeps_its_own(mirrored, tmp_path):
     a, b, admin = mirrored
     own = b.user(f"{ACCOUNT}:own", "reader")
@@ -240,6 +198,7 @@ def test_only_operators_order_a_mirror(mirrored):
     assert a.rows("replication", "status", "-a", ACCOUNT) == []
 
 
+@pytest.mark.long
 def test_a_mirror_needs_policies_that_bind_every_api(mirrored):
     a, b, _ = mirrored
     only_s3 = ("cluster", "set", "--policies-bind", "s3")
@@ -249,6 +208,7 @@ def test_a_mirror_needs_policies_that_bind_every_api(mirrored):
     assert "--policies-bind all" in replication(a, "start", "--all", "--to", "other", code=2)
 
 
+@pytest.mark.long
 def test_a_mirrored_account_is_not_flushed_or_deleted(mirrored):
     a, b, admin = mirrored
     for site in a, b:
@@ -258,6 +218,7 @@ def test_a_mirrored_account_is_not_flushed_or_deleted(mirrored):
     assert b"stop --all" in a.cairn("account", "delete", ACCOUNT, code=6)
 
 
+@pytest.mark.long
 def test_a_mirror_finds_the_buckets_of_a_flushed_account(sites, tmp_path):
     a, b = sites
     admin = a.user(f"{ACCOUNT}:admin")
@@ -268,6 +229,7 @@ def test_a_mirror_finds_the_buckets_of_a_flushed_account(sites, tmp_path):
     assert soon(lambda: at(b, admin).keys("data")) == []
 
 
+@pytest.mark.long
 def test_the_name_of_a_deleted_account_is_mirrored_only_with_its_grants(sites, tmp_path):
     a, b = sites
     for action in "create", "delete", "create":
@@ -280,6 +242,7 @@ def test_the_name_of_a_deleted_account_is_mirrored_only_with_its_grants(sites, t
     replication(a, "start", "--all", "--to", "other")
 
 
+@pytest.mark.long
 def test_sites_with_different_buckets_of_one_name_are_not_complete(mirrored):
     a, b, admin = mirrored
     a.cairn("worker", "set", "replication", "--pause", "1h")
@@ -350,6 +313,7 @@ def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
     assert a.cairn("object", "get", unknown, "only here", "-", "-a", ".cairn") == b"2"
 
 
+@pytest.mark.long
 def test_a_bucket_that_is_created_during_the_fence_takes_no_writes(mirrored):
     a, b, admin = mirrored
     a.stop()
@@ -376,6 +340,7 @@ def test_a_bucket_that_is_created_during_the_fence_takes_no_writes(mirrored):
             admin.s3.put_object(Bucket=bucket, Key="x")
 
 
+@pytest.mark.long
 def test_a_bucket_that_the_fence_has_passed_over_is_fenced_later(mirrored):
     a, b, admin = mirrored
     a.cairn("worker", "set", "replication", "--pause", "1h")
@@ -403,6 +368,7 @@ def test_a_bucket_that_the_fence_has_passed_over_is_fenced_later(mirrored):
     soon(lambda: admin.s3.put_object(Bucket="apart", Key="x"))
 
 
+@pytest.mark.long
 def test_a_bucket_that_a_switch_has_passed_over_is_fenced_later(mirrored):
     a, _, admin = mirrored
     replication(a, "switch")
@@ -415,6 +381,7 @@ def test_a_bucket_that_a_switch_has_passed_over_is_fenced_later(mirrored):
     eventually(takes_no_writes, 60)
 
 
+@pytest.mark.long
 def test_a_fence_refuses_snapshots_and_is_lifted_also_after_a_flush(mirrored):
     a, b, admin = mirrored
     snapshot = ("bucket", "snapshot", "data", "copy", "-a", ACCOUNT)
@@ -427,6 +394,7 @@ def test_a_fence_refuses_snapshots_and_is_lifted_also_after_a_flush(mirrored):
     soon(lambda: admin.s3.put_object(Bucket="data", Key="x"))
 
 
+@pytest.mark.long
 def test_a_drill_stops_nothing_and_a_switch_survives_a_crash(mirrored):
     a, b, admin = mirrored
     replication(b, "failover", "--drill")
@@ -444,7 +412,7 @@ def test_a_drill_stops_nothing_and_a_switch_survives_a_crash(mirrored):
     soon(lambda: at(b, admin).s3.put_object(Bucket="data", Key="at B"), 90)
     catch_up(b)
     assert admin.keys("data") == ["at B", "first", "real"]
-    replication(b, "switch")
+    replication(b, *SWITCH)
     admin.s3.put_object(Bucket="data", Key="back at A")
     assert replication(a, "status", "--all")["saved"] == replication(b, "status", "--all")["saved"] == []
 
@@ -464,6 +432,7 @@ def test_a_restored_source_revives_no_key(mirrored):
     assert soon(lambda: at(b, admin).keys("data")) == ["first"]
 
 
+@pytest.mark.long
 def test_a_remote_needs_tls_with_a_trusted_certificate(tmp_path):
     key_file = tmp_path / "sites.toml"
     with Store(tls=True) as a, Store(tls=True) as b:

@@ -5,10 +5,13 @@ import os
 import threading
 import time
 
-from support.store import eventually
-from support.sites import BUCKET, two_sites
+import pytest
 
 from support.signer import Request
+from support.sites import BUCKET, two_sites
+from support.waiting import eventually
+
+pytestmark = pytest.mark.long
 
 NAMES = int(os.environ.get("CAIRN_TEST_BACKLOG", "200000"))
 FOLDERS = 20

@@ -7,10 +7,15 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.store import MIB, Store, eventually, raises_s3_error, unique
 from swiftclient import ClientException
 
+from support.build import released
+from support.data import unique
 from support.minio_server import PASSWORD, Minio
+from support.store import MIB, Store, raises_s3_error
+from support.waiting import eventually
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 ENABLED = {"Status": "Enabled"}
 
@@ -282,11 +287,11 @@ def test_an_equal_object_of_another_copy_does_not_count_as_copied(sites):
     second.wait_for_status("index", "FAILED")
 
 
-@pytest.mark.skipif("CAIRN_RELEASE_BIN" not in os.environ, reason="CAIRN_RELEASE_BIN must name release 0.3")
+@pytest.mark.needs("git")
 def test_an_equal_object_of_another_copy_is_found_after_an_upgrade(sites):
     with open(os.path.join(sites[0].directory, "cairn.toml")) as file:
         store = Store(settings=file.read())
-    new, store.binary = store.binary, os.path.abspath(os.environ["CAIRN_RELEASE_BIN"])
+    new, store.binary = store.binary, str(released("f114170"))
     with store:
         copy, second = Copy((store, sites[1]), "minio"), Copy((store, sites[1]), "minio")
         for source in copy, second:

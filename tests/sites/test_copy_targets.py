@@ -8,9 +8,13 @@ import shutil
 import threading
 
 import pytest
-from support.store import MIB, Store, eventually, unique
 
+from support.data import unique
 from support.minio_server import PASSWORD, Minio
+from support.store import MIB, Store
+from support.waiting import eventually
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):

@@ -4,9 +4,12 @@ import json
 import pathlib
 
 import pytest
-from support.store import MIB, Store, content, raises_s3_error
 
+from support.data import content
+from support.store import MIB, Store, raises_s3_error
 from support.waiting import eventually_true
+
+pytestmark = pytest.mark.long
 
 BUCKET = "vault"
 CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}

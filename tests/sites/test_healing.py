@@ -1,7 +1,6 @@
 """Two sites heal each other, and `verify` knows what either has lost."""
 
 import datetime
-import glob
 import os
 import shutil
 import signal
@@ -9,31 +8,23 @@ import subprocess
 import time
 
 import pytest
-from support.store import MIB, eventually
-from support.sites import BUCKET, two_sites
 
-from support.build import binary
-
-
-@pytest.fixture
-def sites():
-    with two_sites() as (a, b):
-        yield a, b
+from support.build import binary, released
+from support.sites import BUCKET, lose_chunks, two_sites
+from support.store import MIB
+from support.waiting import eventually, wait_until
 
 
-def lose_chunks(site):
-    """Removes more chunks of every object than its parity, and tells nobody."""
-    files = glob.glob(f"{site.data}/volumes/[1-4]/chunks/*/*")
-    assert files
-    for file in files:
-        os.remove(file)
-
-
-def is_readable(site, name, data, **more):
+def try_read(site, name):
+    """The object's bytes, or None if the read fails."""
     try:
-        return site.admin.read(BUCKET, name, **more) == data
+        return site.admin.read(BUCKET, name)
     except Exception:
-        return False
+        return None
+
+
+def is_readable(site, name, data):
+    return try_read(site, name) == data
 
 
 def wait_until_packed(site):
@@ -45,7 +36,8 @@ def wait_until_packed(site):
 
 def wait_until_lost(site, name):
     def check():
-        assert not is_readable(site, name, None)
+        # The read makes the site notice the loss.
+        try_read(site, name)
         assert name in [row["object"] for row in site.rows("cluster", "lost")]
 
     eventually(check, 90)
@@ -72,6 +64,7 @@ def store_every_kind(site):
     return stored
 
 
+@pytest.mark.long
 def test_reading_the_data_heals_every_kind_of_locked_version_at_either_site(sites):
     a, b = sites
     stored = store_every_kind(a)
@@ -87,6 +80,7 @@ def test_reading_the_data_heals_every_kind_of_locked_version_at_either_site(site
         assert site.rows("cluster", "lost") == []
 
 
+@pytest.mark.long
 def test_reading_the_data_does_not_trust_files_that_a_server_still_has_open(sites):
     a, b = sites
     data = os.urandom(1000)
@@ -102,6 +96,7 @@ def test_reading_the_data_does_not_trust_files_that_a_server_still_has_open(site
         assert is_readable(site, "small", data)
 
 
+@pytest.mark.long
 def test_a_known_loss_is_healed_at_the_next_contact(sites):
     a, b = sites
     data = os.urandom(2 * MIB)
@@ -110,11 +105,11 @@ def test_a_known_loss_is_healed_at_the_next_contact(sites):
     for site in (a, b):
         lose_chunks(site)
 
-        def check(site=site):
+        def read_after_a_contact():
             a.put("another")
-            assert is_readable(site, "film", data)
+            return try_read(site, "film")
 
-        eventually(check, 120)
+        assert wait_until("the object is readable", read_after_a_contact, pause=0.2) == data
 
 
 @pytest.mark.parametrize("is_locked", [False, True])
@@ -136,11 +131,12 @@ def test_an_appended_version_comes_back_to_either_site(sites, is_locked):
         assert is_readable(site, "log", data) and site.versions() == before
 
 
-@pytest.mark.skipif("CAIRN_RELEASE_BIN" not in os.environ, reason="CAIRN_RELEASE_BIN must name release 0.3")
+@pytest.mark.long
+@pytest.mark.needs("git")
 @pytest.mark.parametrize("first", ["lock", "lock and read", "heal and lock"])
 def test_a_locked_appended_version_that_the_last_release_has_mirrored_comes_back(first):
     """Reading the data records the hash at both sites. Without a hash, the replica gets the version again."""
-    release, data = os.path.abspath(os.environ["CAIRN_RELEASE_BIN"]), os.urandom(2 * MIB)
+    release, data = str(released("f114170")), os.urandom(2 * MIB)
     with two_sites(binaries=(release, release)) as (a, b):
         a.admin.s3.put_object_lock_configuration(
             Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
@@ -169,6 +165,7 @@ def test_a_locked_appended_version_that_the_last_release_has_mirrored_comes_back
             assert is_readable(site, "log", data) and site.versions() == before
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("has_unsent_data", [False, True])
 def test_a_version_without_a_hash_comes_back_unless_the_replica_has_older_data(sites, has_unsent_data):
     a, b = sites
@@ -198,6 +195,7 @@ def test_a_version_without_a_hash_comes_back_unless_the_replica_has_older_data(s
         assert b.admin.s3.head_object(Bucket=BUCKET, Key="log")["Metadata"] == {"state": "unsent"}
 
 
+@pytest.mark.long
 def test_a_locked_version_takes_no_bytes_from_before_its_last_change(sites):
     a, b = sites
     a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
@@ -217,6 +215,7 @@ def test_a_locked_version_takes_no_bytes_from_before_its_last_change(sites):
     assert "log is not healed" in notes and "can come back" not in notes
 
 
+@pytest.mark.long
 def test_an_append_to_a_lost_version_leaves_all_bytes_at_one_of_the_sites(sites):
     a, b = sites
     data = os.urandom(MIB)

@@ -4,12 +4,15 @@ import datetime
 import json
 
 import pytest
-from support.store import MIB, content, eventually
-from support.sites import two_sites
-from test_account_mirror import ACCOUNT, at, catch_up, replication, set_up, soon
-from test_healing import lose_chunks
-from test_replica_settings import BLOCK
-from test_site_guards import put_policy
+from accounts import ACCOUNT, at, catch_up, put_policy, replication, set_up, soon
+
+from support.data import content
+from support.policies import BLOCK
+from support.sites import lose_chunks, two_sites
+from support.store import MIB
+from support.waiting import eventually
+
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture

@@ -5,7 +5,11 @@ import contextlib
 import random
 
 import botocore.exceptions
+import pytest
+
 from support.sites import BUCKET, two_sites
+
+pytestmark = pytest.mark.long
 
 BUCKETS = [f"bucket-{number}" for number in range(10)]
 

@@ -11,7 +11,11 @@ import threading
 from urllib.parse import urlsplit
 
 import pytest
-from support.store import Store, eventually, raises_s3_error
+
+from support.store import Store, raises_s3_error
+from support.waiting import eventually
+
+pytestmark = pytest.mark.long
 
 # Only the proxy knows this name.
 HOST = "far.test"

@@ -1,20 +1,18 @@
 """The mirror of a single bucket: its replica is never more open, and a replaced source stops."""
 
 import json
-import os
 
 import pytest
-from support.store import eventually, raises_s3_error
+
+from support.build import released
+from support.policies import BLOCK
 from support.sites import BUCKET, two_sites
+from support.store import raises_s3_error
+from support.waiting import eventually
 
-BLOCK = dict.fromkeys(["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"], True)
+pytestmark = pytest.mark.long
+
 OBJECTS = f"arn:aws:s3:::{BUCKET}/*"
-
-
-@pytest.fixture
-def sites():
-    with two_sites() as both:
-        yield both
 
 
 def set_policy(site, *statements):
@@ -119,10 +117,10 @@ def test_a_deny_that_stops_the_operator_comes_with_advice(sites):
     assert "exempt this user" in a.replication("start", "--to", "mirror", code=4)
 
 
-@pytest.mark.skipif("CAIRN_RELEASE_BIN" not in os.environ, reason="CAIRN_RELEASE_BIN must name release 0.3")
+@pytest.mark.needs("git")
 @pytest.mark.parametrize("old", ["source", "replica"])
 def test_the_other_site_may_run_the_last_release(old):
-    release = os.path.abspath(os.environ["CAIRN_RELEASE_BIN"])
+    release = str(released("f114170"))
     with two_sites(binaries=(release, None) if old == "source" else (None, release)) as (a, b):
         a.put("object")
         a.admin.s3.put_public_access_block(Bucket=BUCKET, PublicAccessBlockConfiguration=BLOCK)

@@ -3,9 +3,11 @@
 import json
 
 import pytest
-from support.store import eventually, raises_s3_error
+from accounts import ACCOUNT, at, catch_up, is_rejected, put_policy, replication, set_up, soon
+
 from support.sites import two_sites
-from test_account_mirror import ACCOUNT, at, catch_up, is_rejected, replication, set_up, soon
+from support.store import raises_s3_error
+from support.waiting import eventually
 
 
 @pytest.fixture(scope="module")
@@ -21,13 +23,6 @@ def mirrored(tmp_path_factory):
         set_up(a, b, tmp_path_factory.mktemp("key") / "sites.toml")
         catch_up(a)
         yield a, b, admin, own
-
-
-def put_policy(site, directory, name, *statements):
-    file = directory / "policy.json"
-    statements = [{"Effect": effect, "Action": action, "Resource": "*"} for effect, action in statements]
-    file.write_text(json.dumps({"Version": "2012-10-17", "Statement": statements}))
-    site.cairn("iam", "policy", "put", f"{ACCOUNT}:{name}", file)
 
 
 def test_the_source_cannot_enable_a_key_that_the_replica_disabled(mirrored):

@@ -8,14 +8,13 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
-from support.store import MIB, content, eventually, raises_s3_error
-from support.sites import BUCKET, SECRET_KEY, two_sites
 
+from support.data import content
+from support.sites import BUCKET, SECRET_KEY
+from support.store import MIB, raises_s3_error
+from support.waiting import eventually
 
-@pytest.fixture
-def sites():
-    with two_sites() as both:
-        yield both
+pytestmark = pytest.mark.long
 
 
 def seconds(status):

@@ -7,10 +7,12 @@ import threading
 import time
 
 import pytest
-from support.store import MIB, Store
-from support.sites import BUCKET, two_sites
 
+from support.sites import BUCKET, two_sites
+from support.store import MIB, Store
 from support.waiting import eventually_true
+
+pytestmark = pytest.mark.long
 
 
 class Webhook(http.server.BaseHTTPRequestHandler):
