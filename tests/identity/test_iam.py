@@ -13,7 +13,10 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
+
 from support.store import Store, User, raises_s3_error
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("aws")]
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):
@@ -87,6 +90,7 @@ def test_aws_iam(store, run):
         loki.s3.list_buckets()
 
 
+@pytest.mark.needs("identity")
 @pytest.mark.timeout(900)
 def test_opentofu_applies_plans_no_change_and_destroys(store, run, tmp_path):
     tools = Path(os.environ["CAIRN_TEST_IDENTITY_TOOLS"])

@@ -9,11 +9,13 @@ import os
 import pathlib
 import zipfile
 
-import harness
 import pytest
 from botocore.exceptions import ClientError
 
 from support.minio_server import PASSWORD, Minio
+from support.store import Store
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 COPY = pathlib.Path(__file__).parents[2] / "crates/s3/src/access/decide/minio-policies.json"
 BUCKET = "arn:aws:s3:::docs"
@@ -88,7 +90,7 @@ def test_the_copy_in_the_tree_is_what_minio_exports(export):
 
 
 def test_imported_policies_decide_as_in_minio(minio, export):
-    with harness.Store() as store:
+    with Store() as store:
         old_admin, new_admin = minio.s3("root"), store.user().s3
         for admin in old_admin, new_admin:
             admin.create_bucket(Bucket="docs")

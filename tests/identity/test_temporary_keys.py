@@ -10,11 +10,14 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 import requests
-from support.store import Store
-from support.loopback import SETTINGS
 from oidc_provider_mock import app
 from playwright.sync_api import expect, sync_playwright
 from werkzeug.serving import make_server
+
+from support.loopback import SETTINGS
+from support.store import Store
+
+pytestmark = pytest.mark.long
 
 ROLE = "arn:aws:iam::acme:role/analyst"
 USERS = {"ann": ["data"], "bob": ["data", "ops"], "eve": []}
@@ -75,6 +78,7 @@ def run(store, tmp_path):
     return run
 
 
+@pytest.mark.needs("aws")
 def test_aws_sts(store, run, token_file, tmp_path):
     def aws(command, key):
         names = {"AccessKeyId": "ACCESS_KEY_ID", "SecretAccessKey": "SECRET_ACCESS_KEY",
@@ -104,6 +108,7 @@ def test_boto3_fetches_its_keys(run, token_file):
     assert "figures" in run(sys.executable, "-c", program, AWS_ROLE_ARN=ROLE, AWS_WEB_IDENTITY_TOKEN_FILE=token_file)
 
 
+@pytest.mark.needs("mc")
 def test_mc_fetches_its_keys(store, run, token_file, tmp_path):
     variables = {"MC_HOST_c": store.url, "MC_STS_ENDPOINT_c": store.url, "MC_ROLE_ARN_c": ROLE,
                  "MC_WEB_IDENTITY_TOKEN_FILE_c": token_file}
@@ -112,6 +117,7 @@ def test_mc_fetches_its_keys(store, run, token_file, tmp_path):
     assert run("mc", "cat", "c/reports/new", **variables) == "from mc"
 
 
+@pytest.mark.needs("chromium")
 def test_single_sign_on_with_chromium(store):
     # Under this name, the console is another site than the provider, so that SameSite applies.
     console = store.ready["console"].replace("127.0.0.1", "cairn.test")

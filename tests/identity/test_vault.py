@@ -1,16 +1,21 @@
 """SSE-KMS with a real Vault over TLS, whose token has only the rights that the manual lists."""
 
 import json
-import socket
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
-from support.store import Store, content, eventually, make_certificates, raises_s3_error, unique
+
+from support.console import ConsoleSession
+from support.daemon import free_addresses
+from support.data import content, unique
 from support.objects import LARGE, Key, by_kms, encrypt_by_default
-from test_console import ConsoleSession
+from support.store import Store, make_certificates, raises_s3_error
+from support.waiting import eventually
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("identity")]
 
 DATA = content(1, 200_000)
 POLICY = "\n".join(f'path "transit/{operation}/cairn-*" {{ capabilities = ["update"] }}'
@@ -19,8 +24,7 @@ POLICY = "\n".join(f'path "transit/{operation}/cairn-*" {{ capabilities = ["upda
 
 class Vault:
     def __init__(self, directory):
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            address = f"127.0.0.1:{free.getsockname()[1]}"
+        [address] = free_addresses(1)
         self.url, self.authority = f"https://{address}", make_certificates(directory)
         self.token_file, self.audit_file, self.root, self.tokens = directory / "token", directory / "audit", "", []
         listener = {"address": address, "tls_cert_file": "server.pem", "tls_key_file": "server.key"}
@@ -144,10 +148,11 @@ def rotate(store, user, name):
         Key(user.s3, name, "new").put_object(Body=DATA)
         (row,) = (row for row in store.rows("kms", "list") if row["name"] == name)
         assert not row["pending"]
-        assert user.read(name, "new") == DATA
         return row
 
-    return eventually(upload)
+    row = eventually(upload)
+    assert user.read(name, "new") == DATA
+    return row
 
 
 def test_after_a_rotation_vault_can_destroy_its_old_version(vault, store, user):

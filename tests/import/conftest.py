@@ -1,10 +1,9 @@
 """The fixtures that the tests share."""
 
-import harness
 import pytest
-from support.loopback import pytest_configure  # noqa: F401
 
 from support.minio_server import Minio
+from support.store import Store
 
 
 @pytest.fixture
@@ -15,6 +14,6 @@ def minio(tmp_path_factory):
 
 @pytest.fixture
 def store():
-    with harness.Store() as server:
+    with Store() as server:
         yield server
     assert not server.faults()

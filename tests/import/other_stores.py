@@ -8,9 +8,9 @@ import uuid
 import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
-from support.store import eventually
 
 from support.daemon import free_ports
+from support.waiting import eventually
 
 # Garage demands these forms.
 KEY, SECRET = "GK" + "0" * 24, "5" * 64

@@ -4,6 +4,7 @@ import dataclasses
 import datetime
 import hashlib
 import http.server
+import json
 import threading
 from urllib.parse import parse_qsl, quote, unquote, urlsplit
 
@@ -128,3 +129,16 @@ class StandIn(http.server.ThreadingHTTPServer):
             xml += f"</{element}>"
         root = "ListVersionsResult" if has_versions else "ListBucketResult"
         return f"<{root}>{xml}</{root}>"
+
+
+def play_minio(source, bucket, usage):
+    def as_minio(request):
+        if "datausageinfo" in request.path:
+            return 200, json.dumps({"lastUpdate": "2999-01-01T00:00:00Z", "bucketsUsageInfo": {bucket: usage}}), {}
+        if request.bucket == "minio":
+            return error(404, "NotFound")
+        if not request.bucket:
+            owner = "<Owner><ID>02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4</ID></Owner>"
+            return 200, source.respond(request)[1].replace("<Buckets>", f"{owner}<Buckets>"), {}
+
+    source.intercept = as_minio

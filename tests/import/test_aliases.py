@@ -2,9 +2,13 @@
 
 import datetime
 
-from support.store import Store, raises_s3_error
+import pytest
 from importing import Import
-from test_notifications import notify, webhook
+
+from support.store import Store, raises_s3_error
+from support.webhooks import notify, webhook
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 BUCKET = "backups"
 AT = {"Bucket": BUCKET, "Key": "k"}

@@ -12,12 +12,16 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import boto3
-import harness
+import pytest
 from compare import assert_equal
-from support.store import MIB, content, raises_s3_error
 from importing import Import, Proxy, differences, put_parts
 
+from support.data import content
 from support.minio_server import PASSWORD, Minio
+from support.store import MIB, User, make_certificates, raises_s3_error
+from support.waiting import eventually
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 LATER = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=2)
 TAGS = {"TagSet": [{"Key": "changed", "Value": "a b+c"}]}
@@ -201,7 +205,7 @@ def test_hidden_objects_are_noticed_and_kept(tmp_path, store):
             for report in run.run("--count-wait", "4s").values():
                 assert "counts 3 objects, but 2 were found" in str(report["notes"])
 
-        harness.eventually(the_scanner_has_counted, 600)
+        eventually(the_scanner_has_counted, 600)
         for report in run.run("--finish", "--count-wait", "4s", code=1).values():
             assert "counts 3 objects, but 2 were found" in differences(report)[None]
         (tmp_path / "also").write_text("plain/a/unknown\nversions/a/unknown\n")
@@ -211,7 +215,7 @@ def test_hidden_objects_are_noticed_and_kept(tmp_path, store):
 
 
 def test_sse_c_is_a_difference_that_can_be_accepted(tmp_path, store):
-    authority = harness.make_certificates(tmp_path)
+    authority = make_certificates(tmp_path)
     (tmp_path / "certs").mkdir()
     shutil.copy(tmp_path / "server.pem", tmp_path / "certs/public.crt")
     shutil.copy(tmp_path / "server.key", tmp_path / "certs/private.key")
@@ -248,4 +252,4 @@ def test_the_commands_of_the_manual_work(tmp_path, store):
             run.arguments = [values.get(word, word) for word in shlex.split(command)]
             outputs.append(run.text())
     assert len(outputs) == 3 and "read-only until --finish" in outputs[1] and "EQUAL" in outputs[2]
-    assert harness.User(store, access_key="root", secret_key=PASSWORD).read("backups", "a") == b"1"
+    assert User(store, access_key="root", secret_key=PASSWORD).read("backups", "a") == b"1"

@@ -6,8 +6,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from compare import assert_equal
-from support.store import MIB, content
 from importing import Import, Proxy, differences, put_parts
+
+from support.data import content
+from support.store import MIB
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 
 @pytest.fixture

@@ -4,12 +4,15 @@ import datetime
 import pathlib
 import time
 
-import harness
 import pytest
-from support.store import MIB, content, unique
 from importing import Import, differences, put_parts
 
+from support.data import content, unique
 from support.minio_server import Minio
+from support.store import MIB
+from support.waiting import eventually
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 
 @pytest.fixture(scope="module")
@@ -117,7 +120,7 @@ def test_data_that_cairn_has_lost_is_copied_again(minio, store, is_locked, is_kn
         assert {one["object"] for one in store.rows("cluster", "lost")} == set(written)
 
     if is_known:
-        harness.eventually(are_listed_as_lost, 120)
+        eventually(are_listed_as_lost, 120)
         report = run.finish()[bucket]
         assert [user.send("GET", f"/{bucket}/{name}").status for name in written] == [200, 200]
         assert report["repaired"] == 2

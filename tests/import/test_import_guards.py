@@ -4,9 +4,14 @@ import json
 
 import boto3
 import pytest
-from support.store import User, eventually, unique
 from importing import Import, differences
-from stand_in import StandIn, Version, error
+from stand_in import StandIn, Version, error, play_minio
+
+from support.data import unique
+from support.store import User
+from support.waiting import eventually
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 UNAVAILABLE = 3
 
@@ -147,19 +152,6 @@ def test_policies_from_a_file_keep_minios_meaning(store):
     assert store.fetch("GET", f"{store.url}/docs/shared").status == 403
     assert [note.split()[0] for note in result["notes"] if "allows more" in note] == ["main:by-group:"]
     assert "readonly differs" in str(result["notes"]) and result["notes"][-1].endswith("--attach minio-rules")
-
-
-def play_minio(source, bucket, usage):
-    def as_minio(request):
-        if "datausageinfo" in request.path:
-            return 200, json.dumps({"lastUpdate": "2999-01-01T00:00:00Z", "bucketsUsageInfo": {bucket: usage}}), {}
-        if request.bucket == "minio":
-            return error(404, "NotFound")
-        if not request.bucket:
-            owner = "<Owner><ID>02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4</ID></Owner>"
-            return 200, source.respond(request)[1].replace("<Buckets>", f"{owner}<Buckets>"), {}
-
-    source.intercept = as_minio
 
 
 def test_a_repeated_finish_fails_while_the_count_is_too_high(source, bucket, store, tmp_path):

@@ -6,19 +6,21 @@ import json
 import os
 import time
 
-import harness
 import pytest
-from support.store import raises_s3_error, unique
 from importing import Import
-from stand_in import VERSIONING, StandIn, Version, error
-from test_import_guards import play_minio
+from stand_in import VERSIONING, StandIn, Version, error, play_minio
+
+from support.data import unique
+from support.store import Store, raises_s3_error
+
+pytestmark = pytest.mark.long
 
 LOCK = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{}</ObjectLockConfiguration>"
 
 
 @pytest.fixture(scope="module")
 def store():
-    with harness.Store() as server:
+    with Store() as server:
         server.user()
         yield server
     assert not server.faults()

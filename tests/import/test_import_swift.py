@@ -6,10 +6,15 @@ import subprocess
 import sys
 import time
 
-import harness
 import pytest
 import swiftclient
 from importing import Import, Proxy, differences
+
+from support.data import content, md5, unique
+from support.store import Store
+from support.waiting import eventually
+
+pytestmark = pytest.mark.long
 
 NAME = "My Files_ä"
 HEADERS = ("x-object-meta-", "x-object-manifest", "x-static-large-object", "x-symlink-", "x-delete-at", "etag",
@@ -19,7 +24,7 @@ HEADERS = ("x-object-meta-", "x-object-manifest", "x-static-large-object", "x-sy
 @pytest.fixture(params=["openstack", "cairn"])
 def old(request, tmp_path):
     if request.param == "cairn":
-        with harness.Store() as source:
+        with Store() as source:
             source.user().swift.head_account()
             yield source.user().swift
         return
@@ -36,7 +41,7 @@ def old(request, tmp_path):
 
 def read(swift, container, name, query):
     headers, body = swift.get_object(container, name, query_string=query)
-    return {key: value for key, value in headers.items() if key.startswith(HEADERS)}, harness.md5(body)
+    return {key: value for key, value in headers.items() if key.startswith(HEADERS)}, md5(body)
 
 
 def contents(swift):
@@ -52,7 +57,7 @@ def test_a_swift_account_arrives(old, store):
     old.put_container(NAME, {"X-Container-Meta-Color": "red", "X-Container-Meta-Gone": "1", "X-Container-Read": ".r:*"})
     old.put_container("segments", {"X-Container-Write": "other:user"})
     old.put_container("history")
-    etags = [old.put_object("segments", f"s/{n}", harness.content(n, 300_000)) for n in range(2)]
+    etags = [old.put_object("segments", f"s/{n}", content(n, 300_000)) for n in range(2)]
     manifest = json.dumps([{"path": f"/segments/s/{n}"} for n in range(2)])
     for name in "a b+//ä", "removed", "posted":
         old.put_object(NAME, name, name.encode(), content_type="text/x", headers={
@@ -66,7 +71,7 @@ def test_a_swift_account_arrives(old, store):
         old.put_object(container, "static", manifest, content_type="video/x", query_string="multipart-manifest=put")
         old.put_object(container, "link", b"", headers={"X-Symlink-Target": "segments/s/0"})
     for name in "deleted", "deleted", "kept", "kept":
-        old.put_object("history", name, harness.unique(name))
+        old.put_object("history", name, unique(name))
     old.delete_object("history", "deleted")
 
     run, new = Import(store, old.url, "--token-file", old.token), store.user().swift
@@ -86,7 +91,7 @@ def test_a_swift_account_arrives(old, store):
         names = "meta-color", "meta-gone", "meta-quota-count", "read"
         assert [headers.get("x-container-" + name) for name in names] == ["red", None, "1", ".r:*"]
 
-    harness.eventually(has_the_settings)
+    eventually(has_the_settings)
 
 
 @pytest.mark.parametrize("old", ["openstack"], indirect=True)

@@ -1,11 +1,13 @@
 """Ordinary keys can do the same after an import as at MinIO. `test_rights.py` compares awkward ones call by call."""
 
-import harness
 import pytest
 from importing import Import
-from test_rights import BUCKET_POLICIES, POLICIES, anonymous, policy, rule, works
+from minio_policies import BUCKET_POLICIES, POLICIES, anonymous, policy, rule, works
 
 from support.minio_server import PASSWORD, Minio
+from support.store import Store, User
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 KEYS = {"app": POLICIES["app"], "clerk": [rule("Allow", "s3:*", "payroll payroll/*")],
         "intern": [rule("Allow", "s3:*", "*"), rule("Deny", "s3:*", "payroll payroll/*")],
@@ -15,7 +17,7 @@ KEYS = {"app": POLICIES["app"], "clerk": [rule("Allow", "s3:*", "payroll payroll
 @pytest.fixture(scope="module")
 def servers(tmp_path_factory):
     """MinIO and Cairn, each with a function that returns a key's client, and with its name for `payroll`."""
-    with Minio(tmp_path_factory.mktemp("minio")) as minio, harness.Store() as store:
+    with Minio(tmp_path_factory.mktemp("minio")) as minio, Store() as store:
         root, buckets = minio.s3(), ["docs", *BUCKET_POLICIES]
         for bucket in *buckets, "payroll":
             root.create_bucket(Bucket=bucket)
@@ -30,7 +32,7 @@ def servers(tmp_path_factory):
         Import(store, minio.url).text("--users", "--finish", "--count-wait", "0s", "--bucket=payroll=wages",
                                       *(f"--bucket={name}" for name in buckets))
         yield [(minio, minio.s3, "payroll"),
-               (store, lambda key: harness.User(store, access_key=key, secret_key=PASSWORD).s3, "wages")]
+               (store, lambda key: User(store, access_key=key, secret_key=PASSWORD).s3, "wages")]
     assert not store.faults()
 
 

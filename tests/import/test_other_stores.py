@@ -5,11 +5,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import swiftclient
-from support.store import MIB, Store, content
 from importing import Import, put_parts
 from other_stores import Ceph, Garage, SeaweedFS
 
+from support.data import content
 from support.minio_server import PASSWORD, Minio
+from support.store import MIB, Store
+
+pytestmark = pytest.mark.long
 
 ENABLED = {"Status": "Enabled"}
 
@@ -18,7 +21,11 @@ NAMES = ([f"v1/hour=10%3A00/a+b %2B/{number:04}%25+" for number in range(1020)]
          + [f"v1.1/100%/{number:02}+%2F" for number in range(30)] + ["v1.pdf", "v1-old/%", "\u00e4/+"])
 
 
-@pytest.fixture(scope="module", params=["minio", "garage", "seaweedfs", "ceph"])
+@pytest.fixture(scope="module", params=[
+    pytest.param("minio", marks=pytest.mark.needs("minio", "mc")),
+    pytest.param("garage", marks=pytest.mark.needs("garage")),
+    pytest.param("seaweedfs", marks=pytest.mark.needs("seaweedfs")),
+    pytest.param("ceph", marks=pytest.mark.needs("ceph"))])
 def other(request, tmp_path_factory):
     kind = {"minio": Minio, "garage": Garage, "seaweedfs": SeaweedFS, "ceph": Ceph}[request.param]
     with kind(tmp_path_factory.mktemp(request.param)) as server:

@@ -3,15 +3,17 @@
 import json
 import types
 
-import harness
 import pytest
-from support.store import raises_s3_error
 from importing import Import, Proxy
+
+from support.store import Store, raises_s3_error
+
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture(scope="module")
 def stores():
-    with harness.Store() as source, harness.Store() as store, Proxy(f"127.0.0.1:{source.port}") as proxy:
+    with Store() as source, Store() as store, Proxy(f"127.0.0.1:{source.port}") as proxy:
         user = source.user()
         secret = f'key_id = "{user.access_key}"\nkey = "{user.secret_key}"\n'
         yield types.SimpleNamespace(user=user, old=user.s3, store=store, proxy=proxy,

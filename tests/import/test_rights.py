@@ -5,62 +5,23 @@ import datetime
 import hashlib
 import json
 import types
-import urllib.error
-import urllib.request
 import uuid
 
-import harness
 import pytest
-from botocore.exceptions import ClientError
-from support.store import raises_s3_error
 from importing import Import
+from minio_policies import BUCKET_POLICIES, POLICIES, anonymous, policy, rule, works
 
 from support.minio_server import PASSWORD, Minio
+from support.store import Store, User, raises_s3_error
 from support.waiting import eventually_true
 
-
-def rule(effect, actions, resources, condition=None, **more):
-    return {"Effect": effect, "Action": actions.split(), "Resource": [f"arn:aws:s3:::{it}" for it in resources.split()],
-            **({"Condition": condition} if condition else {}), **more}
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 
-def policy(*statements):
-    return json.dumps({"Version": "2012-10-17", "Statement": statements})
-
-
-ALL = rule("Allow", "s3:*", "*")
-POLICIES = {
-    "app": [rule("Allow", "s3:GetObject s3:PutObject s3:DeleteObject", "docs/*"),
-            rule("Allow", "s3:ListBucket", "docs")],
-    "owner": [rule("Allow", "s3:*", "do*/*")],
-    "getter": [rule("Allow", "s3:Get* s3:List*", "docs docs/*")],
-    "putter": [rule("Allow", "s3:Put*", "docs/*")],
-    "versions": [rule("Allow", "s3:DeleteObjectVersion s3:GetObjectVersionTagging s3:PutObjectVersionTagging",
-                      "docs/*")],
-    "home": [rule("Allow", "s3:GetObject s3:PutObject", "docs/${aws:userid}/*")],
-    "not-home": [ALL, rule("Deny", "s3:GetObject s3:DeleteObject", "docs/${aws:userid}/*")],
-    "not-docs": [ALL, rule("Deny", "s3:*", "docs docs/*")],
-    "not-users": [ALL, rule("Deny", "s3:*", "docs/*", {"StringEquals": {"aws:principaltype": "User"}})],
-    "no-list": [ALL, rule("Deny", "s3:ListBucket", "docs")],
-    "no-policy": [ALL, rule("Deny", "s3:GetBucketPolicy s3:PutBucketPolicy", "*")],
-    "no-secret": [ALL, rule("Deny", "s3:GetObject", "docs/*",
-                            {"StringEquals": {"s3:ExistingObjectTag/class": "secret"}})],
-    "no-tags": [ALL, rule("Deny", "s3:PutObjectTagging", "*")],
-    "absent-id": [rule("Allow", "s3:GetObject s3:DeleteObject", "docs/*", {"Null": {"s3:versionid": "true"}})],
-    "empty-id": [rule("Allow", "s3:DeleteObject", "docs/*", {"StringEquals": {"s3:versionid": ""}})],
-    "top-level": [rule("Allow", "s3:ListBucket", "docs", {"StringEquals": {"s3:prefix": ""}})],
-    "by-group": [rule("Allow", "s3:GetObject", "docs/*", {"ForAnyValue:StringEquals": {"aws:groups": "team"}})],
-    "by-new-name": [rule("Allow", "s3:GetObject", "fil*")],
-}
 BUILT_IN = ["readonly", "writeonly", "readwrite"]
 SERVICE_ACCOUNTS = {"not-users-app": "not-users", "narrowed": "readwrite --policy app.json",
                     "root-app": "root --policy owner.json"}
 GAINING = ["by-group", "by-new-name"]
-BUCKET_POLICIES = {
-    "assets": [rule("Allow", "s3:GetObject", "assets/*", Principal="*"),
-               rule("Deny", "s3:PutObject s3:DeleteObject", "assets/*", Principal="*")],
-    "named": [rule("Allow", "s3:GetObject", "named/*", Principal={"AWS": "arn:aws:iam::main:user/home"})],
-}
 OPTIONS = ["--users", "--json", "--count-wait", "0s", "--bucket=docs=files",
            *(f"--bucket={name}" for name in ("other", "download", *BUCKET_POLICIES))]
 
@@ -94,28 +55,14 @@ def fill(minio):
 @pytest.fixture(scope="module")
 def moved(tmp_path_factory):
     """Both stores after an import that renames `docs`, and that leaves the keys which would gain disabled."""
-    with Minio(tmp_path_factory.mktemp("minio")) as minio, harness.Store() as store:
+    with Minio(tmp_path_factory.mktemp("minio")) as minio, Store() as store:
         fill(minio)
         run = Import(store, minio.url)
         plan = reports(run.text(*OPTIONS, "--plan", code=1))
         run.text(*OPTIONS, "--finish", "--accept-differences")
         yield types.SimpleNamespace(minio=minio, store=store, run=run, plan=plan, old=minio.s3,
-                                    new=lambda key: harness.User(store, access_key=key, secret_key=PASSWORD).s3)
+                                    new=lambda key: User(store, access_key=key, secret_key=PASSWORD).s3)
     assert not store.faults()
-
-
-def works(call, **arguments):
-    try:
-        return not call(**arguments).get("Errors")
-    except ClientError:
-        return False
-
-
-def anonymous(server, path):
-    try:
-        return urllib.request.urlopen(f"{server.url}/{path}", timeout=30).status
-    except urllib.error.HTTPError as error:
-        return error.code
 
 
 def add_md5(request, **_):

@@ -6,12 +6,15 @@ import os
 import subprocess
 
 import deltalake
-import harness
 import pyarrow
+import pytest
 from botocore.exceptions import ClientError
 from importing import Import
 
 from support.minio_server import PASSWORD
+from support.store import MIB, User, raises_s3_error
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("minio", "mc")]
 
 DOCS = "arn:aws:s3:::docs"
 POLICIES = {
@@ -46,7 +49,7 @@ def finish(minio, store):
 
 
 def at_cairn(store, key, secret=PASSWORD):
-    return harness.User(store, access_key=key, secret_key=secret).s3
+    return User(store, access_key=key, secret_key=secret).s3
 
 
 def allowed_calls(root, s3):
@@ -108,7 +111,7 @@ def test_a_later_run_follows_changes_and_leaves_other_users_alone(minio, store):
     at_cairn(store, "ann", "another-secret").list_objects_v2(Bucket="docs")
     assert store.user("main:taken").keys("docs") == []
     for key in "ann", "bob", "cid", "taken":
-        with harness.raises_s3_error(403):
+        with raises_s3_error(403):
             at_cairn(store, key).list_objects_v2(Bucket="docs")
 
 
@@ -119,6 +122,7 @@ def add_application(minio):
     return {"AWS_ACCESS_KEY_ID": "app", "AWS_SECRET_ACCESS_KEY": PASSWORD, "AWS_REGION": "us-east-1"}
 
 
+@pytest.mark.needs("restic")
 def test_restic_continues_with_its_old_key(minio, store, tmp_path):
     environment = os.environ | add_application(minio) | {"RESTIC_PASSWORD": PASSWORD}
 
@@ -127,7 +131,7 @@ def test_restic_continues_with_its_old_key(minio, store, tmp_path):
                                        env=environment, cwd=tmp_path, timeout=300)
 
     def back_up(server):
-        (tmp_path / "file").write_bytes(data := os.urandom(24 * harness.MIB))
+        (tmp_path / "file").write_bytes(data := os.urandom(24 * MIB))
         restic(server, "backup", "file")
         return data
 
