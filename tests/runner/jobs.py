@@ -40,6 +40,8 @@ class Job:
     directory: Path = TREE
     # The tools that some of its tests need.
     tools: tuple[str, ...] = ()
+    # May wait for the lock of `Scene::heavy`, so it would be useless to start two.
+    is_heavy: bool = False
 
     def __str__(self) -> str:
         return f"{self.suite} {self.name}".strip()
@@ -114,17 +116,25 @@ def cluster_jobs(built: Build, texts: list[str]) -> list[Job]:
     for name in test_names(program):
         if matches(name, texts):
             command = (program.path, "--exact", name, "--nocapture")
-            jobs.append(Job("cluster", name, Kind.RUST, command, program.directory, cluster_tools(name)))
+            file = cluster_file(name)
+            jobs.append(Job("cluster", name, Kind.RUST, command, program.directory, declared_tools(file),
+                            "Scene::heavy" in file.read_text()))
     return jobs
 
 
-def cluster_tools(test: str) -> tuple[str, ...]:
+def cluster_file(test: str) -> Path:
+    """The file of the test's module, or of the nearest module around that has one."""
     module = TESTS.joinpath("cluster", *test.split("::")[:-1])
-    return declared_tools(*filter(Path.exists, (module.with_suffix(".rs"), module / "mod.rs")))
+    files = (file for path in (module, *module.parents) for file in (Path(f"{path}.rs"), path / "mod.rs"))
+    return next(filter(Path.exists, files))
+
+
+def quick_names() -> set[str]:
+    return {line for line in QUICK.read_text().splitlines() if line and not line.startswith("#")}
 
 
 def quick_tests(cluster: list[Job]) -> set[str]:
-    names = {line for line in QUICK.read_text().splitlines() if line and not line.startswith("#")}
+    names = quick_names()
     if unknown := names - {job.name for job in cluster}:
         sys.exit(f"error: {QUICK} names tests that do not exist: {', '.join(sorted(unknown))}")
     return names
@@ -132,8 +142,8 @@ def quick_tests(cluster: list[Job]) -> set[str]:
 
 def simulation_jobs(built: Build, texts: list[str]) -> list[Job]:
     """Any test of the simulation can be chosen by its name."""
+    [program] = [program for program in built.programs if program.crate == "simulation"]
     return [Job("simulation", name, Kind.SIMULATION, (program.path, "--exact", name), program.directory)
-            for program in built.programs if program.crate == "simulation"
             for name in test_names(program) if (matches(name, texts) if texts else name.startswith(SIMULATION_MODULES))]
 
 

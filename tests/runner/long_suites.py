@@ -128,7 +128,7 @@ SUITES = {
     "activity": full_size("operating/test_activity_bounds.py operating/test_trace.py"),
     "space": full_size("operating/test_space.py"),
     "api": [Step(f"{PYTHON} released/api.py", "git", dict)],
-    "s3-tests": [Step("python s3/ceph/ceph_tests.py", "python git openssl")],
+    "s3-tests": [Step("python s3/ceph/ceph_tests.py", "python git openssl", variables=IN_MEMORY)],
     "identity": [pytest("identity", "", "python identity minio mc aws chromium openssl", variables=IN_MEMORY)],
     "sites": [pytest("sites", "--timeout=1800", "python git", variables=FULL_SIZE | IN_MEMORY)],
     "import": [pytest("import", "--timeout=1800", "python-import minio mc openssl", variables=IN_MEMORY)],

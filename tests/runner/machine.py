@@ -10,10 +10,12 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from runner.installing import find_program, succeeds
+
 GIB = 1 << 30
 
 # The least free space for the stores.
-MIN_FREE_BYTES = 2 * GIB
+MIN_FREE_BYTES = 3 * GIB
 
 # Cairn warns of a disk that is 85 % full, and re-encodes nothing beyond 90 %. Tests would notice both.
 MAX_USED_SHARE = 0.8
@@ -77,3 +79,12 @@ def scratch_directory() -> Iterator[Path]:
         # Some tests run a program as another user.
         os.chmod(directory, 0o755)
         yield Path(directory)
+
+
+def unmount_below(directory: Path) -> None:
+    """A test that was killed leaves its mounts. A frozen one would keep its daemons from ending."""
+    points = [line.split()[1] for line in Path("/proc/self/mounts").read_text().splitlines()]
+    for point in reversed(points):
+        if point.startswith(f"{directory}/"):
+            succeeds(find_program("fsfreeze") or "fsfreeze", "--unfreeze", point)
+            succeeds("umount", "--lazy", point)

@@ -73,7 +73,7 @@ def tools_of(choice: str, texts: list[str]) -> list[str]:
     if choice in ("--rest", "--all"):
         tools += jobs.declared_tools(*(TESTS / "cluster").rglob("*.rs"))
     elif not choice:
-        tools += [tool for name in jobs.QUICK.read_text().split() if "::" in name for tool in jobs.cluster_tools(name)]
+        tools += jobs.declared_tools(*map(jobs.cluster_file, sorted(jobs.quick_names())))
     return tools
 
 
@@ -126,7 +126,7 @@ def dispatch(arguments: list[str]) -> bool:
 
     long_names = []
     if choice == "--long":
-        long_names = rest[:1] or list(long_suites.SUITES)
+        long_names = rest[:1] or long_suites.USUAL_SUITES
         if long_names[0] not in long_suites.SUITES:
             fail(2, f"there is no long suite {long_names[0]}\n\n{usage()}")
         tools = [tool for name in long_names for step in long_suites.SUITES[name] for tool in step.all_tools()]

@@ -71,7 +71,8 @@ class Report:
         log.write_text(finished.output)
         say(re.sub(r"(?m)^test .*(\.\.\. ok|has been running for over .*)\n", "", finished.output))
         verdict = "TIMEOUT" if finished.outcome.is_only_timeout() else "FAILED"
-        say(f"{verdict:7} {finished.job} after {finished.seconds:.0f} s, at a load of {os.getloadavg()[0]:.1f}: see {log}")
+        load = os.getloadavg()[0]
+        say(f"{verdict:7} {finished.job} after {finished.seconds:.0f} s, at a load of {load:.1f}: see {log}")
 
     def show_progress(self, running: list[Job]) -> None:
         if time.monotonic() - self.shown < PROGRESS_SECONDS or not running:
@@ -114,5 +115,6 @@ class Report:
 
 def counts(finished: list[Finished]) -> str:
     passed = sum(one.outcome.passed for one in finished)
-    failed, skipped = sum(len(one.outcome.failures) for one in finished), sum(len(one.outcome.skips) for one in finished)
+    failed = sum(len(one.outcome.failures) for one in finished)
+    skipped = sum(len(one.outcome.skips) for one in finished)
     return f"{passed} passed, {failed} failed, {skipped} skipped"

@@ -12,7 +12,6 @@ import signal
 import subprocess
 import tempfile
 import time
-from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -63,9 +62,10 @@ class Running:
             command.append(f"--junitxml={self.report}")
         elif job.kind == Kind.SIMULATION:
             command = ["nice", "-n", "19", *command]
+        environment = environment | {"TMPDIR": str(self.directory)}
         with self.log.open("wb") as log:
-            self.process = subprocess.Popen(command, cwd=job.directory, env=environment | {"TMPDIR": str(self.directory)},
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
+            self.process = subprocess.Popen(command, cwd=job.directory, env=environment, stdin=subprocess.DEVNULL,
+                                            stdout=log, stderr=log, process_group=0)
 
     def has_ended(self) -> bool:
         """Does not reap the process, so that the id of its group stays valid."""
@@ -80,6 +80,7 @@ class Running:
 
     def finish(self) -> Finished:
         self.send(signal.SIGKILL)
+        machine.unmount_below(self.directory)
         _, status, usage = os.wait4(self.process.pid, 0)
         code = self.process.returncode = os.waitstatus_to_exitcode(status)
         output = self.log.read_text(errors="replace")
@@ -105,19 +106,26 @@ class Scheduler:
 
     def run(self, jobs: list[Job]) -> Iterator[Finished | None]:
         """Yields each job when it has ended, and `None` in between."""
-        timed = deque(job for job in jobs if job.kind != Kind.SIMULATION)
-        simulated = deque(job for job in jobs if job.kind == Kind.SIMULATION)
+        timed = [job for job in jobs if job.kind != Kind.SIMULATION]
+        simulated = [job for job in jobs if job.kind == Kind.SIMULATION]
         while timed or simulated or self.running:
-            for _ in range(min(self.room_for_timed_jobs(), len(timed))):
-                yield self.start(timed.popleft())
-                self.meter = machine.IdleMeter()
+            for _ in range(self.room_for_timed_jobs()):
+                if job := self.take_next(timed):
+                    yield self.start(job)
+                    self.meter = machine.IdleMeter()
             for _ in range(min(self.cores - self.count(is_simulated=True), len(simulated))):
-                yield self.start(simulated.popleft())
+                yield self.start(simulated.pop(0))
             time.sleep(POLL_SECONDS)
             for running in [one for one in self.running if one.has_ended() or one.is_overdue()]:
                 self.running.remove(running)
                 yield running.finish()
             yield None
+
+    def take_next(self, waiting: list[Job]) -> Job | None:
+        """Heavy jobs run one after the other, so each comes as early as it can."""
+        wants_heavy = not any(one.job.is_heavy for one in self.running) and any(job.is_heavy for job in waiting)
+        position = next((position for position, job in enumerate(waiting) if job.is_heavy == wants_heavy), None)
+        return None if position is None else waiting.pop(position)
 
     def count(self, is_simulated: bool) -> int:
         return sum((one.job.kind == Kind.SIMULATION) == is_simulated for one in self.running)

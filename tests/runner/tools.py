@@ -116,7 +116,7 @@ def swift_sources() -> Environment:
     def install(directory: Path) -> None:
         (directory / "stub").mkdir(parents=True)
         (directory / "stub/sitecustomize.py").write_text(CLOUDFILES_STUB)
-        pip(clients_python(), "download", "--require-hashes", "--no-deps", "--no-build-isolation", "--no-binary", ":all:",
+        pip(clients_python(), "download", "--require-hashes", "--no-deps", "--no-build-isolation", "--no-binary=:all:",
             "--dest", directory, "--requirement", sources, environment={"PYTHONPATH": str(directory / "stub")})
         for name in ("swift", "python-cloudfiles"):
             (directory / name).mkdir()
@@ -225,6 +225,7 @@ TOOLS = {
     "postgres": Tool("postgresql", postgres_directory, lambda: {"PATH": str(postgres_directory())}),
     "prometheus": Tool(prepare=prometheus),
     "systemd": programs("systemd-analyze", "systemd"),
+    "xz": programs("xz", "xz-utils"),
 
     "actionlint": from_conda("actionlint", "actionlint=1.7.12"),
     "compose": from_conda("compose", "docker-compose=5.5.1"),
