@@ -1,4 +1,4 @@
-//! Fuzz targets for the parsers of S3, IAM, STS, import and replication. `tests/fuzz/run` runs them.
+//! Fuzz targets for the parsers of S3, IAM, STS, import and replication. `tests/run --long fuzz` runs them.
 //!
 //! Each target has a file in `seeds/` with one valid input per line, where `\r\n` stands for CRLF. This file is also
 //! the gateway's test `fuzz`, which runs the targets on their seeds.
