@@ -1,5 +1,6 @@
 """Runs a daemon of any release."""
 
+import contextlib
 import json
 import os
 import socket
@@ -91,8 +92,13 @@ class Daemon:
             self.kill()
 
     def kill(self) -> None:
+        """Also prints the daemon's panics, so that the runner does not take their effect for a mere timeout."""
         self.process.kill()
         self.process.wait()
+        with contextlib.suppress(FileNotFoundError):
+            for line in self.log().splitlines():
+                if "panicked at" in line:
+                    print(f"{self.name}: {line}")
 
     def __enter__(self) -> Self:
         return self
