@@ -66,6 +66,9 @@ class Build:
 
 
 def build() -> Build:
+    if "RUSTFLAGS" in os.environ:
+        # Cargo then ignores the flags of its configuration.
+        os.environ["RUSTFLAGS"] += " --cfg tokio_unstable"
     command = [*CARGO_TEST, "--no-run", "--message-format=json-render-diagnostics"]
     cargo = subprocess.run(command, cwd=TREE, stdout=subprocess.PIPE, text=True)
     if cargo.returncode:
@@ -151,8 +154,7 @@ def pytest_jobs(suite: str, texts: list[str]) -> list[Job]:
     """The files of a folder, the largest first. Tests with the mark `long` are left out."""
     jobs = []
     for file in sorted((TESTS / suite).glob("test_*.py"), key=lambda file: -file.stat().st_size):
-        source = file.read_text()
-        if matches(file.name + source, texts) and not re.search(r"(?m)^pytestmark = .*\bmark\.long\b", source):
+        if not re.search(r"(?m)^pytestmark = .*\bmark\.long\b", file.read_text()):
             selection = ("-k", " or ".join(texts)) if texts else ()
             command = ("python", "-m", "pytest", "--quiet", "-m", "not long", *selection, str(file))
             jobs.append(Job(suite, file.name, Kind.PYTEST, command, tools=("python", *declared_tools(file))))

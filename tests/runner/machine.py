@@ -14,66 +14,73 @@ from runner.installing import find_program, succeeds
 
 GIB = 1 << 30
 
-# The least free space for the stores.
-MIN_FREE_BYTES = 3 * GIB
-
 # Cairn warns of a disk that is 85 % full, and re-encodes nothing beyond 90 %. Tests would notice both.
 MAX_USED_SHARE = 0.8
 
 
+def quota() -> float:
+    """The cores that this process's container may use."""
+    try:
+        micros, period = Path("/sys/fs/cgroup/cpu.max").read_text().split()
+        return int(micros) / int(period)
+    except (OSError, ValueError):
+        return math.inf
+
+
 def cores() -> int:
     """The cores that this process may use. `taskset` and a container's quota both count."""
-    count = len(os.sched_getaffinity(0))
-    with contextlib.suppress(OSError, ValueError):
-        quota, period = Path("/sys/fs/cgroup/cpu.max").read_text().split()
-        count = min(count, math.ceil(int(quota) / int(period)))
-    return count
+    return math.ceil(min(len(os.sched_getaffinity(0)), quota()))
+
+
+def idle_seconds() -> float:
+    """The time so far in which this process's cores had nothing to do, or only work of a lower priority."""
+    if quota() < len(os.sched_getaffinity(0)):
+        # /proc/stat describes the host.
+        statistics = dict(line.split() for line in Path("/sys/fs/cgroup/cpu.stat").read_text().splitlines())
+        return quota() * time.monotonic() - int(statistics["usage_usec"]) / 1e6
+    names = {f"cpu{number}" for number in os.sched_getaffinity(0)}
+    total = 0
+    for name, *ticks in map(str.split, Path("/proc/stat").read_text().splitlines()):
+        if name in names:
+            _, nice, _, idle, *_ = map(int, ticks)
+            total += idle + (nice if os.nice(0) <= 0 else 0)
+    return total / os.sysconf("SC_CLK_TCK")
 
 
 class IdleMeter:
-    """Measures how many of this process's cores have nothing to do, or only work of a lower priority."""
+    """Measures how many cores have been idle since its creation."""
 
     def __init__(self) -> None:
-        self.since, self.ticks = time.monotonic(), self.idle_ticks()
-
-    @staticmethod
-    def idle_ticks() -> int:
-        names = {f"cpu{number}" for number in os.sched_getaffinity(0)}
-        total = 0
-        for name, *ticks in map(str.split, Path("/proc/stat").read_text().splitlines()):
-            if name in names:
-                _, nice, _, idle, *_ = map(int, ticks)
-                total += idle + (nice if os.nice(0) <= 0 else 0)
-        return total
+        self.since, self.idle_before = time.monotonic(), idle_seconds()
 
     def seconds(self) -> float:
         return time.monotonic() - self.since
 
     def idle_cores(self) -> float:
-        return (self.idle_ticks() - self.ticks) / os.sysconf("SC_CLK_TCK") / self.seconds()
+        return (idle_seconds() - self.idle_before) / self.seconds()
 
 
-def why_unsuitable(directory: str) -> str | None:
+def why_unsuitable(directory: str, free_gib: int) -> str | None:
     if not os.access(directory, os.W_OK):
         return "is not writable"
     if os.statvfs(directory).f_flag & os.ST_NOEXEC:
         return "is mounted with noexec"
     usage = shutil.disk_usage(directory)
-    if usage.free < MIN_FREE_BYTES:
-        return f"has less than {MIN_FREE_BYTES // GIB} GiB free"
+    if usage.free < free_gib * GIB:
+        return f"has less than {free_gib} GiB free"
     share = usage.used / (usage.used + usage.free)
     return f"is {share:.0%} full" if share > MAX_USED_SHARE else None
 
 
 @contextlib.contextmanager
-def scratch_directory() -> Iterator[Path]:
+def scratch_directory(free_gib: int) -> Iterator[Path]:
     """A directory for the stores, in memory if possible: no other program can then delay their syncs."""
     parent = "/dev/shm"
-    if memory_fault := why_unsuitable(parent):
+    if memory_fault := why_unsuitable(parent, free_gib):
         parent = tempfile.gettempdir()
-        if disk_fault := why_unsuitable(parent):
+        if disk_fault := why_unsuitable(parent, free_gib):
             sys.exit(f"error: /dev/shm {memory_fault}, and {parent} {disk_fault}: set TMPDIR to a directory on a disk "
-                     f"with {MIN_FREE_BYTES // GIB} GiB free that is at most {MAX_USED_SHARE:.0%} full")
+                     f"with {free_gib} GiB free that is at most {MAX_USED_SHARE:.0%} full")
         print(f"/dev/shm {memory_fault}, so the tests keep their stores in {parent}, which is slower")
     with tempfile.TemporaryDirectory(prefix="cairn-", dir=parent, ignore_cleanup_errors=True) as directory:
         # Some tests run a program as another user.

@@ -20,7 +20,7 @@ from typing import NoReturn
 
 from runner import jobs, long_suites, machine
 from runner.installing import TESTS, TREE, InstallFailed, find_program
-from runner.jobs import Job
+from runner.jobs import Job, Kind
 from runner.report import Report, longest_first, say
 from runner.schedule import Scheduler
 from runner.tools import Toolbox
@@ -78,10 +78,11 @@ def tools_of(choice: str, texts: list[str]) -> list[str]:
 
 
 def run_tests(choice: str, texts: list[str], toolbox: Toolbox) -> bool:
-    with machine.scratch_directory() as scratch:
-        built = jobs.build()
-        selected = longest_first([*python_jobs(choice, texts), *rust_jobs(built, choice, texts)])
-        toolbox.install(tool for job in selected for tool in job.tools)
+    built = jobs.build()
+    selected = longest_first([*python_jobs(choice, texts), *rust_jobs(built, choice, texts)])
+    toolbox.install(tool for job in selected for tool in job.tools)
+    has_large_stores = any(job.is_heavy or job.kind == Kind.PYTEST for job in selected)
+    with machine.scratch_directory(free_gib=3 if has_large_stores else 1) as scratch:
         variables = {"CAIRN_TEST_BIN": built.binary, "CAIRN_TEST_SCRATCH": str(scratch), "PYTHONDONTWRITEBYTECODE": "1"}
         scheduler, report = Scheduler(toolbox, variables, scratch), Report(selected)
 
@@ -132,7 +133,7 @@ def dispatch(arguments: list[str]) -> bool:
         tools = [tool for name in long_names for step in long_suites.SUITES[name] for tool in step.all_tools()]
     else:
         choice = choice if choice in SUITES else choice.rstrip("/")
-        if choice in long_suites.SUITES and choice not in SUITES:
+        if choice in long_suites.SUITES and choice not in (*CRATES, *SUITES):
             fail(2, f"{choice} is a long suite: run tests/run --long {choice}")
         if choice not in (*CRATES, *SUITES) and (rest or choice not in ("", "--rest", "--all")):
             fail(2, f"there is no crate, suite or option {' '.join(arguments)}\n\n{usage()}")

@@ -24,7 +24,7 @@ from runner.tools import Toolbox
 MAX_JOBS_PER_CORE = 4
 
 # The space for stores that each concurrent job should find.
-BYTES_PER_JOB = 512 << 20
+BYTES_PER_JOB = 400 << 20
 
 # Another job starts if this much of a core was idle for this long, since the last start.
 MIN_IDLE_CORES = 0.4
@@ -54,6 +54,7 @@ class Running:
 
     def __init__(self, job: Job, environment: dict[str, str], scratch: Path) -> None:
         self.job, self.began = job, time.monotonic()
+        self.deadline = self.began + MAX_JOB_SECONDS
         self.directory = Path(tempfile.mkdtemp(prefix="", dir=scratch))
         self.directory.chmod(0o1777)
         self.log, self.report = self.directory / "output", self.directory / "report.xml"
@@ -72,7 +73,7 @@ class Running:
         return os.waitid(os.P_PID, self.process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
 
     def is_overdue(self) -> bool:
-        return self.job.kind != Kind.SIMULATION and time.monotonic() - self.began > MAX_JOB_SECONDS
+        return time.monotonic() > self.deadline
 
     def send(self, number: int) -> None:
         with contextlib.suppress(ProcessLookupError):
@@ -99,7 +100,8 @@ class Running:
 class Scheduler:
     def __init__(self, toolbox: Toolbox, variables: dict[str, str], scratch: Path) -> None:
         self.toolbox, self.variables, self.scratch = toolbox, variables, scratch
-        self.max_jobs = min(MAX_JOBS_PER_CORE * machine.cores(), shutil.disk_usage(scratch).free // BYTES_PER_JOB)
+        jobs_with_space = max(shutil.disk_usage(scratch).free // BYTES_PER_JOB, 1)
+        self.max_jobs = min(MAX_JOBS_PER_CORE * machine.cores(), jobs_with_space)
         self.cores = min(machine.cores(), self.max_jobs)
         self.running: list[Running] = []
         self.meter = machine.IdleMeter()
@@ -116,6 +118,10 @@ class Scheduler:
             for _ in range(min(self.cores - self.count(is_simulated=True), len(simulated))):
                 yield self.start(simulated.pop(0))
             time.sleep(POLL_SECONDS)
+            # Other jobs may keep a simulation from running at all.
+            for running in self.running:
+                if running.job.kind == Kind.SIMULATION and self.count(is_simulated=False):
+                    running.deadline = time.monotonic() + MAX_JOB_SECONDS
             for running in [one for one in self.running if one.has_ended() or one.is_overdue()]:
                 self.running.remove(running)
                 yield running.finish()
