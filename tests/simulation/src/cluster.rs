@@ -23,7 +23,7 @@ pub const LONG_TICK: Duration = Duration::from_millis(10);
 /// The tick of the health scenario, which mostly waits.
 const HEALTH_TICK: Duration = Duration::from_millis(20);
 
-/// The tick of the scenarios of re-encoding, replication, the network and replica sets, whose seeds must be cheap.
+/// The tick of the scenarios of re-encoding, replication, the network, replica sets and scripts, which must be cheap.
 const COARSE_TICK: Duration = Duration::from_millis(25);
 
 /// The minimum latency of a message.
@@ -80,7 +80,7 @@ impl Cluster<'_> {
         let tick = match options {
             Options { health: true, .. } => HEALTH_TICK,
             _ if options.reencode || options.replication || options.network => COARSE_TICK,
-            _ if sets.is_some() => COARSE_TICK,
+            _ if sets.is_some() || options.scripted.is_some() => COARSE_TICK,
             _ if small_scenario || fast_maintenance => LONG_TICK,
             _ => TICK,
         };
@@ -114,6 +114,12 @@ impl Cluster<'_> {
                 small.packer.review_every *= 8;
             }
         }
+        if options.scripted.is_some() {
+            // Nothing is ever packed.
+            small.small_bytes = 0;
+            small.packer.check_interval *= 32;
+            small.packer.review_every *= 8;
+        }
         let mut context = ClusterContext {
             observer: observer.clone(),
             secret: [7; 32],
@@ -132,6 +138,7 @@ impl Cluster<'_> {
                 && rng.fork("capabilities").one_in(3),
             fast_maintenance,
             small,
+            configure: options.scripted.as_ref().map(|scripted| scripted.configure),
             delayed_puts: DelayedPuts::default(),
             metas: Vec::new(),
             join: Vec::new(),

@@ -8,6 +8,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `run` | runs one seed through a scenario, and returns the result |
+//! | `script` | lets a test order the faults of a quiet cluster, and use the client library |
 //! | `cluster`, `machine` | the machines, and the daemons on them |
 //! | `state_stores`, `network` | with `disk::testing`, the simulated environment of the code under test |
 //! | `workload`, `faults` | client operations, and fault injection |
@@ -43,6 +44,7 @@ pub mod raft_group;
 pub mod random;
 pub mod replacement;
 pub mod run;
+pub mod script;
 pub mod sets;
 pub mod sites;
 pub mod small;

@@ -7,6 +7,7 @@ use crate::{
     network::{Flakiness, RequestDropper},
     observer::Observer,
     random::Rng,
+    script::Configure,
     sets::SetsPlan,
     sites::link::SiteLink,
     small::{delayed_puts::DelayedPuts, settings::Settings},
@@ -79,6 +80,8 @@ pub struct ClusterContext {
     pub fast_maintenance: bool,
     /// The settings for small objects.
     pub small: Settings,
+    /// A script's changes to the settings of the metadata nodes.
+    pub configure: Option<Configure>,
     /// The PUTs that are delayed.
     pub delayed_puts: DelayedPuts,
     /// The addresses of the metadata nodes.

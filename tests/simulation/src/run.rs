@@ -9,6 +9,7 @@ use crate::{
     invariant::{Invariant, Violation, linearizable, no_resurrection, readable, responses},
     observer::Observer,
     random::Rng,
+    script::Scripted,
     sets::SetsOptions,
     sites::Incident,
     versions::{object_paths, owner::Script},
@@ -51,6 +52,8 @@ pub struct Options {
     pub network: bool,
     /// If set, this is the scenario of [replica sets](crate::sets), which stops at its first violation.
     pub sets: Option<SetsOptions>,
+    /// If set, a test's [script](crate::script) replaces the workload and the faults.
+    pub scripted: Option<Scripted>,
     /// The number of data partitions.
     pub partitions: u32,
     /// What happens in the replication scenario. With `None`, the seed decides.
@@ -112,6 +115,7 @@ impl Default for Options {
             replication: false,
             network: false,
             sets: None,
+            scripted: None,
             partitions: 1,
             incident: None,
             clients: 3,
@@ -333,6 +337,7 @@ fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
         && !options.replication
         && !options.network
         && options.sets.is_none()
+        && options.scripted.is_none()
         && rng.one_in(seeds))
     .then(|| Duration::from_millis(rng.within(millis)))
 }

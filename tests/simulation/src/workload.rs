@@ -37,6 +37,9 @@ const DEADLINE: Duration = Duration::from_secs(8);
 /// The deadline during the final read: long enough to detect connections that broke silently.
 const FINAL_READ_DEADLINE: Duration = Duration::from_secs(24);
 
+/// The deadline in scripts: long enough for a silent node and an election.
+const SCRIPT_DEADLINE: Duration = Duration::from_secs(20);
+
 /// The role of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClientRole {
@@ -50,6 +53,8 @@ pub enum ClientRole {
     SlowReader,
     /// The account's admin.
     Owner,
+    /// An operator in a [script](crate::script), whose calls must succeed.
+    Script,
 }
 
 /// The timeout of any operation. After it, the outcome counts as unknown.
@@ -304,15 +309,20 @@ impl WorkloadClient {
 /// The client's configuration is invalid, which is a bug.
 pub fn connect(context: &ClusterContext, rng: &Rng, role: ClientRole) -> Result<Client, Error> {
     let random = Mutex::new(rng.fork("client"));
+    let deadline = match role {
+        ClientRole::FinalRead => FINAL_READ_DEADLINE,
+        ClientRole::Script => SCRIPT_DEADLINE,
+        _ => DEADLINE,
+    };
     let client = Client::builder()
         .seeds(context.metas.iter().chain(&context.join).cloned())
         .connector(Arc::new(SimConnect::flaky(context.flakiness.clone(), rng.fork("breaks"))))
         .random(Arc::new(move |buffer| random.lock().fill(buffer)))
-        .deadline(if role == ClientRole::FinalRead { FINAL_READ_DEADLINE } else { DEADLINE })
+        .deadline(deadline)
         .hashers(Hashers::inline())
         .memory_bytes(if role == ClientRole::SlowReader { 64 << 10 } else { 64 << 20 });
     let client = match role {
-        ClientRole::Operator => client.access_key(context.key()),
+        ClientRole::Operator | ClientRole::Script => client.access_key(context.key()),
         ClientRole::User | ClientRole::FinalRead | ClientRole::SlowReader => {
             client.user(USER.parse()?, user_key())
         }

@@ -72,6 +72,9 @@ impl Machine {
         if let Some(plan) = &context.sets {
             self.configure_sets(&mut config, context, plan);
         }
+        if let Some(configure) = context.configure {
+            configure(&mut config);
+        }
         let client =
             connect(context, &rng.lock(), ClientRole::Operator).map_err(boxed_with_causes)?;
         let clock = self.0.clock.clone();

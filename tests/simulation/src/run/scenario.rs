@@ -8,6 +8,7 @@ mod network;
 mod reencode;
 mod replication;
 mod rights;
+mod scripted;
 mod sets;
 mod steps;
 mod years;
@@ -156,6 +157,9 @@ pub(super) fn run_scenario(
     }
     if let Some(plan) = sets_plan {
         return runner.move_between_sets(plan);
+    }
+    if let Some(scripted) = &options.scripted {
+        return runner.play(scripted.body.clone());
     }
     runner.start(upgrade_delay(seed, options).is_none())?;
     if options.members {

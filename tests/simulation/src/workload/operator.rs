@@ -37,8 +37,8 @@ async fn create<T>(call: impl AsyncFn() -> Result<T, Error>) {
 }
 
 impl WorkloadClient {
-    /// Waits until `volumes` volumes are up, then creates the users and the containers.
-    pub async fn prepare(&self, volumes: usize) -> Result<(), Error> {
+    /// Waits until `volumes` volumes are up.
+    pub async fn await_volumes(&self, volumes: usize) {
         let cluster = self.client.cluster();
         let count_up_volumes = async || {
             retry_until_ok(|| cluster.volumes())
@@ -50,6 +50,11 @@ impl WorkloadClient {
         while count_up_volumes().await != volumes {
             sleep(PAUSE).await;
         }
+    }
+
+    /// Waits until `volumes` volumes are up, then creates the users and the containers.
+    pub async fn prepare(&self, volumes: usize) -> Result<(), Error> {
+        self.await_volumes(volumes).await;
         for (user, role) in [(USER, Role::Writer), (OWNER, Role::Admin)] {
             let (users, user) = (self.client.users(), user.parse()?);
             create(async || users.create(&user, role, &user_key()).await).await;
