@@ -21,7 +21,7 @@ CARGO_TEST = ["cargo", "test", "--config", str(TESTS / "cargo-config.toml"), "--
 CRATE_THREADS = 4
 
 # The simulation's tests in CI. The others are too slow without optimisation, and belong to the long suite.
-SIMULATION_MODULES = ("fixed_seeds::", "regressions::", "linearizability::", "responses::")
+SIMULATION_MODULES = ("fixed_seeds::", "regressions::", "scripted::", "linearizability::", "responses::")
 
 
 class Kind(enum.Enum):

@@ -12,6 +12,7 @@ mod regressions;
 mod replication;
 mod responses;
 mod rights;
+mod scripted;
 mod seeds;
 mod sets;
 mod small;
