@@ -24,6 +24,7 @@ macro_rules! seeds {
     };
 }
 
+// Two of each scenario, and one of the two scenarios that take a minute for a seed.
 seeds! {
     default_1: 1 "",
     default_2: 2 "",
@@ -31,10 +32,8 @@ seeds! {
     small_2: 2 "--small",
     health_1: 1 "--health",
     health_2: 2 "--health",
-    members_1: 1 "--members",
     members_2: 2 "--members",
     steps_1: 1 "--steps",
-    steps_2: 2 "--steps",
     reencode_1: 1 "--reencode",
     reencode_2: 2 "--reencode",
     rights_1: 1 "--rights",
