@@ -512,6 +512,58 @@ fn three_new_nodes_share_the_leadership_of_the_partitions() {
     });
 }
 
+const METADATA_NODES: [&str; 3] = ["meta-0", "meta-1", "meta-2"];
+
+/// Random seeds rarely lose the leader and an unsynced majority at the same moment.
+#[test]
+fn an_acknowledged_write_is_on_the_disks_of_a_majority() {
+    Setup { metas: 3, volumes: &[1], configure: keep_one_copy }.play(|cluster| async move {
+        put(&cluster.client, 0..1).await;
+        let leader = data_leader(&cluster).await;
+        let followers = Vec::from_iter(METADATA_NODES.into_iter().filter(|node| *node != leader));
+        let delay_followers = |max_latency| {
+            for machine in cluster.machines.iter().filter(|it| followers.contains(&it.name())) {
+                machine.device().faults_mut().max_latency = max_latency;
+            }
+        };
+        delay_followers(SECOND);
+        put(&cluster.client, 1..2).await;
+        // The work that still waits for a disk is lost.
+        join_all(METADATA_NODES.map(|node| cluster.stop(node))).await;
+
+        delay_followers(Duration::ZERO);
+        join_all(followers.iter().map(|node| cluster.start(node))).await;
+        check_objects(&cluster.new_client(), 0..2).await;
+    });
+}
+
+/// The lowest term of the data partition's replicas.
+async fn data_term(cluster: &ScriptedCluster) -> u64 {
+    let survey = cluster.client.cluster().survey().await.unwrap();
+    let replicas = survey.nodes.iter().flat_map(|node| &node.replicas);
+    replicas.filter(|it| it.partition == PartitionId(1)).map(|it| it.term).min().unwrap()
+}
+
+/// A node that forgets its vote can elect a second leader in the same term.
+#[test]
+fn no_term_is_used_again_after_a_restart_of_all_nodes() {
+    Setup { metas: 3, volumes: &[1], configure: keep_one_copy }.play(|cluster| async move {
+        for number in 0..3 {
+            let leader = data_leader(&cluster).await;
+            cluster.stop(&leader).await;
+            put(&cluster.new_client(), number..number + 1).await;
+            cluster.start(&leader).await;
+            wait_until_healthy(&cluster).await;
+        }
+        let before = data_term(&cluster).await;
+        join_all(METADATA_NODES.map(|node| cluster.stop(node))).await;
+        join_all(METADATA_NODES.map(|node| cluster.start(node))).await;
+        check_objects(&cluster.new_client(), 0..3).await;
+        wait_until_healthy(&cluster).await;
+        assert!(data_term(&cluster).await >= before, "the term has fallen from {before}");
+    });
+}
+
 /// Makes four calls, each with a new client that does not know yet which node hangs.
 async fn run_commands(cluster: &ScriptedCluster, number: u64) {
     put(&cluster.new_client(), number..number + 1).await;
@@ -542,7 +594,7 @@ fn commands_work_while_a_metadata_node_hangs() {
         put(&cluster.client, 0..1).await;
         let leading = Vec::from_iter(leaders(&cluster).await.into_values());
         let follows = |node: &&str| leading.iter().all(|leader| leader != node);
-        let follower = ["meta-0", "meta-1", "meta-2"].into_iter().find(follows).unwrap();
+        let follower = METADATA_NODES.into_iter().find(follows).unwrap();
         work_while_hung(&cluster, follower, 1).await;
         work_while_hung(&cluster, &data_leader(&cluster).await, 4).await;
         check_objects(&cluster.client, 0..7).await;
