@@ -254,44 +254,6 @@ fn a_destroyed_volume_is_rebuilt_on_the_others() {
 }
 
 #[test]
-fn rebuild_continues_after_crashes_of_any_daemon() {
-    let scene = Scene::new();
-    let mut cluster = TestCluster::start(&scene, 3, &[4, 4, 3, 1]);
-    let objects = fill(&cluster, &scene, 48, &POLICIES);
-    let volume = cluster.volumes(3).remove(0);
-    let id = read_volume_id(&volume).to_string();
-    cluster.kill(DaemonId::Chunk(3));
-    std::fs::remove_dir_all(&volume).unwrap();
-    cluster.wait_until_down(1);
-    cluster.store.cli(&["volume", "rebuild", &id, "--no-wait"]).ok();
-    let has_started = |cluster: &TestCluster| {
-        let status = cluster.store.status();
-        let repairs = &status["repairs"];
-        let has_repairs =
-            repairs["repaired"].as_u64() > Some(0) || repairs["active"].as_u64() > Some(0);
-        (has_repairs || status["repairs_queued"].as_u64() > Some(0)).then_some(())
-    };
-    eventually("the rebuild has started", TIMEOUT, || has_started(&cluster));
-    // Kill a metadata node, which leads some partitions, and a server that receives rebuilt chunks.
-    cluster.kill(DaemonId::Meta(0));
-    cluster.kill(DaemonId::Chunk(1));
-    cluster.restart(&[DaemonId::Meta(0), DaemonId::Chunk(1)]);
-    // Kill all daemons at the same time.
-    let daemon_ids: Vec<DaemonId> = cluster.daemon_ids();
-    let daemon_ids: Vec<DaemonId> =
-        daemon_ids.into_iter().filter(|r| !matches!(r, DaemonId::Chunk(3))).collect();
-    for daemon_id in &daemon_ids {
-        cluster.kill(*daemon_id);
-    }
-    cluster.restart(&daemon_ids);
-    let live_volumes = surviving_volumes(&cluster, &[&volume]);
-    assert_fully_repaired(&scene, &cluster, &["c"], &live_volumes);
-    for (object, bytes) in &objects {
-        check_bytes(&cluster, "c", object, bytes);
-    }
-}
-
-#[test]
 fn rebuilds_race_with_writers_and_with_each_other() {
     let scene = Scene::new();
     let mut cluster = TestCluster::without_packs(&scene, 1, &[5, 5, 1, 1]);

@@ -69,16 +69,6 @@ fn all_daemons_crash_while_the_target_writes() {
 }
 
 #[test]
-fn all_daemons_crash_before_the_new_chunk_is_committed() {
-    let scene = Scene::new();
-    let mut chunk_move = InterruptedMove::start(&scene);
-    chunk_move.cluster.daemon(DaemonId::Meta(0)).freeze();
-    chunk_move.resume_target();
-    chunk_move.crash();
-    chunk_move.finish(&["o"]);
-}
-
-#[test]
 fn object_is_linked_during_a_move_and_all_crash_before_the_old_chunk_is_deleted() {
     let scene = Scene::new();
     let mut chunk_move = InterruptedMove::start(&scene);

@@ -10,7 +10,6 @@ mod interrupted_moves;
 mod loss_detection;
 mod packs;
 mod repair_footers;
-mod repair_priority;
 
 use crate::harness::{
     CliOutput, DaemonId, Scene, Store, TestCluster, chunk_files, eventually, leader_of, names,

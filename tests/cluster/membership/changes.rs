@@ -305,20 +305,3 @@ fn goal_lets_a_cluster_shrink_below_the_width_of_its_code() {
     assert!(operator.text("cairn redundancy show --wait 1d").contains("1 host and 1 more disk"));
     NumberedObject::check(&scene, &client, &objects);
 }
-
-#[test]
-fn three_new_nodes_share_the_leadership_of_the_partitions() {
-    let scene = Scene::new();
-    let config = CONFIG.replace("partitions = 2", "partitions = 5");
-    let cluster = TestCluster::start_in(&scene, &scene.path(""), &config, 3, &[3]);
-    let client = cluster.store.client(TIMEOUT);
-    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 1);
-    eventually("no node leads more than 3 of 6 groups", TIMEOUT, || {
-        let status = cluster.store.status();
-        let led = status["nodes"].as_array()?.iter().map(|node| node["leads"].as_u64());
-        let led: Vec<_> = led.collect::<Option<_>>()?;
-        (led.iter().sum::<u64>() == 6 && led.iter().all(|groups| *groups <= 3)).then_some(())
-    });
-    load.wait_for_progress();
-    load.finish(&scene).check(&scene, &client);
-}

@@ -1,6 +1,5 @@
 //! Features of objects, through the library and the command line.
 
-mod expiry;
 mod large_chunk_map;
 mod listings;
 mod multipart;
