@@ -103,14 +103,19 @@ def matches(name: str, texts: list[str]) -> bool:
 
 
 def crate_jobs(built: Build, crate: str | None, texts: list[str]) -> list[Job]:
-    """The test programs of one crate. Without a crate, those of all, and the examples in the documentation."""
+    """The test programs of one crate, or of all."""
     jobs = []
     for program in built.programs:
         if program.target != "cluster" and program.crate != "simulation" and crate in (None, program.crate):
             command = (program.path, f"--test-threads={CRATE_THREADS}", *texts)
             name = f"{program.crate}/{program.target}".rstrip("/")
             jobs.append(Job("crates", name, Kind.RUST, command, program.directory))
-    return jobs if crate else [*jobs, Job("crates", "documentation", Kind.RUST, (*CARGO_TEST, "--doc"))]
+    return jobs
+
+
+def example_jobs() -> list[Job]:
+    """The examples in the documentation of all crates."""
+    return [Job("examples", "", Kind.RUST, (*CARGO_TEST, "--doc"))]
 
 
 def cluster_jobs(built: Build, texts: list[str]) -> list[Job]:

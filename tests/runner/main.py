@@ -63,7 +63,7 @@ def rust_jobs(built: jobs.Build, choice: str, texts: list[str]) -> list[Job]:
     cluster = jobs.cluster_jobs(built, [])
     quick = jobs.quick_tests(cluster)
     first = [*jobs.crate_jobs(built, None, []), *(job for job in cluster if job.name in quick)]
-    rest = [*(job for job in cluster if job.name not in quick), *jobs.simulation_jobs(built, [])]
+    rest = [*jobs.example_jobs(), *(job for job in cluster if job.name not in quick), *jobs.simulation_jobs(built, [])]
     return {"": first, "--rest": rest, "--all": first + rest}[choice]
 
 

@@ -8,7 +8,7 @@ import sys
 import time
 from collections import Counter
 
-from runner.jobs import TARGET, Job
+from runner.jobs import TARGET, Job, Kind
 from runner.schedule import Finished
 
 LOGS = TARGET / "test-logs"
@@ -32,6 +32,11 @@ def longest_first(jobs: list[Job]) -> list[Job]:
     """Keeps the order of the jobs that have never run, and puts them first."""
     times = recorded_times()
     return sorted(jobs, key=lambda job: -times.get(str(job), {}).get("seconds", float("inf")))
+
+
+def own_seconds(finished: Finished) -> float:
+    """The wall time, without the time that a simulation has left to other jobs."""
+    return finished.cpu_seconds if finished.job.kind == Kind.SIMULATION else finished.seconds
 
 
 def say(text: str) -> None:
@@ -92,17 +97,17 @@ class Report:
         return [one.job for one in failed] if may_pass else []
 
     def save_times(self) -> None:
-        times = {str(job): {"seconds": round(one.seconds, 1), "cpu_seconds": round(one.cpu_seconds, 1)}
+        times = {str(job): {"seconds": round(own_seconds(one), 1), "cpu_seconds": round(one.cpu_seconds, 1)}
                  for job, one in self.finished.items()}
         TIMES.write_text(json.dumps(recorded_times() | times, indent=1, sort_keys=True) + "\n")
 
     def conclude(self) -> bool:
         """Prints the slowest jobs and the totals. Returns whether the run has passed."""
-        finished = sorted(self.finished.values(), key=lambda one: -one.seconds)
+        finished = sorted(self.finished.values(), key=lambda one: -own_seconds(one))
         if len(finished) > SLOWEST_SHOWN:
             say(f"the slowest, of all in {TIMES}:\n   wall     CPU")
             for one in finished[:SLOWEST_SHOWN]:
-                say(f"{one.seconds:5.0f} s {one.cpu_seconds:5.0f} s  {one.job}")
+                say(f"{own_seconds(one):5.0f} s {one.cpu_seconds:5.0f} s  {one.job}")
         for reason, count in Counter(reason for one in finished for reason in one.outcome.skips).most_common():
             say(f"skipped {count}: {reason}")
         failed = [one.job for one in finished if one.outcome.failures]
