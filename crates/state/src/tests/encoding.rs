@@ -20,6 +20,7 @@ use crate::{
 };
 use model::{ContentId, ErrorKind, Method, Policy, RequestId, Version, VolumeId, level};
 use proptest::prelude::*;
+use std::sync::LazyLock;
 
 /// Entries for the commands of release 0.1, which every release supports.
 fn entries() -> Vec<Entry> {
@@ -436,15 +437,19 @@ proptest! {
     fn damaged_entries_never_panic(
         which in any::<prop::sample::Index>(), offset in any::<prop::sample::Index>(), byte: u8,
     ) {
-        let entries = entries_of_all_levels();
-        let (level, entry) = which.get(&entries);
+        static ENTRIES: LazyLock<Vec<(u32, Entry)>> = LazyLock::new(entries_of_all_levels);
+        static STATES: LazyLock<Vec<MemoryView>> = LazyLock::new(|| {
+            let highest = ENTRIES.iter().map(|(level, _)| *level).max().unwrap();
+            let later = (1..=highest).map(|level| samples::partition_at(level).memory);
+            std::iter::once(sample_state()).chain(later).collect()
+        });
+        let (level, entry) = which.get(&ENTRIES);
         let mut bytes = entry.encode(*level).unwrap();
         let offset = offset.index(bytes.len());
         bytes[offset] = byte;
         if let Ok(entry) = Entry::decode(1, &bytes) {
             // A damaged entry that still decodes is either applied or rejected.
-            let state = if *level == 0 { sample_state() } else { samples::partition_at(*level).memory };
-            let damaged = matches!(apply(&state, &entry), Err(Fatal::Record { .. }));
+            let damaged = matches!(apply(&STATES[*level as usize], &entry), Err(Fatal::Record { .. }));
             prop_assert!(!damaged);
         }
     }
