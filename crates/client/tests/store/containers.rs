@@ -66,7 +66,7 @@ async fn frozen_container_rejects_writes_immediately() {
     client.put_object(&acme, &stones, &name, test_data(1000)).await.unwrap();
     let files = cluster.chunk_file_count();
     client.freeze_container(&acme, &stones).await.unwrap();
-    // With this deadline, a write that is retried outlasts the test's patience.
+    // With this deadline, a write that is retried outlasts the test's timeout.
     let builder = Client::builder().seed(&cluster.address).access_key(secret().keys().daemon);
     let client = &builder.deadline(Duration::from_secs(3600)).connect().await.unwrap();
     let writes = async {
