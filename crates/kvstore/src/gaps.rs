@@ -18,6 +18,17 @@ const WATCHED_PAIRS: u8 = 4;
 /// The keys from `start` up to, but excluding, `end`.
 pub type KeyRange = std::ops::Range<Vec<u8>>;
 
+/// A scan that is about to run where it must not take long. See [`Store::find_gaps`](crate::Store::find_gaps).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlannedScan {
+    /// The range of the scan.
+    pub keys: KeyRange,
+    /// Whether the scan begins at the last key.
+    pub descending: bool,
+    /// How many pairs the scan reads at most.
+    pub pairs: usize,
+}
+
 /// Converts two bounds to a range; `None` if there is no upper bound.
 pub fn between(from: Bound<&[u8]>, to: Bound<&[u8]>) -> Option<KeyRange> {
     let end = match to {
@@ -166,7 +177,7 @@ impl GapScan<'_> {
 }
 
 /// Truncates `range` where a scan reaches `middle`, and returns the keys beyond `middle`.
-fn split_range(range: &mut KeyRange, middle: KeyRange, descending: bool) -> KeyRange {
+pub(crate) fn split_range(range: &mut KeyRange, middle: KeyRange, descending: bool) -> KeyRange {
     match descending {
         false => middle.end..replace(&mut range.end, middle.start),
         true => replace(&mut range.start, middle.end)..middle.start,

@@ -76,6 +76,12 @@ pub trait Store: Send + Sync + 'static {
         Box::new(self.snapshot().range(from, to, false).collect::<Vec<_>>().into_iter())
     }
 
+    /// Runs a scan ahead of its time, so that the real one can skip the longest runs of tombstones. This may take
+    /// seconds, and holds up no writer.
+    fn find_gaps(&self, _scan: &gaps::PlannedScan) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Writes a batch atomically. The last change of a key in the batch wins.
     ///
     /// If a key or value exceeds its limit ([`MAX_KEY_BYTES`], [`MAX_VALUE_BYTES`]), the whole batch is rejected and

@@ -6,6 +6,7 @@ use super::buffer::{BufferSize, BufferSnapshot, WriteBuffer};
 use super::flush::BufferFlusher;
 use super::throttle::WriteThrottle;
 use super::view::PartitionSnapshot;
+use crate::gaps::{KeyRange, PlannedScan};
 use crate::{Change, Error, Pairs, Read, Store, SyncNeed, check};
 use ::fjall::{AbstractTree, Keyspace};
 use parking_lot::{Mutex, RwLock};
@@ -112,6 +113,20 @@ impl PartitionStore {
         }
     }
 
+    /// Records the gaps that `search` finds in a view, although syncs replace the buffer meanwhile.
+    pub(super) fn find_gaps_with(
+        &self,
+        scan: &PlannedScan,
+        search: impl FnOnce(PartitionSnapshot) -> Result<Vec<KeyRange>, Error>,
+    ) -> Result<(), Error> {
+        // Before the view is taken, so that no write falls between the two.
+        let open = self.layers.read().active.write().begin_search(scan.keys.clone());
+        let found = search(self.view());
+        let gaps = found.as_ref().cloned().unwrap_or_default();
+        self.layers.read().active.write().end_search(&open, gaps);
+        found.map(drop)
+    }
+
     /// Records the size of the active buffer in the budgets.
     fn record_buffer_size(&self, size: BufferSize) {
         self.record_share.set(size.records);
@@ -215,6 +230,10 @@ impl Store for PartitionStore {
 
     fn scan(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Pairs<'static> {
         self.view().merged_pairs(from, to, false)
+    }
+
+    fn find_gaps(&self, scan: &PlannedScan) -> Result<(), Error> {
+        self.find_gaps_with(scan, |view| view.costliest_gaps(scan))
     }
 
     fn write(&self, batch: Vec<Change>) -> Result<(), Error> {

@@ -1,17 +1,20 @@
 //! Snapshot reads through a partition's buffers and keyspace.
 
 use super::buffer::{BufferSnapshot, BufferedValue};
-use crate::gaps::{self, KeyRange};
+use crate::gaps::{self, KeyRange, PlannedScan};
 use crate::{Error, MAX_KEY_BYTES, Pairs, RESERVED_KEY, Read, bounds};
 use ::fjall::{AbstractTree, Keyspace, Readable, Slice, Snapshot};
 use lsm_tree::Guard;
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 use std::ops::Bound;
 use std::time::{Duration, Instant};
 
 /// The engine hides its tombstones, so only timing reveals them. An iterator step that takes this long has skipped
 /// hundreds.
 const COSTLY_STEP: Duration = Duration::from_micros(100);
+
+/// The most gaps that one search reports. The cache must keep room for those of the queues.
+const MAX_FOUND_GAPS: usize = 12;
 
 /// A snapshot of all layers of a partition.
 pub struct PartitionSnapshot {
@@ -42,6 +45,35 @@ impl PartitionSnapshot {
         self.buffers().rev().fold(stored, |older, buffer| {
             overlay(older, buffer.clone().into_range(range.clone(), descending), descending)
         })
+    }
+
+    /// The gaps of a scan that took longest to pass.
+    pub fn costliest_gaps(&self, scan: &PlannedScan) -> Result<Vec<KeyRange>, Error> {
+        let mut pairs = gaps::scan(self, scan.keys.clone(), scan.descending);
+        let mut unread = scan.keys.clone();
+        let mut found = Vec::new();
+        let mut read_ahead = Duration::ZERO;
+        for _ in 0..scan.pairs {
+            let began = Instant::now();
+            let pair = pairs.next().transpose()?;
+            let cost = began.elapsed().max(read_ahead);
+            let mut passed = std::mem::take(&mut unread);
+            if let Some((key, _)) = pair {
+                // Before a buffered key is returned, the engine passes the tombstones behind that key too.
+                let is_buffered = self.buffers().any(|buffer| buffer.get(&key).is_some());
+                read_ahead = if is_buffered { cost } else { Duration::ZERO };
+                let end = gaps::successor(&key);
+                unread = gaps::split_range(&mut passed, key..end, scan.descending);
+            }
+            if cost >= COSTLY_STEP {
+                found.push((cost, passed));
+            }
+            if unread.is_empty() {
+                break;
+            }
+        }
+        found.sort_by_key(|(cost, _)| Reverse(*cost));
+        Ok(found.into_iter().take(MAX_FOUND_GAPS).map(|(_, gap)| gap).collect())
     }
 
     fn keyspace_pairs(&self, range: bounds::KeyBounds, descending: bool) -> Pairs<'static> {
