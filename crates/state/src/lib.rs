@@ -64,5 +64,6 @@ pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};
 pub use error::{Failure, Fatal};
 pub use kv::{DRIVER_PREFIX, SHORT_LIVED_KINDS};
+pub use machine::containers::planned_scans::{ContainerScans, planned_scans, scans_container};
 pub use machine::{AppliedEntry, apply};
 pub use txn::overlaid;

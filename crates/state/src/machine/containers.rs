@@ -4,5 +4,6 @@ pub(crate) mod configuration;
 pub(crate) mod container;
 pub(crate) mod empty;
 pub(crate) mod job;
+pub(crate) mod planned_scans;
 pub(crate) mod purge;
 pub(crate) mod snapshot;

@@ -2,9 +2,13 @@
 
 use crate::{
     ChunkMapSource, Command, CommandResponse, Commit, CommitExtent, CommitMode, ContainerState,
-    CreateContainer, DeleteObject, Entry, Fatal, Reply, StagePage, apply, kv::RecordKind, read,
+    CreateContainer, DeleteObject, Entry, Fatal, Reply, StagePage, apply, kv::RecordKind,
+    machine::containers::planned_scans, read,
 };
-use kvstore::{Change, Pairs, Read};
+use kvstore::{
+    Change, Pairs, Read,
+    gaps::{self, PlannedScan},
+};
 use model::{
     BlobId, ChunkName, ContainerId, Error, ErrorKind, Extent, Metachunk, Method, Precondition,
     Properties, RequestId, Version, Versioning, VolumeId, WriteId,
@@ -16,6 +20,33 @@ pub(super) const DAY: u64 = 24 * 3600 * 1_000_000;
 
 /// The log time at which tests start.
 pub(super) const START: u64 = 1_700_000_000_000_000;
+
+/// Panics if a command scans all revisions or uploads of a container, and has not planned that.
+struct OnlyPlannedScans<'a>(&'a MemoryView, &'a Command);
+
+impl Read for OnlyPlannedScans<'_> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, kvstore::Error> {
+        self.0.get(key)
+    }
+
+    fn range<'a>(&'a self, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Pairs<'a> {
+        let Self(view, command) = self;
+        let is_edge_of_container = |key: &[u8]| {
+            [RecordKind::Head as u8, RecordKind::Upload as u8].contains(&key[0])
+                && (2..=1 + size_of::<ContainerId>()).contains(&key.len())
+        };
+        if let Some(keys) = gaps::between(from, to).filter(|keys| !keys.start.is_empty())
+            && (is_edge_of_container(&keys.start) || is_edge_of_container(&keys.end))
+        {
+            let (_, planned) = planned_scans::of_command(command)
+                .unwrap_or_else(|| panic!("{command:?} plans no scan"));
+            let covers =
+                |scan: &PlannedScan| scan.keys.start <= keys.start && keys.end <= scan.keys.end;
+            assert!(planned.iter().any(covers), "{command:?} does not plan to scan {keys:?}");
+        }
+        view.range(from, to, descending)
+    }
+}
 
 #[derive(Default, Clone, PartialEq, Eq)]
 pub(super) struct MemoryView(pub(super) BTreeMap<Vec<u8>, Vec<u8>>);
@@ -110,7 +141,7 @@ impl TestPartition {
         // The entry round-trips through the log.
         let bytes = entry.encode(read::status(&self.memory).unwrap().feature_level).unwrap();
         assert_eq!(Entry::decode(entry.index, &bytes).unwrap(), entry);
-        let applied = apply(&self.memory, &entry)?;
+        let applied = apply(&OnlyPlannedScans(&self.memory, &entry.command), &entry)?;
         self.memory.write(applied.changes);
         Ok(applied.reply)
     }

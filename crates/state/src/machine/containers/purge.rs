@@ -23,7 +23,7 @@ use crate::{
     },
     reason::Reason,
 };
-use kvstore::Read;
+use kvstore::{Read, gaps::KeyRange};
 use model::{ContainerId, ObjectName, Version, Which};
 use std::ops::Bound;
 
@@ -163,7 +163,9 @@ fn scan(
     batch: &mut RemovalBatch,
 ) -> Result<Option<Position>, Fatal> {
     let mut position = command.after.clone().map(Position::from_cursor);
-    for (visited, pair) in unvisited_records(cx, command, position.as_ref()).enumerate() {
+    let keys = unvisited_keys(command);
+    let records = cx.txn.range(Bound::Included(&keys.start), Bound::Excluded(&keys.end), false);
+    for (visited, pair) in records.enumerate() {
         if visited >= MAX_VISITED || batch.is_full() {
             return Ok(position);
         }
@@ -195,23 +197,18 @@ fn scan(
     Ok(None)
 }
 
-/// The version records of the purged container or object, from a position on.
-fn unvisited_records<'a>(
-    cx: &'a ApplyContext,
-    command: &Purge,
-    position: Option<&Position>,
-) -> kvstore::Pairs<'a> {
+/// The keys of the version records of the purged container or object, from the command's cursor on.
+pub(super) fn unvisited_keys(command: &Purge) -> KeyRange {
     let id = &command.container;
     let prefix = match &command.object {
         Some(object) => version::versions(id, object.as_str()),
         None => version::all(id),
     };
     let mut from = prefix.clone().into_bytes();
-    if let Some(position) = position {
-        from = from.max(position.next_key(id));
+    if let Some(cursor) = &command.after {
+        from = from.max(Position::from_cursor(cursor.clone()).next_key(id));
     }
-    let end = prefix.successor();
-    cx.txn.range(Bound::Included(&from), Bound::Excluded(&end), false)
+    from..prefix.successor()
 }
 
 /// Whether the object with this newest revision has had no current version since before `markers_before`.

@@ -2,10 +2,13 @@
 
 use super::*;
 use crate::{
-    SetFrozen,
+    SetBucketSite, SetFrozen,
     tests::{buckets::put_configuration, uploads},
 };
-use model::{DocumentKind, ErrorKind, Frozen, JobKind, Rules, Which};
+use model::{
+    DocumentKind, ErrorKind, Frozen, JobKind, Rules, Which,
+    sites::{BucketChange, Contents},
+};
 
 #[test]
 fn a_replica_takes_no_write_expiry_or_lifecycle_until_it_is_promoted() {
@@ -124,4 +127,18 @@ fn a_container_is_no_older_than_the_versions_from_a_source_whose_clock_is_ahead(
     replica.audited(set_replica(ReplicaAction::Promote));
     let record = crate::kv::containers::container::read(&replica.memory, &container());
     assert_eq!(record.unwrap().unwrap().modified, time);
+}
+
+/// The harness checks the plan.
+#[test]
+fn a_mirror_plans_the_scans_of_accepting_and_promoting_a_container() {
+    let user = "a:u".parse().unwrap();
+    let mut partition = TestPartition::at_highest_level(Versioning::OFF);
+    for change in [
+        BucketChange::Accept { user, contents: Contents::Sent },
+        BucketChange::Promote { is_drill: false },
+    ] {
+        let set = SetBucketSite { container: container(), incarnation: 1, order: None, change };
+        partition.audited(Command::SetBucketSite(Box::new(set)));
+    }
 }
