@@ -71,7 +71,7 @@ macro_rules! run_handler {
 
 /// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
 /// Each call that reads a range of keys beyond one object must be marked: with `#[lists]` if it proposes no command and
-/// takes no lock or permit, and otherwise with `#[scans]`.
+/// takes no lock or permit, and otherwise with `#[scans]`. The scans of a command need no mark: see `scan_ahead`.
 macro_rules! calls {
     ($service:path: $($(#[$scans:ident])? $name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
         #[tonic::async_trait]
@@ -118,7 +118,7 @@ calls! {
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
     lock_container: LockContainerRequest => CreatedResponse with calling_user;
     #[lists] list_objects: ListObjectsRequest => ListObjectsResponse;
-    #[scans] purge_container: PurgeContainerRequest => PurgeContainerResponse;
+    purge_container: PurgeContainerRequest => PurgeContainerResponse;
     flush_container: FlushContainerRequest => FlushResponse;
     #[scans] refresh_container: RefreshContainerRequest => RefreshContainerResponse;
     set_frozen: SetFrozenRequest => Empty;

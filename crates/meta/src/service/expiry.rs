@@ -1,6 +1,6 @@
 //! Attempts that expire. A request that the network has delayed must not overwrite what its client has written since.
 
-use super::{Services, sender::Sender};
+use super::{Services, scan_ahead::scan_ahead, sender::Sender};
 use crate::consensus::partition::{Partition, RequestError};
 use model::{Error, RequestId};
 use proto::{ATTEMPT_LIFETIME, CLOCK_TRAILER, EXPIRES_HEADER};
@@ -48,6 +48,7 @@ impl Services {
         request: Option<RequestId>,
         command: Command,
     ) -> Result<CommandResponse, RequestError> {
+        scan_ahead(partition, &command).await?;
         let clock = self.node.now();
         let lifetime = match self.expires {
             Some(expires) if !may_be_late(&command) => Some(remaining_lifetime(expires, clock)?),

@@ -12,6 +12,7 @@ mod containers;
 mod expiry;
 mod iam;
 pub(crate) mod objects;
+mod scan_ahead;
 mod sender;
 mod sites;
 

@@ -3,7 +3,7 @@
 //! Openraft's shutdown joins only its core. The state machine, snapshot tasks and request handlers outlive it. They
 //! must not change the next incarnation's store, or take a cleared store for an empty partition.
 
-use kvstore::{Change, Error, Pairs, Read, Store, SyncNeed};
+use kvstore::{Change, Error, Pairs, Read, Store, SyncNeed, gaps::PlannedScan};
 use model::{ErrorKind, Subject};
 use parking_lot::Mutex;
 use state::{Failure, Fatal};
@@ -58,6 +58,10 @@ impl Store for FencedStore {
     fn scan(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Pairs<'static> {
         let pairs = self.store.scan(from, to);
         if self.fence.is_closed() { failing_pairs() } else { pairs }
+    }
+
+    fn find_gaps(&self, scan: &PlannedScan) -> Result<(), Error> {
+        self.store.find_gaps(scan)
     }
 
     fn write(&self, batch: Vec<Change>) -> Result<(), Error> {

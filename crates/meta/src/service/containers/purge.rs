@@ -9,6 +9,7 @@
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::{Services, parse_container, read_failed, unexpected_result},
+    storage::scan_pool,
 };
 use futures::future::join_all;
 use model::{
@@ -29,6 +30,7 @@ impl Services {
     ) -> Result<v1::PurgeContainerResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
+        let tenant = scan_pool::tenant_of(&message);
         let mut purge = Purge {
             container,
             object: message.object.map(|object| object.parse()).transpose()?,
@@ -38,9 +40,9 @@ impl Services {
             limit: MAX_REMOVED,
             delete_grace: self.delete_grace_micros(),
         };
-        let picked =
-            pick_versions(&*partition.linearizable_view().await?, &purge).map_err(read_failed)?;
-        if let Some(step) = picked {
+        let (view, asked) = (partition.linearizable_view().await?, purge.clone());
+        let pick = Box::pin(async move { pick_versions(&*view, &asked) });
+        if let Some(step) = scan_pool::run_listing(tenant, pick).await?.map_err(read_failed)? {
             if step.scanned > 0 || purge.after.is_some() {
                 return self.remove_picked(partition, &purge, step).await;
             }

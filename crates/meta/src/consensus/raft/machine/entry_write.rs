@@ -79,15 +79,5 @@ pub(super) fn apply_all(
 
 /// Whether a command may pass the tombstones of all objects that a container once had, or of all parts and packs.
 fn scans_container(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::DeleteContainer { .. }
-            | Command::DeleteEmptyContainer { .. }
-            | Command::Flush(_)
-            | Command::FlushUnlocked(_)
-            | Command::Purge(_)
-            | Command::DiscardSnapshot(_)
-            | Command::SetReplica(_)
-            | Command::RecordScan(_)
-    )
+    state::scans_container(command) || matches!(command, Command::RecordScan(_))
 }
