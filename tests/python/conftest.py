@@ -7,6 +7,7 @@ import uuid
 
 import cairn
 import pytest
+from oio import ObjectStorageApi
 
 from support.build import binary
 from support.temporary import TemporaryServer
@@ -57,3 +58,16 @@ def python(credentials, tmp_path):
         return done.stdout
 
     return run
+
+
+@pytest.fixture
+def api(credentials):
+    return ObjectStorageApi("NS", credentials=credentials, endpoint="ignored")
+
+
+@pytest.fixture
+def at(api):
+    """The names of a new container."""
+    names = uuid.uuid4().hex, "box"
+    api.container_create(*names)
+    return names

@@ -28,19 +28,6 @@ METHODS = {
 }
 
 
-@pytest.fixture
-def api(credentials):
-    return ObjectStorageApi("NS", credentials=credentials, endpoint="ignored")
-
-
-@pytest.fixture
-def at(api):
-    """The names of a new container."""
-    names = uuid.uuid4().hex, "box"
-    api.container_create(*names)
-    return names
-
-
 def fetch(api, *names, **options):
     return b"".join(api.object_fetch(*names, **options)[1])
 

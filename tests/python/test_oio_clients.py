@@ -15,7 +15,6 @@ from oio import ObjectStorageApi
 from oio.api.base import HttpApi
 from oio.api.object_storage import patch_kwargs
 from oio.common import exceptions as exc
-from test_oio import api, at  # noqa: F401
 
 
 class Echo(BaseHTTPRequestHandler):
