@@ -43,6 +43,16 @@ jobs:
     needs: check
     uses: ./.github/workflows/test.yml
 
+  # The promises to users of earlier releases, and the image that users build themselves.
+  long:
+    needs: check
+    strategy:
+      matrix:
+        suite: [api, rolling, image]
+    uses: ./.github/workflows/test.yml
+    with:
+      suite: ${{ matrix.suite }}
+
   build:
     needs: check
     strategy:
@@ -105,7 +115,7 @@ jobs:
       - run: deploy/release try ${{ matrix.architecture }}
 
   publish:
-    needs: [test, try]
+    needs: [test, long, try]
     if: github.event_name == 'push'
     permissions:
       contents: write

@@ -26,7 +26,7 @@ jobs:
       image: rust:1.95-bookworm
       # Mounts need the privileges, and Podman the host's cgroups. The stores are in /dev/shm, whose default has only
       # 64 MB and forbids programs.
-      options: --privileged --init --cgroupns=host --tmpfs /dev/shm:exec,size=50%,mode=1777
+      options: --privileged --init --cgroupns=host --tmpfs /dev/shm:exec,size=75%,mode=1777
       volumes:
         # For new loop devices.
         - /dev:/dev
