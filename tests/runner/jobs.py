@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runner.installing import TESTS, TREE
+from runner.tools import Toolbox
 
 TARGET = TREE / os.environ.get("CARGO_TARGET_DIR", "target")
 QUICK = TESTS / "cluster/quick.txt"
@@ -22,6 +23,9 @@ CRATE_THREADS = 4
 
 # The simulation's tests in CI. The others are too slow without optimisation, and belong to the long suite.
 SIMULATION_MODULES = ("fixed_seeds::", "regressions::", "scripted::", "linearizability::", "responses::")
+
+# pytest's exit code if `-k` or `-m` has left no test.
+NOTHING_SELECTED = 5
 
 
 class Kind(enum.Enum):
@@ -155,12 +159,26 @@ def simulation_jobs(built: Build, texts: list[str]) -> list[Job]:
             for name in test_names(program) if (matches(name, texts) if texts else name.startswith(SIMULATION_MODULES))]
 
 
-def pytest_jobs(suite: str, texts: list[str]) -> list[Job]:
+def pytest_jobs(suite: str, texts: list[str], toolbox: Toolbox) -> list[Job]:
     """The files of a folder, the largest first. Tests with the mark `long` are left out."""
-    jobs = []
-    for file in sorted((TESTS / suite).glob("test_*.py"), key=lambda file: -file.stat().st_size):
-        if not re.search(r"(?m)^pytestmark = .*\bmark\.long\b", file.read_text()):
-            selection = ("-k", " or ".join(texts)) if texts else ()
-            command = ("python", "-m", "pytest", "--quiet", "-m", "not long", *selection, str(file))
-            jobs.append(Job(suite, file.name, Kind.PYTEST, command, tools=("python", *declared_tools(file))))
-    return jobs
+    selection = ("-k", " or ".join(texts)) if texts else ()
+    command = ("python", "-m", "pytest", "--quiet", "-m", "not long", *selection)
+    files = sorted((TESTS / suite).glob("test_*.py"), key=lambda file: -file.stat().st_size)
+    files = [file for file in files if not re.search(r"(?m)^pytestmark = .*\bmark\.long\b", file.read_text())]
+    if texts:
+        files = files_with_tests(files, command, toolbox)
+    return [Job(suite, file.name, Kind.PYTEST, (*command, str(file)), tools=("python", *declared_tools(file)))
+            for file in files]
+
+
+def files_with_tests(files: list[Path], command: tuple[str, ...], toolbox: Toolbox) -> list[Path]:
+    """The files in which pytest selects a test, so that the tools of the others are not installed."""
+    toolbox.install(["python"])
+    if toolbox.lacks(["python"]):
+        return files
+    environment = os.environ | toolbox.environment(["python"]) | {"PYTHONDONTWRITEBYTECODE": "1"}
+    listed = subprocess.run([*command, "--collect-only", *files], env=environment, capture_output=True, text=True)
+    # After an error, each file's own job reports it.
+    if listed.returncode not in (0, NOTHING_SELECTED):
+        return files
+    return [file for file in files if f"/{file.name}::" in listed.stdout]

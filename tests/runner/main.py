@@ -46,9 +46,9 @@ def fail(code: int, message: str) -> NoReturn:
     sys.exit(code)
 
 
-def python_jobs(choice: str, texts: list[str]) -> list[Job]:
+def python_jobs(choice: str, texts: list[str], toolbox: Toolbox) -> list[Job]:
     suites = PYTEST_SUITES if choice in ("--rest", "--all") else [choice] if choice in PYTEST_SUITES else []
-    return [job for suite in suites for job in jobs.pytest_jobs(suite.rstrip("/"), texts)]
+    return [job for suite in suites for job in jobs.pytest_jobs(suite.rstrip("/"), texts, toolbox)]
 
 
 def rust_jobs(built: jobs.Build, choice: str, texts: list[str]) -> list[Job]:
@@ -67,10 +67,10 @@ def rust_jobs(built: jobs.Build, choice: str, texts: list[str]) -> list[Job]:
     return {"": first, "--rest": rest, "--all": first + rest}[choice]
 
 
-def tools_of(choice: str, texts: list[str]) -> list[str]:
+def tools_of(choice: str, texts: list[str], toolbox: Toolbox) -> list[str]:
     """What can be known before the build, so that a failed installation shows early."""
-    tools = [tool for job in python_jobs(choice, texts) for tool in job.tools]
-    if choice in ("--rest", "--all"):
+    tools = [tool for job in python_jobs(choice, texts, toolbox) for tool in job.tools]
+    if choice in ("--rest", "--all") or (choice == "cluster" and not texts):
         tools += jobs.declared_tools(*(TESTS / "cluster").rglob("*.rs"))
     elif not choice:
         tools += jobs.declared_tools(*map(jobs.cluster_file, sorted(jobs.quick_names())))
@@ -79,7 +79,7 @@ def tools_of(choice: str, texts: list[str]) -> list[str]:
 
 def run_tests(choice: str, texts: list[str], toolbox: Toolbox) -> bool:
     built = jobs.build()
-    selected = longest_first([*python_jobs(choice, texts), *rust_jobs(built, choice, texts)])
+    selected = longest_first([*python_jobs(choice, texts, toolbox), *rust_jobs(built, choice, texts)])
     toolbox.install(tool for job in selected for tool in job.tools)
     has_large_stores = any(job.is_heavy or job.kind == Kind.PYTEST for job in selected)
     with machine.scratch_directory(free_gib=3 if has_large_stores else 1) as scratch:
@@ -137,7 +137,7 @@ def dispatch(arguments: list[str]) -> bool:
             fail(2, f"{choice} is a long suite: run tests/run --long {choice}")
         if choice not in (*CRATES, *SUITES) and (rest or choice not in ("", "--rest", "--all")):
             fail(2, f"there is no crate, suite or option {' '.join(arguments)}\n\n{usage()}")
-        tools = tools_of(choice, rest)
+        tools = tools_of(choice, rest, toolbox)
 
     if not find_program("cargo"):
         fail(3, "Cairn needs a Rust toolchain (https://rustup.rs)")

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runner import machine, outcomes
-from runner.jobs import Job, Kind
+from runner.jobs import NOTHING_SELECTED, Job, Kind
 from runner.outcomes import Outcome
 from runner.tools import Toolbox
 
@@ -34,9 +34,6 @@ IDLE_SECONDS = 0.5
 MAX_JOB_SECONDS = 1200
 
 POLL_SECONDS = 0.05
-
-# pytest's exit code if `-k` or `-m` has left no test.
-NOTHING_SELECTED = 5
 
 
 @dataclass(frozen=True)
