@@ -14,10 +14,10 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO
 
+from runner import machine
 from runner.installing import TESTS, TREE
 from runner.jobs import TARGET, declared_tools
 from runner.tools import KUBERNETES_VERSIONS, Environment, Toolbox
-from support.temporary import in_memory
 
 LOGS = TARGET / "long"
 
@@ -64,6 +64,8 @@ class Step:
     # Without one of these, the suite does less.
     optional_tools: str = ""
     inherits_environment: bool = True
+    # For the suites that start many stores, or measure one.
+    in_memory: bool = False
 
     def required_tools(self) -> list[str]:
         return self.tools.split()
@@ -73,12 +75,12 @@ class Step:
 
 
 def pytest(paths: str, options: str = "", tools: str = "python", build: Callable[[], Environment] = release_binary,
-           variables: Environment | None = None) -> Step:
+           variables: Environment | None = None, in_memory: bool = False) -> Step:
     """Runs the tests in `paths`, unless the caller names files."""
     places = [TESTS / path for path in paths.split()]
     files = [file for place in places for file in (sorted(place.glob("*.py")) if place.is_dir() else [place])]
     return Step(f"python -m pytest -o 'testpaths={paths}' {options}", tools, build, variables or {},
-                optional_tools=" ".join(declared_tools(*filter(Path.is_file, files))))
+                optional_tools=" ".join(declared_tools(*filter(Path.is_file, files))), in_memory=in_memory)
 
 
 # For the scripts that need only the standard library.
@@ -87,8 +89,6 @@ PYTHON = shlex.quote(sys.executable)
 # PYTHONUNBUFFERED keeps the logs current. No SDK may ask a cloud's metadata service for credentials.
 COMMON = {"PYTHONDONTWRITEBYTECODE": "1", "PYTHONUNBUFFERED": "1", "AWS_EC2_METADATA_DISABLED": "true"}
 FULL_SIZE = {"CAIRN_TEST_FULL": "yes"}
-# For the suites that start many stores, or measure one: no other program can then delay their syncs.
-IN_MEMORY = {"TMPDIR": memory} if (memory := in_memory()) else {}
 # The suite has a network of its own, so its tests may reach other addresses than the loopback ones.
 OWN_NETWORK = {"CAIRN_TEST_OWN_NETWORK": "yes"}
 
@@ -97,7 +97,7 @@ IMAGE_TOOLS = "podman binutils dpkg"
 
 
 def full_size(files: str) -> list[Step]:
-    return [pytest(files, "-s", variables=FULL_SIZE | IN_MEMORY)]
+    return [pytest(files, "-s", variables=FULL_SIZE, in_memory=True)]
 
 
 def kubernetes(version: str) -> Step:
@@ -128,10 +128,10 @@ SUITES = {
     "activity": full_size("operating/test_activity_bounds.py operating/test_trace.py"),
     "space": full_size("operating/test_space.py"),
     "api": [Step(f"{PYTHON} released/api.py", "git", dict)],
-    "s3-tests": [Step("python s3/ceph/ceph_tests.py", "python git openssl", variables=IN_MEMORY)],
-    "identity": [pytest("identity", "", "python identity minio mc aws chromium openssl", variables=IN_MEMORY)],
-    "sites": [pytest("sites", "--timeout=1800", "python git", variables=FULL_SIZE | IN_MEMORY)],
-    "import": [pytest("import", "--timeout=1800", "python-import minio mc openssl", variables=IN_MEMORY)],
+    "s3-tests": [Step("python s3/ceph/ceph_tests.py", "python git openssl", in_memory=True)],
+    "identity": [pytest("identity", "", "python identity minio mc aws chromium openssl", in_memory=True)],
+    "sites": [pytest("sites", "--timeout=1800", "python git", variables=FULL_SIZE, in_memory=True)],
+    "import": [pytest("import", "--timeout=1800", "python-import minio mc openssl", in_memory=True)],
     "browser": [pytest("console/browser", "--timeout=900", "python chromium fonts")],
     "python": [Step("python/run")],
     "buckets": [Step("python buckets/main.py", "python-buckets minio")],
@@ -168,7 +168,10 @@ def run_step(step: Step, arguments: list[str], toolbox: Toolbox, log: IO[bytes] 
     built = {} if {"-h", "--help"} & set(arguments) else step.build()
     inherited = dict(os.environ) if step.inherits_environment else {}
     environment = inherited | COMMON | built | step.variables | toolbox.environment(step.all_tools())
-    directory, keeps_files = Path(tempfile.mkdtemp(prefix="cairn-")), False
+    parent = None
+    if step.in_memory:
+        parent = environment["TMPDIR"] = machine.scratch_parent(free_gib=8)
+    directory, keeps_files = Path(tempfile.mkdtemp(prefix="cairn-", dir=parent)), False
     try:
         # Some tests run a program as another user.
         directory.chmod(0o755)
@@ -197,6 +200,9 @@ def run(names: list[str], arguments: list[str], toolbox: Toolbox) -> bool:
         with path.open("wb") if len(names) > 1 else contextlib.nullcontext() as log:
             has_passed = all([run_step(step, arguments, toolbox, log) for step in SUITES[name]])
         print(f"{'ok' if has_passed else 'FAILED':7} {name} after {time.monotonic() - began:.0f} s", flush=True)
+        for tool in dict.fromkeys(tool for step in SUITES[name] for tool in step.all_tools()):
+            if tool in toolbox.missing:
+                print(f"{name} has skipped what needs {tool}: {toolbox.missing[tool]}", flush=True)
         passed, failed = passed + has_passed, failed + (not has_passed)
     print(f"{passed} passed, {failed} failed, {skipped} skipped")
     return passed > 0 and not failed

@@ -72,9 +72,8 @@ def why_unsuitable(directory: str, free_gib: int) -> str | None:
     return f"is {share:.0%} full" if share > MAX_USED_SHARE else None
 
 
-@contextlib.contextmanager
-def scratch_directory(free_gib: int) -> Iterator[Path]:
-    """A directory for the stores, in memory if possible: no other program can then delay their syncs."""
+def scratch_parent(free_gib: int) -> str:
+    """A place for the stores, in memory if possible: no other program can then delay their syncs."""
     parent = "/dev/shm"
     if memory_fault := why_unsuitable(parent, free_gib):
         parent = tempfile.gettempdir()
@@ -82,6 +81,12 @@ def scratch_directory(free_gib: int) -> Iterator[Path]:
             sys.exit(f"error: /dev/shm {memory_fault}, and {parent} {disk_fault}: set TMPDIR to a directory on a disk "
                      f"with {free_gib} GiB free that is at most {MAX_USED_SHARE:.0%} full")
         print(f"/dev/shm {memory_fault}, so the tests keep their stores in {parent}, which is slower")
+    return parent
+
+
+@contextlib.contextmanager
+def scratch_directory(free_gib: int) -> Iterator[Path]:
+    parent = scratch_parent(free_gib)
     with tempfile.TemporaryDirectory(prefix="cairn-", dir=parent, ignore_cleanup_errors=True) as directory:
         # Some tests run a program as another user.
         os.chmod(directory, 0o755)

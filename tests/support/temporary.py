@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterable
 from pathlib import Path
@@ -24,10 +25,13 @@ CALL_TIMEOUT = "50s"
 def in_memory() -> str | None:
     """Returns a tmpfs directory if it has enough free space. On some disks, deleting a store takes ten seconds.
 
-    This is for long suites and benches. The tests of CI use TMPDIR, which the runner chooses.
+    This is for scripts that are started directly. Tests use TMPDIR, which the runner chooses.
     """
     path = "/dev/shm"
-    return path if os.access(path, os.W_OK) and shutil.disk_usage(path).free > 8 << 30 else None
+    if os.access(path, os.W_OK) and shutil.disk_usage(path).free > 8 << 30:
+        return path
+    print(f"{path} has less than 8 GiB free, so the stores are in {tempfile.gettempdir()}", file=sys.stderr)
+    return None
 
 
 class TemporaryServer:
