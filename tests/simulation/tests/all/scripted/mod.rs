@@ -1,0 +1,11 @@
+//! Scripts of faults and waits, in which the product's timers run in simulated time.
+
+mod clocks;
+mod consensus;
+mod expiry;
+mod hangs;
+mod health;
+mod leaders;
+mod moves;
+mod repair;
+mod steps;
