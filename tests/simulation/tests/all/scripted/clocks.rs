@@ -1,8 +1,19 @@
 //! Wall clocks that are wrong.
 
 use super::steps::{HOUR, container, keep_one_copy, name};
-use client::{ContainerLock, Lock, LockMode, Retention};
-use simulation::script::Setup;
+use client::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention};
+use simulation::script::{ScriptedCluster, Setup};
+use std::time::Duration;
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+const TEN_YEARS: Duration = Duration::from_secs(3650 * 24 * 3600);
+
+/// Sets by how much a machine's clock is ahead of the true time.
+fn set_ahead(cluster: &ScriptedCluster, node: &str, error: Duration) {
+    let machine = cluster.machines.iter().find(|machine| machine.name() == node).unwrap();
+    machine.clock().set_ahead(error.as_micros() as i64);
+}
 
 #[test]
 fn a_clock_that_is_an_hour_ahead_ends_no_retention() {
@@ -23,5 +34,44 @@ fn a_clock_that_is_an_hour_ahead_ends_no_retention() {
 
         cluster.client.cluster().confirm_clock().await.unwrap();
         vault.remove_object(&deed).version(version).await.unwrap();
+    });
+}
+
+#[test]
+fn no_series_of_restarts_with_a_clock_that_is_ahead_ends_a_retention() {
+    Setup { metas: 1, volumes: &[1], configure: keep_one_copy }.play(|cluster| async move {
+        let (vault, deed, other) =
+            (container(&cluster.client, "vault"), name("deed"), name("other"));
+        let default = DefaultRetention { mode: LockMode::Compliance, period: Period::Days(1) };
+        vault.create_container().lock(ContainerLock { default: Some(default) }).await.unwrap();
+        let version = vault.put_object(&deed, "").await.unwrap().version;
+        let restart = async |error: Duration| {
+            cluster.stop("meta-0").await;
+            set_ahead(&cluster, "meta-0", error);
+            cluster.start("meta-0").await;
+            container(&cluster.new_client(), "vault")
+        };
+        let check_deed = async |error: Duration| {
+            let vault = restart(error).await;
+            let refusal = vault.remove_object(&deed).version(version).await.unwrap_err();
+            assert!(refusal.is_locked(), "{error:?} ahead: {refusal}");
+            assert!(refusal.to_string().contains("the clock may be wrong"), "{error:?}: {refusal}");
+        };
+
+        check_deed(TEN_YEARS).await;
+        // This process sees no jump itself.
+        check_deed(TEN_YEARS).await;
+        let vault = restart(Duration::ZERO).await;
+        let other_version = vault.put_object(&other, "").await.unwrap().version;
+        // This clock is far behind log time.
+        check_deed(3 * DAY).await;
+        check_deed(TEN_YEARS).await;
+        let vault = container(&cluster.new_client(), "vault");
+        let refusal = vault.remove_object(&other).version(other_version).await.unwrap_err();
+        assert!(refusal.is_locked(), "{refusal}");
+
+        let vault = restart(Duration::ZERO).await;
+        vault.show_object(&deed).version(version).await.unwrap();
+        vault.show_object(&other).version(other_version).await.unwrap();
     });
 }
