@@ -75,7 +75,13 @@ def target(start):
 
 
 @pytest.fixture(scope="module")
-def store(start, target, tmp_path_factory):
+def logins():
+    """The console's `link` and Swift's `token` that `store` issued while it ran ahead."""
+    return {}
+
+
+@pytest.fixture(scope="module")
+def store(start, target, logins, tmp_path_factory):
     """A server that ran ten years ahead, and has `target` as its remotes `mirror` and `copy`."""
     mirror = target.user()
     key_file = tmp_path_factory.mktemp("remote") / "b.toml"
@@ -93,12 +99,15 @@ def store(start, target, tmp_path_factory):
     expire(s3, "logs", {"Expiration": {"Days": 10_000}})
     store.user().swift.put_object("logs", "by-header", b"", headers={"x-delete-after": "3600"})
     store.cairn("worker", "run", "backup", "--wait", "1m")
+    user = store.user()
 
     restart(store, TEN_YEARS)
     for key in ("report", "misdated", "old/a"):
         put(store, "office", key, b"from the future")
     for bucket in ("vault", "mirrored", "copied", "logs"):
         store.cairn("bucket", "set", bucket, "-a", "main", "--property", "touched=yes")
+    logins["link"] = store.json("console")["link"]
+    _, logins["token"] = swiftclient.get_auth(store.ready["swift"] + "/auth/v1.0", user.name, user.password)
     store.cairn("worker", "run", "backup", "--wait", "1m")
     restart(store)
     return store
@@ -111,6 +120,13 @@ def s3(store):
 
 def test_nothing_has_expired_by_the_wrong_clock(s3):
     assert versions(s3, "logs") == ["by-header", "by-rule"]
+
+
+def test_no_login_from_the_future_is_valid(store, logins):
+    assert not requests.post(store.ready["console"] + "/enter", {"link": logins["link"]}, headers=SAME_ORIGIN,
+                             allow_redirects=False, timeout=60).cookies
+    account = store.ready["swift"] + "/v1/AUTH_main"
+    assert store.fetch("HEAD", account, headers={"x-auth-token": logins["token"]}).status == 401
 
 
 def test_new_things_have_the_right_date(store, s3):
@@ -281,11 +297,15 @@ def test_a_gap_counts_towards_retentions_and_lifecycle_rules_only_once_it_is_con
         apply_rules(2, [])
 
 
-def test_a_clock_that_was_hours_ahead_leaves_no_token_and_cannot_be_confirmed():
+def test_a_clock_that_was_hours_ahead_empties_no_vault_leaves_no_token_and_cannot_be_confirmed():
     with serving() as store:
         user = store.user()
+        user.s3.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
+        user.s3.put_object(Bucket="vault", Key="deed", ObjectLockMode="COMPLIANCE",
+                           ObjectLockRetainUntilDate=datetime.now(UTC) + timedelta(minutes=30))
         restart(store, timedelta(hours=3))
         put(store, "office", "a", b"")
+        assert store.json("bucket", "empty", "vault", "-a", "main", "--all-versions")["locked"] == 1
         assert b"correct the wrong one" in store.cairn("cluster", "set", "--confirm-clock", code=1)
         _, old = swiftclient.get_auth(store.ready["swift"] + "/auth/v1.0", user.name, user.password)
         restart(store)
