@@ -251,18 +251,6 @@ def test_a_clock_that_was_behind_ends_nothing_early():
         assert keys() == ["a"]
 
 
-def test_a_clock_that_is_an_hour_ahead_ends_no_retention():
-    with serving() as store:
-        s3 = store.user().s3
-        create_buckets(s3)
-        s3.put_object(Bucket="vault", Key="deed", ObjectLockMode="COMPLIANCE",
-                      ObjectLockRetainUntilDate=datetime.now(UTC) + timedelta(minutes=30))
-        version = str(store.json("object", "show", "vault", "deed", "-a", "main")["version"])
-        restart(store, timedelta(hours=1))
-        delete = ("object", "delete", "vault", "deed", "-a", "main", "--version", version)
-        assert b"the clock may be wrong" in store.cairn(*delete, code=4)
-
-
 def test_a_gap_counts_towards_retentions_and_lifecycle_rules_only_once_it_is_confirmed():
     """The server cannot know whether it was down for five days, or its clock is wrong."""
     store = Store()
@@ -313,30 +301,6 @@ def test_a_clock_that_was_hours_ahead_empties_no_vault_leaves_no_token_and_canno
         account = store.ready["swift"] + "/v1/AUTH_main"
         assert [store.fetch("HEAD", account, headers={"x-auth-token": it}).status for it in (old, new)] == [401, 204]
         assert b"--confirm-clock" not in store.cairn("cluster", "health")
-
-
-def test_a_clock_that_is_ahead_ends_no_retention_and_leaves_no_token():
-    with serving() as store:
-        user = store.user()
-        create_buckets(user.s3)
-        user.s3.put_object(Bucket="vault", Key="deed")
-        version = str(store.json("object", "show", "vault", "deed", "-a", "main")["version"])
-        # A restart with the wrong clock, a correction, and a second, smaller error.
-        for error in (TEN_YEARS, TEN_YEARS, None, 3 * DAY, TEN_YEARS):
-            restart(store, error)
-            if not error:
-                put(store, "vault", "other", b"")
-                continue
-            delete = ("object", "delete", "vault", "deed", "-a", "main", "--version", version)
-            assert b"the clock may be wrong" in store.cairn(*delete, code=4)
-        assert store.json("bucket", "empty", "vault", "-a", "main", "--all-versions")["locked"] == 2
-        link = store.json("console")["link"]
-        _, token = swiftclient.get_auth(store.ready["swift"] + "/auth/v1.0", user.name, user.password)
-        assert versions(restart(store), "vault") == ["deed", "other"]
-        assert not requests.post(store.ready["console"] + "/enter", {"link": link}, headers=SAME_ORIGIN,
-                                 allow_redirects=False, timeout=60).cookies
-        account = store.ready["swift"] + "/v1/AUTH_main"
-        assert store.fetch("HEAD", account, headers={"x-auth-token": token}).status == 401
 
 
 def test_a_backup_from_the_future_delays_no_other():

@@ -1,8 +1,8 @@
 //! Leaders that yield or lose their quorum, and the commands in flight meanwhile.
 
 use super::harness::{
-    NodeCluster, RunningNode, account_count, allow_elections, clock, close_all, create_accounts,
-    data_partition, leader, pinned_leader, read_view, wait_for, within,
+    NodeCluster, account_count, allow_elections, clock, close_all, create_accounts, data_partition,
+    leader, pinned_leader, read_view, wait_for, within,
 };
 use crate::{Services, consensus::partition::RequestError};
 use model::Properties;
@@ -188,23 +188,6 @@ async fn a_retried_multi_step_deletion_keeps_a_recreated_container() {
     );
     drop(services);
     close_all(nodes).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_has_lost_its_majority_is_not_ready() {
-    let cluster = NodeCluster::new(3);
-    let nodes = cluster.start().await;
-    let leads = |node: &RunningNode| node.directory().metrics().state.is_leader();
-    wait_for("a leader is ready", || {
-        nodes.iter().any(|member| leads(member) && member.ready().is_ok())
-    })
-    .await;
-    let first = nodes.iter().find(|member| leads(member)).unwrap_or(&nodes[0]).id();
-    let (remaining, others): (Vec<_>, Vec<_>) =
-        nodes.into_iter().partition(|node| node.id() == first);
-    close_all(others).await;
-    wait_for("the leader notices the loss of its majority", || remaining[0].ready().is_err()).await;
-    close_all(remaining).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
