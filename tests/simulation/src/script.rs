@@ -179,13 +179,19 @@ impl ScriptedCluster {
 
     /// Holds back all messages from and to a machine. To the others it is a frozen process, but its own timers run.
     pub async fn hang(&self, node: &str) {
+        self.hang_when(node, || true).await;
+    }
+
+    /// Begins a [hang](Self::hang) after the first tick at whose end a condition holds. The messages of that tick are
+    /// held back too.
+    pub async fn hang_when(&self, node: &str, is_due: impl Fn() -> bool + 'static) {
         let node = node.to_owned();
         let hold = move |cluster: &mut Cluster<'_>| {
             for other in cluster.other_hosts(&node) {
                 cluster.sim.hold(node.as_str(), other.as_str());
             }
         };
-        self.order(|| true, hold).await;
+        self.order(is_due, hold).await;
     }
 
     /// Ends a [hang](Self::hang), and delivers its messages.

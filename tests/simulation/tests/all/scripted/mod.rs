@@ -6,6 +6,7 @@ mod expiry;
 mod hangs;
 mod health;
 mod leaders;
+mod losses;
 mod moves;
 mod repair;
 mod steps;

@@ -143,7 +143,8 @@ fn repair_pauses_while_many_volumes_are_down() {
         let failing = ["chunk-1", "chunk-2"];
         join_all(failing.map(|node| cluster.stop(node))).await;
         let is_pause = |problem: &Problem| {
-            problem.kind == ProblemKind::RepairsPaused && problem.text.contains("2 of 5 volumes")
+            problem.kind == ProblemKind::RepairsPaused
+                && problem.text.contains("repair is paused because 2 of 5 volumes are down")
         };
         let has_pause = |problems: &Vec<Problem>| problems.iter().any(is_pause);
         wait_for("the pause", async || problems(&cluster).await, has_pause).await;
@@ -159,5 +160,30 @@ fn repair_pauses_while_many_volumes_are_down() {
         wait_until_repaired(&cluster).await;
         assert_eq!(Chunks::from_iter(cluster.observer.files()), before);
         check_objects(&cluster.new_client(), 0..OBJECTS).await;
+    });
+}
+
+#[test]
+fn degraded_upload_is_repaired_when_the_volume_returns() {
+    fn configure(config: &mut meta::Config) {
+        // The volume never counts as lost, so only the upload can queue the repair.
+        config.volume_grace = HOUR;
+    }
+    Setup { metas: 1, volumes: &[2, 1, 1], configure }.play(|cluster| async move {
+        cluster.stop("chunk-2").await;
+        wait_until_down(&cluster, 1).await;
+        put(&cluster.client, 0..1).await;
+        assert_eq!(cluster.observer.referenced_chunks().len(), 3);
+        let is_waiting = |problem: &Problem| {
+            problem.kind == ProblemKind::RepairsWaiting && problem.text.contains("wait for repair")
+        };
+        let listed = problems(&cluster).await;
+        assert!(listed.iter().any(is_waiting), "{listed:?}");
+
+        cluster.start("chunk-2").await;
+        wait_until_healthy(&cluster).await;
+        wait_until_repaired(&cluster).await;
+        assert_eq!(cluster.observer.referenced_chunks().len(), 4);
+        check_objects(&cluster.client, 0..1).await;
     });
 }

@@ -47,7 +47,7 @@ pub(super) fn name(object: impl ToString) -> ObjectName {
     object.to_string().parse().unwrap()
 }
 
-fn data_of(number: u64) -> String {
+pub(super) fn data_of(number: u64) -> String {
     format!("object {number} ").repeat(100)
 }
 
