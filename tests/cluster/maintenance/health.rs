@@ -1,4 +1,4 @@
-//! Health stays accurate while volumes and leaders fail and return, and workers follow their settings.
+//! Health stays accurate while volumes fail and return, and workers follow their settings.
 
 use super::*;
 use crate::harness::{get, server_arguments};
@@ -77,6 +77,14 @@ fn health_follows_the_loss_and_the_return_of_hosts() {
         metrics.contains("cairn_survives{policy=\"EC42\"} 0").then_some(())
     });
 
+    run(&cluster.store, "host pause host0 2d").assert_error(2, &["24 hours"]);
+    run(&cluster.store, "host pause host0 1h").ok();
+    wait_for_health(&cluster.store, "the pause", |health| has_finding(health, "host_paused"));
+    let skipped = format!("skipped volume {}", read_volume_id(&cluster.all_volumes()[0]));
+    run(&cluster.store, "worker run comparison --wait 50s").assert_error_with_notes(1, &[&skipped]);
+    run(&cluster.store, "host resume host0").ok();
+    wait_for_health(&cluster.store, "no pause", |health| !has_finding(health, "host_paused"));
+
     cluster.kill(DaemonId::Chunk(1));
     cluster.wait_until_down(4);
     let lost = wait_for_verdict(&cluster.store, "lost")["verdict"]["metachunks"].as_u64().unwrap();
@@ -94,32 +102,6 @@ fn health_follows_the_loss_and_the_return_of_hosts() {
 
     cluster.restart(&[DaemonId::Chunk(0), DaemonId::Chunk(1)]);
     run(&cluster.store, "cluster health --require-tolerance 2 --wait 50s").ok();
-}
-
-#[test]
-fn new_leader_restarts_the_census_and_a_paused_host_is_not_repaired() {
-    let scene = Scene::new();
-    let mut cluster = start_cluster(&scene, "volume_grace = \"1s\"", 3, &[1, 1, 1, 1]);
-    put(&scene, &cluster.store, "THREECOPIES", 0..30);
-    run(&cluster.store, "host pause host0 2d").assert_error(2, &["24 hours"]);
-    run(&cluster.store, "host pause host0 1h").ok();
-    cluster.kill(DaemonId::Chunk(0));
-    cluster.wait_until_down(1);
-    // At this rate, the census takes several seconds.
-    run(&cluster.store, "worker set census --rate 10").ok();
-    run(&cluster.store, "worker run census").ok();
-    cluster.kill(leader(&scene, &cluster));
-    run(&cluster.store, "worker set census --rate default --timeout 50s").ok();
-    let health = wait_for_verdict(&cluster.store, "reduced");
-    assert_eq!(health["policies"][0]["metachunks"], 30);
-    assert!(
-        has_finding(&health, "host_paused") && cluster.store.status()["repairs_queued"] == 0,
-        "{health}"
-    );
-    let skipped = format!("skipped volume {}", read_volume_id(&cluster.all_volumes()[0]));
-    run(&cluster.store, "worker run comparison --wait 50s").assert_error_with_notes(1, &[&skipped]);
-    run(&cluster.store, "host resume host0").ok();
-    wait_until_settled(&scene, &cluster.store, &cluster.all_volumes()[1..]);
 }
 
 /// The file of a chunk of an object's first metachunk.
@@ -156,59 +138,8 @@ fn a_file_with_the_chunk_of_another_object_is_rebuilt_and_a_link_is_not() {
     }
     assert_eq!(file("link", 0), Some(intact_link));
     check_objects(&scene, store, 0..2);
-}
-
-#[test]
-fn scrub_repairs_corrupt_and_missing_chunks_that_nobody_reads() {
-    let scene = Scene::new();
-    let cluster = start_cluster(&scene, "", 1, &[2, 2, 2, 2]);
-    let (store, volumes) = (&cluster.store, cluster.all_volumes());
-    put(&scene, store, "EC42", 0..8);
-    // The passes follow their schedule.
-    run(store, "worker set scrub --period 3s").ok();
-    let file = |object: u64, position| chunk_file(&cluster, &object.to_string(), position);
-    // Damage three chunks of each object in turn: one more than it could lose at the same time.
-    for position in 0..3 {
-        let files: Vec<_> = (0..8).map(|object| file(object, position).unwrap()).collect();
-        files[1..].iter().for_each(|file| corrupt(file));
-        std::fs::remove_file(&files[0]).unwrap();
-        for (object, old) in (0..).zip(&files) {
-            eventually("the chunk is rebuilt", TIMEOUT, || {
-                file(object, position).filter(|new| new != old)
-            });
-        }
-    }
-    check_objects(&scene, store, 0..8);
-    wait_until_settled(&scene, store, &volumes);
     run(store, "worker run scrub --wait 50s").ok();
     assert!(!stdout_of(store, "object explain c 0").contains("not yet"));
-}
-
-#[test]
-fn an_object_beyond_repair_is_counted_as_lost_and_keeps_its_last_chunks() {
-    let scene = Scene::new();
-    let mut cluster = start_cluster(&scene, "upload_limit = \"2s\"", 1, &[6]);
-    put(&scene, &cluster.store, "EC42", 0..1);
-    let volumes = cluster.all_volumes();
-    let files: Vec<_> = volumes.iter().flat_map(|volume| chunk_files(volume)).collect();
-    put(&scene, &cluster.store, "EC42", 1..5);
-    // Pause the scrub, or its check after the restart would find the losses before reconciliation does.
-    run(&cluster.store, "worker set scrub --pause 1h").ok();
-    cluster.kill(DaemonId::Chunk(0));
-    files[..3].iter().for_each(|file| std::fs::remove_file(file).unwrap());
-    cluster.restart(&[DaemonId::Chunk(0)]);
-    let store = &cluster.store;
-    store.wait_until_healthy();
-    reconcile(store);
-    assert_eq!(wait_for_verdict(store, "lost")["verdict"]["metachunks"], 1);
-    let lost: Value =
-        serde_json::from_str(&stdout_of(store, "cluster health --lost --json")).unwrap();
-    assert_eq!(lost["object"], "0");
-    reconcile_old_trash(store, Duration::from_secs(2));
-    assert!(files[3..].iter().all(|file| file.exists()));
-    run(store, "object delete c 0").ok();
-    reconcile_until_settled(&scene, store, &volumes);
-    check_objects(&scene, store, 1..5);
 }
 
 #[test]

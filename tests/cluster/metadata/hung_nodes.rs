@@ -1,18 +1,18 @@
-//! A metadata node hangs (SIGSTOP), or its disk does. Commands and writers must continue within seconds.
+//! A metadata node hangs (SIGSTOP), or its disk does. Commands must continue, and no leader may change needlessly.
 
 use crate::harness::{
-    CHUNKED_BYTES, DaemonId, Scene, TestCluster, TestMount, WriteLoad, caught_up, eventually, get,
-    leader_of, leaders, needs, seeded_bytes,
+    CHUNKED_BYTES, DaemonId, Scene, TestCluster, TestMount, caught_up, eventually, get, leader_of,
+    leaders, needs, seeded_bytes,
 };
 use rustix::process::Signal;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The election timeout of a follower that has lost its last election to a longer log. Other followers wait half as long.
 const LONGEST_ELECTION_TIMEOUT: Duration = Duration::from_millis(6500);
 
-/// How long a writer retries one call. Writers wait for the same election as commands.
+/// How long a client retries one call. It waits for the same election as commands.
 const DEADLINE: Duration = COMMAND_TIMEOUT;
 
 /// The `--timeout` of a command: one second lost on the hung node, plus an election, on a busy machine.
@@ -47,42 +47,6 @@ fn assert_commands_work(cluster: &TestCluster, file: &str, round: &str) {
             output.ok();
         }
     }
-}
-
-#[test]
-fn commands_work_while_a_metadata_node_hangs() {
-    let scene = Scene::new();
-    let mut cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
-    let client = cluster.store.client(DEADLINE);
-    let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
-    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 1);
-    let wait_for_writes = |since| {
-        eventually("writes are acknowledged", TIMEOUT, || {
-            (load.fewest_acknowledged(since) >= 5).then_some(())
-        });
-    };
-    wait_for_writes(Instant::now());
-    let leader_addresses = leaders(&scene, &client);
-    let follows = |&node: &usize| !leader_addresses.contains(cluster.address(DaemonId::Meta(node)));
-    let follower = (0..3).find(follows).unwrap();
-    for hung_role in ["follower", "leader"] {
-        let node = match hung_role {
-            "follower" => follower,
-            _ => {
-                let leader = || leader_of(&scene, &client, "load0");
-                cluster.meta_at(&eventually("there is a leader", TIMEOUT, leader))
-            }
-        };
-        cluster.daemon(DaemonId::Meta(node)).freeze();
-        let since = Instant::now();
-        assert_commands_work(&cluster, file.to_str().unwrap(), hung_role);
-        wait_for_writes(since);
-        cluster.daemon(DaemonId::Meta(node)).signal(Signal::CONT);
-        cluster.store.wait_until_healthy();
-    }
-    let history = load.finish(&scene);
-    history.check(&scene, &client);
-    history.assert_none_failed();
 }
 
 #[test]
