@@ -137,7 +137,7 @@ fn leaders_are_killed_and_then_everything_is_restarted() {
     }
     let crash_history = load.finish(&scene);
 
-    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 2);
+    let load = WriteLoad::paced(&scene, &client, 2, "THREECOPIES", 2);
     for daemon_id in cluster.daemon_ids() {
         cluster.stop(daemon_id);
         cluster.restart(&[daemon_id]);

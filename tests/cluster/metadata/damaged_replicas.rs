@@ -59,6 +59,13 @@ impl<'a> ReplicaTest<'a> {
         WriteLoad::start(self.scene, &self.client, WRITERS, "THREECOPIES", round)
     }
 
+    /// Replaces the writers with paced ones, once the node's log is long enough.
+    fn slow_down(&mut self, load: WriteLoad) -> WriteLoad {
+        self.finish(load);
+        let round = self.histories.len() as u64 + 1;
+        WriteLoad::paced(self.scene, &self.client, WRITERS, "THREECOPIES", round)
+    }
+
     /// Waits until every container has acknowledged new writes.
     fn wait_for_writes(&self, load: &WriteLoad) {
         let since = Instant::now();
@@ -142,6 +149,7 @@ fn wiped_node_is_rejected_until_its_data_is_restored() {
     let load = test.start_writers();
     test.wait_for_writes(&load);
     test.cluster.kill(NODE);
+    let load = test.slow_down(load);
     let (data, aside) = (test.cluster.data(NODE), scene.path("aside"));
     std::fs::rename(&data, &aside).unwrap();
 
@@ -181,6 +189,7 @@ fn rolled_back_node_is_quarantined_until_its_latest_data_is_restored() {
         (entries(&data) > before.map(|sequence| sequence + 100)).then_some(())
     });
     test.cluster.stop(NODE);
+    let load = test.slow_down(load);
     copy(&data, &newest);
 
     const BOOT: [&str; 3] = [
@@ -307,6 +316,7 @@ fn a_flipped_bit_in_a_frame_of_any_kind_keeps_a_node_from_starting() {
     test.cluster.restart(&[NODE]);
     test.wait_for_writes(&load);
     test.cluster.kill(NODE);
+    let load = test.slow_down(load);
 
     let segment_files = segments(&log);
     let candidates = segment_files.iter().map(|(path, bytes)| (path, synced_frames(bytes)));
