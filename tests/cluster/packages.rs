@@ -52,6 +52,8 @@ fn the_debian_package_and_the_archive_install_a_store_that_works() {
     let scene = Scene::new();
     let (out, root, unpacked) = (scene.path("out"), scene.path("root"), scene.path("unpacked"));
     let mut pack = Command::new(format!("{ROOT}/deploy/package"));
+    // The best compression of an unoptimised binary would take a minute.
+    pack.env("DPKG_DEB_COMPRESSOR_LEVEL", "1").env("GZIP", "-1");
     run(pack.args(["--binary", env!("CARGO_BIN_EXE_cairn"), "--out"]).arg(&out));
 
     // An empty root directory for dpkg, with no other package installed.
