@@ -136,7 +136,7 @@ def dispatch(arguments: list[str]) -> bool:
         if choice in long_suites.SUITES and choice not in (*CRATES, *SUITES):
             fail(2, f"{choice} is a long suite: run tests/run --long {choice}")
         if choice not in (*CRATES, *SUITES) and (rest or choice not in ("", "--rest", "--all")):
-            fail(2, f"there is no crate, suite or option {' '.join(arguments)}\n\n{usage()}")
+            fail(2, f"there is no crate, suite or option {' '.join([choice, *rest])}\n\n{usage()}")
         tools = tools_of(choice, rest, toolbox)
 
     if not find_program("cargo"):
@@ -147,6 +147,8 @@ def dispatch(arguments: list[str]) -> bool:
     if only_installs:
         for name, reason in toolbox.missing.items():
             print(f"tests will be skipped for lack of {name}: {reason}")
+        if not toolbox.missing:
+            print("all tools of these tests are installed")
         return True
     return long_suites.run(long_names, rest[1:], toolbox) if long_names else run_tests(choice, rest, toolbox)
 
