@@ -129,7 +129,7 @@ fn a_container_is_no_older_than_the_versions_from_a_source_whose_clock_is_ahead(
     assert_eq!(record.unwrap().unwrap().modified, time);
 }
 
-/// The harness checks the plan.
+/// The harness also checks that the plan covers what the command reads.
 #[test]
 fn a_mirror_plans_the_scans_of_accepting_and_promoting_a_container() {
     let user = "a:u".parse().unwrap();
@@ -139,6 +139,8 @@ fn a_mirror_plans_the_scans_of_accepting_and_promoting_a_container() {
         BucketChange::Promote { is_drill: false },
     ] {
         let set = SetBucketSite { container: container(), incarnation: 1, order: None, change };
-        partition.audited(Command::SetBucketSite(Box::new(set)));
+        let command = Command::SetBucketSite(Box::new(set));
+        assert!(crate::scans_container(&command), "{command:?}");
+        assert_eq!(partition.audited(command), CommandResponse::Progress { complete: true });
     }
 }
