@@ -67,7 +67,8 @@ struct GapSearch {
 impl GapSearch {
     fn record_write(&mut self, key: &Vec<u8>) {
         if self.keys.contains(key) {
-            let (start, end) = (key.clone(), gaps::successor(key));
+            let start = key.clone();
+            let end = gaps::successor(key);
             self.written = Some(match self.written.take() {
                 Some(written) => written.start.min(start)..written.end.max(end),
                 None => start..end,
