@@ -48,14 +48,15 @@ pub(crate) fn of_command(command: &Command) -> Option<(&ContainerId, Vec<Planned
             (container, Some(ascending(version::all(container), MAX_REMOVED_MARKERS)))
         }
         Command::DeleteEmptyContainer { container, .. }
-        | Command::Flush(Flush { container, .. })
-        | Command::FlushUnlocked(FlushUnlocked { flush: Flush { container, .. }, after: None }) => {
+        | Command::Flush(Flush { container, .. }) => {
             (container, Some(descending(version::all(container), removals)))
         }
-        Command::FlushUnlocked(FlushUnlocked { flush, after: Some((name, version)) }) => {
+        Command::FlushUnlocked(FlushUnlocked { flush, after }) => {
             let id = &flush.container;
             let mut scan = descending(version::all(id), purge::MAX_VISITED);
-            scan.keys.end = version::key(id, name.as_str(), *version).into_bytes();
+            if let Some((name, version)) = after {
+                scan.keys.end = version::key(id, name.as_str(), *version).into_bytes();
+            }
             (id, Some(scan))
         }
         Command::DiscardSnapshot(discard) => {
