@@ -7,6 +7,9 @@ mod compaction_tests;
 mod compactor;
 mod damage;
 mod flush;
+mod key_index;
+#[cfg(test)]
+mod key_index_tests;
 mod opening;
 mod partition;
 mod strays;

@@ -18,7 +18,7 @@ const WATCHED_PAIRS: u8 = 4;
 /// The keys from `start` up to, but excluding, `end`.
 pub type KeyRange = std::ops::Range<Vec<u8>>;
 
-/// A scan that is about to run where it must not take long. See [`Store::find_gaps`](crate::Store::find_gaps).
+/// A scan that is about to run where it must not take long. See [`Store::prepare_scan`](crate::Store::prepare_scan).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedScan {
     /// The range of the scan.

@@ -76,9 +76,9 @@ pub trait Store: Send + Sync + 'static {
         Box::new(self.snapshot().range(from, to, false).collect::<Vec<_>>().into_iter())
     }
 
-    /// Runs a scan ahead of its time, so that the real one can skip the longest runs of tombstones. This may take
-    /// seconds, and holds up no writer.
-    fn find_gaps(&self, _scan: &gaps::PlannedScan) -> Result<(), Error> {
+    /// Runs a scan ahead of its time, so that the real one can skip its tombstones. This may take seconds, and holds
+    /// up no writer.
+    fn prepare_scan(&self, _scan: &gaps::PlannedScan) -> Result<(), Error> {
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A key has one entry, however often it changes. A key that is added and removed again has none.
 
-use crate::gaps::{self, GapCache, KeyRange};
+use crate::gaps::{GapCache, KeyRange};
 use crate::{Change, Error, bounds::KeyBounds};
 use ::fjall::Slice;
 use parking_lot::RwLock;
@@ -53,59 +53,12 @@ pub struct WriteBuffer {
     earlier_epochs: Vec<(BatchEpoch, UndoLog)>,
     /// Ranges that are currently empty in all layers.
     gaps: GapCache,
-    searches: Vec<GapSearch>,
-}
-
-/// A search for gaps that has not ended.
-#[derive(Clone)]
-struct GapSearch {
-    keys: Arc<KeyRange>,
-    /// The smallest range with all of those keys that were written since the search began.
-    written: Option<KeyRange>,
-}
-
-impl GapSearch {
-    fn record_write(&mut self, key: &Vec<u8>) {
-        if self.keys.contains(key) {
-            let start = key.clone();
-            let end = gaps::successor(key);
-            self.written = Some(match self.written.take() {
-                Some(written) => written.start.min(start)..written.end.max(end),
-                None => start..end,
-            });
-        }
-    }
-
-    /// The parts of a gap that are still empty.
-    fn unwritten_parts(&self, gap: KeyRange) -> Vec<KeyRange> {
-        let Some(written) = self.written.clone() else { return vec![gap] };
-        let before = gap.start.clone()..gap.end.clone().min(written.start);
-        let after = gap.start.max(written.end)..gap.end;
-        [before, after].into_iter().filter(|part| !part.is_empty()).collect()
-    }
 }
 
 impl WriteBuffer {
     /// The empty buffer that follows this one. It inherits the gaps, because a sync removes no tombstone.
     pub fn successor(&self) -> Self {
-        Self { gaps: self.gaps.clone(), searches: self.searches.clone(), ..Self::default() }
-    }
-
-    /// Announces a search for gaps that may outlast this buffer.
-    pub fn begin_search(&mut self, keys: KeyRange) -> Arc<KeyRange> {
-        let keys = Arc::new(keys);
-        self.searches.push(GapSearch { keys: keys.clone(), written: None });
-        keys
-    }
-
-    /// Records the gaps that a search has found, without the keys that were written meanwhile.
-    pub fn end_search(&mut self, keys: &Arc<KeyRange>, found: Vec<KeyRange>) {
-        // A search is unknown to the buffer that has replaced a cleared one.
-        let position = self.searches.iter().position(|search| Arc::ptr_eq(&search.keys, keys));
-        let Some(search) = position.map(|at| self.searches.swap_remove(at)) else { return };
-        for gap in found.into_iter().flat_map(|gap| search.unwritten_parts(gap)) {
-            self.gaps.add(gap);
-        }
+        Self { gaps: self.gaps.clone(), ..Self::default() }
     }
 
     pub fn entries(&self) -> &BTreeMap<Slice, BufferedValue> {
@@ -129,7 +82,6 @@ impl WriteBuffer {
         for (key, value) in batch {
             if value.is_some() {
                 self.gaps.record_write(&key);
-                self.searches.iter_mut().for_each(|search| search.record_write(&key));
             }
             // A needless tombstone is harmless, so a failed read does not fail the batch.
             let needs_no_tombstone = value.is_none()

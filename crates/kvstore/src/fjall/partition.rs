@@ -4,9 +4,10 @@ use super::DatabaseState;
 use super::budget::BudgetShare;
 use super::buffer::{BufferSize, BufferSnapshot, WriteBuffer};
 use super::flush::BufferFlusher;
+use super::key_index::{KeyIndex, KeyIndexes};
 use super::throttle::WriteThrottle;
 use super::view::PartitionSnapshot;
-use crate::gaps::{KeyRange, PlannedScan};
+use crate::gaps::PlannedScan;
 use crate::{Change, Error, Pairs, Read, Store, SyncNeed, check};
 use ::fjall::{AbstractTree, Keyspace};
 use parking_lot::{Mutex, RwLock};
@@ -49,11 +50,13 @@ struct StoreLayers {
     keyspace: Option<Keyspace>,
     /// The suffix of the keyspace's name. It lets `clear` create a new keyspace before it deletes the old one.
     generation: u64,
+    indexes: KeyIndexes,
 }
 
 impl StoreLayers {
     fn new(keyspace: Option<Keyspace>, generation: u64) -> Self {
-        Self { active: Arc::default(), sealed: None, keyspace, generation }
+        let indexes = KeyIndexes::default();
+        Self { active: Arc::default(), sealed: None, keyspace, generation, indexes }
     }
 
     /// Whether a key has a value below the active buffer.
@@ -110,21 +113,25 @@ impl PartitionStore {
             active: BufferSnapshot::take(&layers.active),
             sealed: layers.sealed.as_ref().map(BufferSnapshot::take),
             stored: keyspace.map(|keyspace| (keyspace, database.snapshot())),
+            indexes: layers.indexes.completed(),
         }
     }
 
-    /// Records the gaps that `search` finds in a view, although syncs replace the buffer meanwhile.
-    pub(super) fn find_gaps_with(
+    /// Has `fill` build an index from a view, while writes continue. Keeps the index if `fill` returns true.
+    pub(super) fn build_index(
         &self,
-        scan: &PlannedScan,
-        search: impl FnOnce(PartitionSnapshot) -> Result<Vec<KeyRange>, Error>,
+        index: KeyIndex,
+        fill: impl FnOnce(PartitionSnapshot, &KeyIndex) -> Result<bool, Error>,
     ) -> Result<(), Error> {
+        let index = Arc::new(index);
         // Before the view is taken, so that no write falls between the two.
-        let open = self.layers.read().active.write().begin_search(scan.keys.clone());
-        let found = search(self.view());
-        let gaps = found.as_ref().cloned().unwrap_or_default();
-        self.layers.read().active.write().end_search(&open, gaps);
-        found.map(drop)
+        self.layers.write().indexes.add(index.clone());
+        let is_useful = fill(self.view(), &index);
+        match is_useful {
+            Ok(true) => self.layers.write().indexes.complete(&index),
+            _ => self.layers.write().indexes.remove(&index),
+        }
+        is_useful.map(drop)
     }
 
     /// Records the size of the active buffer in the budgets.
@@ -181,6 +188,7 @@ impl PartitionStore {
         self.check_alive("sync")?;
         let Some(keyspace) = self.keyspace_for_flush()? else { return Ok(None) };
         let mut layers = self.layers.write();
+        layers.indexes.remove_expired();
         let successor = Arc::new(RwLock::new(layers.active.read().successor()));
         let sealed = std::mem::replace(&mut layers.active, successor);
         layers.sealed = Some(sealed.clone());
@@ -232,8 +240,11 @@ impl Store for PartitionStore {
         self.view().merged_pairs(from, to, false)
     }
 
-    fn find_gaps(&self, scan: &PlannedScan) -> Result<(), Error> {
-        self.find_gaps_with(scan, |view| view.costliest_gaps(scan))
+    fn prepare_scan(&self, scan: &PlannedScan) -> Result<(), Error> {
+        // The real scan reaches further if other commands remove keys before it.
+        let pairs = 2 * scan.pairs;
+        let index = KeyIndex::new(scan, pairs);
+        self.build_index(index, |view, index| view.fill_index(index, scan, pairs))
     }
 
     fn write(&self, batch: Vec<Change>) -> Result<(), Error> {
@@ -244,6 +255,7 @@ impl Store for PartitionStore {
         self.throttle.lock().charge(sizes.sum(), self.shared.record_budget.bytes(), backlog);
         {
             let layers = self.layers.read();
+            layers.indexes.record_write(&batch);
             let mut active = layers.active.write();
             active.write(batch, |key| layers.exists_below(key));
             self.record_buffer_size(active.size());

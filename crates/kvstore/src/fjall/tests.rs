@@ -1,7 +1,7 @@
 //! The paths that changes take from the write buffer to the disk.
 
-use super::{Config, FjallDatabase, PartitionStore, view::PartitionSnapshot};
-use crate::gaps::{PlannedScan, ScanSource};
+use super::{Config, FjallDatabase, PartitionStore};
+use crate::gaps::ScanSource;
 use crate::{Change, RESERVED_KEY, Read, Store, SyncNeed};
 use std::{
     fs,
@@ -192,65 +192,6 @@ fn a_sync_keeps_the_known_gaps() {
     store.view().add_gap(vec![1]..vec![9]);
     store.sync().unwrap();
     assert_eq!(store.view().first_gap(&(vec![0]..vec![255]), false), Some(vec![1]..vec![9]));
-}
-
-#[test]
-fn a_search_finds_the_gaps_between_the_pairs_although_syncs_run_meanwhile() {
-    let directory = TempDir::new().unwrap();
-    let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
-    let store = PartitionStore::open(database.shared.clone(), "partition").unwrap();
-    let removed = || (0..5000_u16).map(|number| [&[5][..], &number.to_be_bytes()].concat());
-    let kept = [1, 2, 3, 4, 6, 7, 8, 9, 10].map(|key| vec![key]);
-    store.write(removed().chain(kept).map(|key| (key, Some(vec![]))).collect()).unwrap();
-    store.sync().unwrap();
-    store.write(removed().map(|key| (key, None)).collect()).unwrap();
-
-    // An ordinary scan looks for gaps only before its first four pairs.
-    let scan = PlannedScan { keys: vec![0]..vec![99], descending: true, pairs: 100 };
-    let search = |view: PartitionSnapshot| {
-        for key in [100, 101] {
-            store.write(vec![(vec![key], Some(vec![]))])?;
-            store.sync()?;
-        }
-        view.costliest_gaps(&scan)
-    };
-    store.find_gaps_with(&scan, search).unwrap();
-    assert_eq!(store.view().first_gap(&(vec![5]..vec![6]), true), Some(vec![4, 0]..vec![6]));
-    assert_eq!(keys(&store), [1, 2, 3, 4, 6, 7, 8, 9, 10, 100, 101]);
-}
-
-#[test]
-fn a_search_reports_no_gap_that_was_written_meanwhile() {
-    let directory = TempDir::new().unwrap();
-    let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
-    let store = PartitionStore::open(database.shared.clone(), "partition").unwrap();
-    let scan = PlannedScan { keys: vec![0]..vec![99], descending: false, pairs: 100 };
-    let search = |_| {
-        store.sync()?;
-        store.write(vec![(vec![7], Some(vec![]))])?;
-        store.sync()?;
-        store.write(vec![(vec![5], Some(vec![]))])?;
-        Ok(vec![scan.keys.clone()])
-    };
-    store.find_gaps_with(&scan, search).unwrap();
-    assert_eq!(store.view().first_gap(&scan.keys, false), Some(vec![0]..vec![5]));
-    assert_eq!(store.view().first_gap(&(vec![5]..vec![99]), false), Some(vec![7, 0]..vec![99]));
-}
-
-#[test]
-fn a_search_finds_the_gap_behind_a_buffered_key() {
-    let directory = TempDir::new().unwrap();
-    let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
-    let store = PartitionStore::open(database.shared.clone(), "partition").unwrap();
-    let removed = || (0..5000_u16).map(|number| [&[9][..], &number.to_be_bytes()].concat());
-    for value in [Some(vec![]), None] {
-        store.write(removed().map(|key| (key, value.clone())).collect()).unwrap();
-        store.sync().unwrap();
-    }
-    store.write(vec![(vec![1], Some(vec![])), (vec![2], Some(vec![]))]).unwrap();
-    let scan = PlannedScan { keys: vec![0]..vec![99], descending: false, pairs: 100 };
-    store.find_gaps(&scan).unwrap();
-    assert_eq!(store.view().first_gap(&(vec![9]..vec![10]), false), Some(vec![2, 0]..vec![99]));
 }
 
 #[test]

@@ -1,20 +1,25 @@
 //! Snapshot reads through a partition's buffers and keyspace.
 
 use super::buffer::{BufferSnapshot, BufferedValue};
+use super::key_index::KeyIndex;
 use crate::gaps::{self, KeyRange, PlannedScan};
 use crate::{Error, MAX_KEY_BYTES, Pairs, RESERVED_KEY, Read, bounds};
 use ::fjall::{AbstractTree, Keyspace, Readable, Slice, Snapshot};
 use lsm_tree::Guard;
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Ordering;
 use std::ops::Bound;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The engine hides its tombstones, so only timing reveals them. An iterator step that takes this long has skipped
 /// hundreds.
 const COSTLY_STEP: Duration = Duration::from_micros(100);
 
-/// The most gaps that one search reports. The cache must keep room for those of the queues.
-const MAX_FOUND_GAPS: usize = 12;
+/// A scan that takes less gets no index.
+const MIN_INDEXED_SCAN: Duration = Duration::from_millis(2);
+
+/// About the time to look up a key. An index pays off if a scan takes longer than this for each pair.
+const LOOKUP_TIME: Duration = Duration::from_micros(20);
 
 /// A snapshot of all layers of a partition.
 pub struct PartitionSnapshot {
@@ -23,6 +28,7 @@ pub struct PartitionSnapshot {
     pub sealed: Option<BufferSnapshot>,
     /// `None` if the engine has stored nothing yet.
     pub stored: Option<(Keyspace, Snapshot)>,
+    pub indexes: Vec<Arc<KeyIndex>>,
 }
 
 impl PartitionSnapshot {
@@ -47,33 +53,62 @@ impl PartitionSnapshot {
         })
     }
 
-    /// The gaps of a scan that took longest to pass.
-    pub fn costliest_gaps(&self, scan: &PlannedScan) -> Result<Vec<KeyRange>, Error> {
-        let mut pairs = gaps::scan(self, scan.keys.clone(), scan.descending);
-        let mut unread = scan.keys.clone();
-        let mut found = Vec::new();
-        let mut read_ahead = Duration::ZERO;
-        for _ in 0..scan.pairs {
-            let began = Instant::now();
-            let pair = pairs.next().transpose()?;
-            let cost = began.elapsed().max(read_ahead);
-            let mut passed = std::mem::take(&mut unread);
-            if let Some((key, _)) = pair {
-                // Before a buffered key is returned, the engine passes the tombstones behind that key too.
-                let is_buffered = self.buffers().any(|buffer| buffer.get(&key).is_some());
-                read_ahead = if is_buffered { cost } else { Duration::ZERO };
-                let end = gaps::successor(&key);
-                unread = gaps::split_range(&mut passed, key..end, scan.descending);
-            }
-            if cost >= COSTLY_STEP {
-                found.push((cost, passed));
-            }
-            if unread.is_empty() {
+    /// Inserts the first keys of a scan into an index. Returns whether the index makes that scan faster.
+    ///
+    /// This uses no gap, because a write can end a gap at any time, and the scan would then be slow after all.
+    pub fn fill_index(
+        &self,
+        index: &KeyIndex,
+        scan: &PlannedScan,
+        pairs: usize,
+    ) -> Result<bool, Error> {
+        let PlannedScan { keys, descending, .. } = scan;
+        if let Some(earlier) = self.index_at_start(keys, *descending) {
+            earlier.mark_used();
+        }
+        let began = Instant::now();
+        let mut found = 0;
+        for pair in self.indexed_pairs(keys.clone(), *descending) {
+            let (key, _) = pair?;
+            if found as usize == pairs {
+                index.end_before(key);
                 break;
             }
+            index.insert(&key);
+            found += 1;
         }
-        found.sort_by_key(|(cost, _)| Reverse(*cost));
-        Ok(found.into_iter().take(MAX_FOUND_GAPS).map(|(_, gap)| gap).collect())
+        Ok(began.elapsed() > MIN_INDEXED_SCAN + LOOKUP_TIME * found)
+    }
+
+    fn index_at_start(&self, range: &KeyRange, descending: bool) -> Option<&KeyIndex> {
+        self.indexes.iter().map(Arc::as_ref).find(|index| index.covers_start(range, descending))
+    }
+
+    /// The pairs of a range. The first ones are looked up by an index, if there is one.
+    fn indexed_pairs(&self, mut unread: KeyRange, descending: bool) -> Pairs<'_> {
+        let read_rest = move |KeyRange { start, end }| {
+            self.merged_pairs(Bound::Included(&start), Bound::Excluded(&end), descending)
+        };
+        let Some(index) = self.index_at_start(&unread, descending) else {
+            return read_rest(unread);
+        };
+        let mut rest: Option<Pairs<'_>> = None;
+        Box::new(std::iter::from_fn(move || {
+            while rest.is_none() {
+                let Some(key) = index.next_key(&mut unread, descending) else {
+                    rest = Some(read_rest(std::mem::take(&mut unread)));
+                    break;
+                };
+                match self.get(&key) {
+                    Ok(Some(value)) => return Some(Ok((key, value))),
+                    Ok(None) => {}
+                    Err(error) => {
+                        rest = Some(Box::new(std::iter::once(Err(error))));
+                    }
+                }
+            }
+            rest.as_mut()?.next()
+        }))
     }
 
     fn keyspace_pairs(&self, range: bounds::KeyBounds, descending: bool) -> Pairs<'static> {
@@ -120,7 +155,7 @@ impl Read for PartitionSnapshot {
 
 impl gaps::ScanSource for PartitionSnapshot {
     fn read(&self, range: &KeyRange, descending: bool) -> Pairs<'_> {
-        self.merged_pairs(Bound::Included(&range.start), Bound::Excluded(&range.end), descending)
+        self.indexed_pairs(range.clone(), descending)
     }
 
     fn first_gap(&self, range: &KeyRange, descending: bool) -> Option<KeyRange> {

@@ -21,6 +21,6 @@ pub(super) async fn scan_ahead(
     let tenant =
         Tenant::container(AccountTag::of(planned.account.as_str()), planned.container.as_str());
     let store = partition.store().clone();
-    let scans = async move { planned.scans.iter().try_for_each(|scan| store.find_gaps(scan)) };
+    let scans = async move { planned.scans.iter().try_for_each(|scan| store.prepare_scan(scan)) };
     Ok(scan_pool::run_listing(tenant, Box::pin(scans)).await??)
 }

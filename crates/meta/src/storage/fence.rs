@@ -60,8 +60,8 @@ impl Store for FencedStore {
         if self.fence.is_closed() { failing_pairs() } else { pairs }
     }
 
-    fn find_gaps(&self, scan: &PlannedScan) -> Result<(), Error> {
-        self.store.find_gaps(scan)
+    fn prepare_scan(&self, scan: &PlannedScan) -> Result<(), Error> {
+        self.store.prepare_scan(scan)
     }
 
     fn write(&self, batch: Vec<Change>) -> Result<(), Error> {
