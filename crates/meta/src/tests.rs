@@ -20,6 +20,7 @@ mod recounts;
 mod released;
 mod restarts;
 mod revocation;
+mod scans;
 mod small;
 mod snapshots;
 mod stalls;

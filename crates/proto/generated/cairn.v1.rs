@@ -5511,6 +5511,14 @@ pub mod groups_report {
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScanAheadRequest {
+    #[prost(uint32, tag = "1")]
+    pub partition: u32,
+    /// The command, in postcard's encoding.
+    #[prost(bytes = "vec", tag = "2")]
+    pub command: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReadPartitionsRequest {
     #[prost(uint32, repeated, tag = "1")]
     pub partitions: ::prost::alloc::vec::Vec<u32>,
@@ -5708,6 +5716,17 @@ pub mod peer_client {
                 request.into_request(),
             )
         }
+        /// Has a follower run the scans of a command that the leader is about to propose.
+        pub fn scan_ahead(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ScanAheadRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/ScanAhead",
+                request.into_request(),
+            )
+        }
         /// Counts a loss of chunks on each volume. Served by the directory partition's leader.
         pub fn report_losses(
             &mut self,
@@ -5792,6 +5811,11 @@ pub mod peer_server {
             &self,
             request: tonic::Request<super::ReadPartitionsRequest>,
         ) -> tonic::Result<tonic::Response<super::ReadPartitionsResponse>>;
+        /// Has a follower run the scans of a command that the leader is about to propose.
+        async fn scan_ahead(
+            &self,
+            request: tonic::Request<super::ScanAheadRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
         /// Counts a loss of chunks on each volume. Served by the directory partition's leader.
         async fn report_losses(
             &self,
@@ -5877,6 +5901,9 @@ pub mod peer_server {
                 }
                 "/cairn.v1.Peer/ReadPartitions" => {
                     call.unary(|service, request| service.read_partitions(request))
+                }
+                "/cairn.v1.Peer/ScanAhead" => {
+                    call.unary(|service, request| service.scan_ahead(request))
                 }
                 "/cairn.v1.Peer/ReportLosses" => {
                     call.unary(|service, request| service.report_losses(request))
@@ -12331,6 +12358,7 @@ crate::rpc::impl_payload!(ReportWorkersResponse);
 crate::rpc::impl_payload!(ResolveContentRequest);
 crate::rpc::impl_payload!(ResolveContentResponse);
 crate::rpc::impl_payload!(ResolvePrincipalResponse);
+crate::rpc::impl_payload!(ScanAheadRequest);
 crate::rpc::impl_payload!(SessionRef);
 crate::rpc::impl_payload!(SetAccountMirrorRequest);
 crate::rpc::impl_payload!(SetAccountMirrorResponse);

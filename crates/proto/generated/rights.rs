@@ -643,6 +643,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::ReadPartitionsRequest>,
             },
             Rpc {
+                name: "ScanAhead",
+                right: Right::Daemon,
+                action: "cairn:ScanAhead",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ScanAheadRequest>,
+            },
+            Rpc {
                 name: "ReportLosses",
                 right: Right::Daemon,
                 action: "cairn:ReportLosses",
@@ -2070,6 +2077,7 @@ impl ResourceNames for crate::v1::ResolveContentRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::ScanAheadRequest {}
 impl ResourceNames for crate::v1::SessionRef {}
 impl ResourceNames for crate::v1::SetAccountMirrorRequest {}
 impl ResourceNames for crate::v1::SetBucketSiteRequest {}
@@ -2320,8 +2328,9 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ReportLossesRequest {} impl $name for
         $crate::v1::ReportRemotesRequest {} impl $name for
         $crate::v1::ReportWorkersRequest {} impl $name for
-        $crate::v1::ResolveContentRequest {} impl $name for $crate::v1::SessionRef {}
-        impl $name for $crate::v1::SetAccountMirrorRequest {} impl $name for
+        $crate::v1::ResolveContentRequest {} impl $name for $crate::v1::ScanAheadRequest
+        {} impl $name for $crate::v1::SessionRef {} impl $name for
+        $crate::v1::SetAccountMirrorRequest {} impl $name for
         $crate::v1::SetBucketSiteRequest {} impl $name for $crate::v1::SetGoalRequest {}
         impl $name for $crate::v1::SetMinParityRequest {} impl $name for
         $crate::v1::SetPoliciesBindRequest {} impl $name for

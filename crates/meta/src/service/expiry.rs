@@ -48,7 +48,7 @@ impl Services {
         request: Option<RequestId>,
         command: Command,
     ) -> Result<CommandResponse, RequestError> {
-        scan_ahead(partition, &command).await?;
+        scan_ahead(&self.node, partition, &command).await?;
         let clock = self.node.now();
         let lifetime = match self.expires {
             Some(expires) if !may_be_late(&command) => Some(remaining_lifetime(expires, clock)?),

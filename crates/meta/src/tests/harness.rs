@@ -2,7 +2,7 @@
 
 use super::disk::{FreeSpaceControl, NodeDisk, WriteGate};
 use crate::{
-    Config, FjallStores, Node, Seams, Services,
+    Config, FjallStores, Node, OpenStores, Seams, Services,
     consensus::partition::{Partition, RequestError, Timers},
     node::NodeState,
 };
@@ -56,6 +56,7 @@ pub(super) struct NodeCluster {
     pub(super) gates: Vec<WriteGate>,
     /// Whether even the smallest partition takes incremental snapshots.
     pub(super) is_incremental: bool,
+    pub(super) stores: Arc<dyn OpenStores>,
 }
 
 /// A running node with its gRPC server.
@@ -97,7 +98,8 @@ impl NodeCluster {
         let ahead = (0..nodes).map(|_| Arc::default()).collect();
         let gates = (0..nodes).map(|_| WriteGate::default()).collect();
         let (dir, free) = (tempfile::tempdir().unwrap(), FreeSpaceControl::default());
-        Self { dir, addresses, clock_offsets: ahead, free, gates, is_incremental: false }
+        let stores = test_seams().stores;
+        Self { dir, addresses, clock_offsets: ahead, free, gates, is_incremental: false, stores }
     }
 
     pub(super) fn path(&self, n: usize) -> std::path::PathBuf {
@@ -143,7 +145,8 @@ impl NodeCluster {
         let clock = move || clock().saturating_add_signed(ahead.load(Ordering::Relaxed));
         let disk = NodeDisk { free: self.free.clone(), gate: self.gates[n].clone() };
         let disk = Arc::new(disk);
-        let seams = Seams { disk, clock: Arc::new(clock), ..test_seams() };
+        let stores = self.stores.clone();
+        let seams = Seams { disk, clock: Arc::new(clock), stores, ..test_seams() };
         self.wait_for_log(n).await;
         let (node, _) = Node::open(config, seams, keys()).await.unwrap();
         RUNNING.lock().push(Arc::downgrade(&node.inner));

@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// The holders of any of the partitions, without this node.
-    pub(super) fn other_holders(
+    pub(crate) fn other_holders(
         &self,
         ids: &BTreeSet<PartitionId>,
     ) -> Result<VecDeque<String>, Error> {

@@ -13,7 +13,7 @@ use crate::{
         admission_state::{record_from_proto, record_to_proto},
         set_voters::SetVoters,
     },
-    service::{Services, error_status},
+    service::{Services, error_status, scan_ahead},
     startup::admission::{ADMISSION_GRACE, ADMIT_TIMEOUT},
     storage::boot_records::{AdmissionRequest, Boot, PeerRecord},
 };
@@ -242,6 +242,14 @@ impl v1::peer_server::Peer for Services {
         request: Request<v1::ReadPartitionsRequest>,
     ) -> Result<Response<v1::ReadPartitionsResponse>, Status> {
         self.node.serve_reads(request.into_inner()).await.map(Response::new).map_err(error_status)
+    }
+
+    async fn scan_ahead(
+        &self,
+        request: Request<v1::ScanAheadRequest>,
+    ) -> Result<Response<v1::Empty>, Status> {
+        scan_ahead::serve(&self.node, request.into_inner()).await.map_err(error_status)?;
+        Ok(Response::new(v1::Empty {}))
     }
 
     async fn report_losses(
