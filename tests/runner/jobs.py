@@ -111,6 +111,8 @@ def crate_jobs(built: Build, crate: str | None, texts: list[str]) -> list[Job]:
     jobs = []
     for program in built.programs:
         if program.target != "cluster" and program.crate != "simulation" and crate in (None, program.crate):
+            if texts and not any(matches(name, texts) for name in test_names(program)):
+                continue
             command = (program.path, f"--test-threads={CRATE_THREADS}", *texts)
             name = f"{program.crate}/{program.target}".rstrip("/")
             jobs.append(Job("crates", name, Kind.RUST, command, program.directory))

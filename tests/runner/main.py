@@ -79,6 +79,9 @@ def tools_of(choice: str, texts: list[str], toolbox: Toolbox) -> list[str]:
 
 def run_tests(choice: str, texts: list[str], toolbox: Toolbox) -> bool:
     built = jobs.build()
+    for text in texts:
+        if not (python_jobs(choice, [text], toolbox) or rust_jobs(built, choice, [text])):
+            fail(2, f"no test of {choice} has {text} in its name")
     selected = longest_first([*python_jobs(choice, texts, toolbox), *rust_jobs(built, choice, texts)])
     toolbox.install(tool for job in selected for tool in job.tools)
     has_large_stores = any(job.is_heavy or job.kind == Kind.PYTEST for job in selected)
@@ -101,7 +104,7 @@ def run_tests(choice: str, texts: list[str], toolbox: Toolbox) -> bool:
         finally:
             scheduler.stop()
     if not any(one.outcome.passed or one.outcome.failures or one.outcome.skips for one in report.finished.values()):
-        fail(2, f"no test of {choice} has {' or '.join(texts)} in its name")
+        fail(2, f"{choice} has run no test")
     if not texts or choice in ("cluster", "simulation"):
         report.save_times()
     return report.conclude()
