@@ -1,6 +1,6 @@
 """Installs what the chosen tests need, builds them, and runs them.
 
-  tests/run                       the crates' tests, and the cluster tests of tests/cluster/quick.txt
+  tests/run                       the crates' tests but the slowest, and the cluster tests of tests/cluster/quick.txt
   tests/run --rest                all other tests of CI
   tests/run --all                 both
   tests/run NAME [TEXT]...        the tests of a crate or a suite whose names contain one of the texts
@@ -62,8 +62,12 @@ def rust_jobs(built: jobs.Build, choice: str, texts: list[str]) -> list[Job]:
         return []
     cluster = jobs.cluster_jobs(built, [])
     quick = jobs.quick_tests(cluster)
-    first = [*jobs.crate_jobs(built, None, []), *(job for job in cluster if job.name in quick)]
+    first = [job for job in cluster if job.name in quick]
     rest = [*jobs.example_jobs(), *(job for job in cluster if job.name not in quick), *jobs.simulation_jobs(built, [])]
+    for job in jobs.crate_jobs(built, None, []):
+        fast, slow = jobs.split_slow_module(job)
+        first += fast
+        rest += slow
     return {"": first, "--rest": rest, "--all": first + rest}[choice]
 
 
