@@ -117,9 +117,9 @@ fn command_fails_fast_if_no_server_listens() {
     let text = std::fs::read_to_string(&store.credentials).unwrap();
     assert_eq!(server.stop().code(), Some(0));
     // Only a command that gives up before its timeout says that nothing listens.
-    store
-        .cli(&["container", "list"])
-        .assert_error_with_notes(3, &["nothing listens", "waiting for"]);
+    let output = store.cli(&["container", "list"]);
+    output.assert_error(3, &["nothing listens"]);
+    assert!(!output.slow_notice.is_empty(), "{output:?}");
 
     // With an explicit `--timeout`, the command waits for the server to start.
     let listing = store.spawn(&["policy", "list", "--timeout", "40s"]);
@@ -141,7 +141,8 @@ fn command_fails_fast_if_no_server_listens() {
     std::fs::set_permissions(&credentials, private).unwrap();
     let started = Instant::now();
     let output = Store { credentials }.cli(&["container", "list", "--timeout", "4s"]);
-    output.assert_error_with_notes(3, &["waiting for", &silent_address]);
+    output.assert_error(3, &[]);
+    assert!(output.slow_notice.contains(&silent_address), "{output:?}");
     assert!(started.elapsed() > Duration::from_secs(3), "{:?}", started.elapsed());
 }
 

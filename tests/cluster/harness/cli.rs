@@ -43,8 +43,10 @@ pub struct CliOutput {
     pub code: Option<i32>,
     /// Standard output.
     pub stdout: Vec<u8>,
-    /// Standard error.
+    /// Standard error, without [`Self::slow_notice`].
     pub stderr: String,
+    /// The line that says that the server is slow, or nothing. On a busy machine, any command may print it.
+    pub slow_notice: String,
     /// The value of `--wait`, if the command ran for that long.
     expired_wait: Option<Duration>,
 }
@@ -98,10 +100,14 @@ impl CliOutput {
         // A caller that retries the command must not hide this.
         assert!(!stderr.contains("panicked at"), "the command has panicked: {stderr}");
         assert!(!has_timed_out, "not within {TIMEOUT:?}: the command exits; it printed {stderr:?}");
+        let (slow_notice, stderr) = stderr
+            .split_inclusive('\n')
+            .partition::<Vec<_>, _>(|line| line.starts_with("waiting for a response"));
         Self {
             code: child.wait().unwrap().code(),
             stdout: out.join().unwrap(),
-            stderr,
+            stderr: stderr.concat(),
+            slow_notice: slow_notice.concat(),
             expired_wait: None,
         }
     }
@@ -141,9 +147,7 @@ impl CliOutput {
     /// The exit codes are 1 (failure), 2 (usage), 3 (unavailable), 4 (denied), 5 (not found) and 6 (conflict).
     #[track_caller]
     pub fn assert_error(&self, code: i32, expected: &[&str]) {
-        // On a busy machine, any command may first say that the server is slow.
-        let first = self.stderr.lines().find(|line| !line.starts_with("waiting for a response"));
-        assert!(first.is_some_and(|line| line.starts_with("error: ")), "{}", self.stderr);
+        assert!(self.stderr.starts_with("error: "), "{}", self.stderr);
         self.assert_error_with_notes(code, expected);
     }
 
