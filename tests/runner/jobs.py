@@ -6,7 +6,7 @@ import os
 import re
 import subprocess
 import sys
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from runner.installing import TESTS, TREE
@@ -21,8 +21,8 @@ CARGO_TEST = ["cargo", "test", "--config", str(TESTS / "cargo-config.toml"), "--
 # Most tests of the crates wait more than they compute.
 CRATE_THREADS = 4
 
-# The tests of a crate's program that run with `--rest`, so that a plain `tests/run` stays within five minutes.
-SLOW_MODULES = {"client/store": "reencoding::"}
+# The crates' test programs that run with `--rest`, so that a plain `tests/run` stays within five minutes.
+SLOW_PROGRAMS = {"client/store"}
 
 # The simulation's tests in CI. The others are too slow without optimisation, and belong to the long suite.
 SIMULATION_MODULES = ("fixed_seeds::", "regressions::", "scripted::", "linearizability::", "responses::")
@@ -120,14 +120,6 @@ def crate_jobs(built: Build, crate: str | None, texts: list[str]) -> list[Job]:
             name = f"{program.crate}/{program.target}".rstrip("/")
             jobs.append(Job("crates", name, Kind.RUST, command, program.directory))
     return jobs
-
-
-def split_slow_module(job: Job) -> tuple[list[Job], list[Job]]:
-    """The part of a crate's job for a plain `tests/run`, and the part for `--rest`."""
-    if not (module := SLOW_MODULES.get(job.name)):
-        return [job], []
-    slow = replace(job, name=f"{job.name} {module}", command=(*job.command, module))
-    return [replace(job, command=(*job.command, "--skip", module))], [slow]
 
 
 def example_jobs() -> list[Job]:

@@ -65,9 +65,7 @@ def rust_jobs(built: jobs.Build, choice: str, texts: list[str]) -> list[Job]:
     first = [job for job in cluster if job.name in quick]
     rest = [*jobs.example_jobs(), *(job for job in cluster if job.name not in quick), *jobs.simulation_jobs(built, [])]
     for job in jobs.crate_jobs(built, None, []):
-        fast, slow = jobs.split_slow_module(job)
-        first += fast
-        rest += slow
+        (rest if job.name in jobs.SLOW_PROGRAMS else first).append(job)
     return {"": first, "--rest": rest, "--all": first + rest}[choice]
 
 
