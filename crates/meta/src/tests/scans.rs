@@ -70,7 +70,8 @@ async fn each_running_voter_prepares_the_scans_of_a_flush() {
     let mut nodes = cluster.start().await;
     let leader = pinned_leader(&nodes).await;
     let services = Services::new(leader.clone());
-    let (account, container) = ("a".to_owned(), "c".to_owned());
+    let account = "a".to_owned();
+    let container = "c".to_owned();
     let create = v1::CreateContainerRequest {
         request_id: request_id(),
         account: account.clone(),
