@@ -7,13 +7,17 @@ use crate::{Error, Pair, Pairs};
 use parking_lot::Mutex;
 use std::mem::{replace, take};
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
+use std::time::Duration;
 
-/// The maximum number of gaps. The least recently used one is evicted.
+/// The maximum number of gaps.
 const MAX_GAPS: usize = 32;
 
-/// A scan looks for new gaps only before each of its first few pairs; this many. In longer scans the tombstones matter
-/// little.
+/// A scan looks for new gaps only before each of its first few pairs; this many. A source may report further gaps
+/// itself.
 const WATCHED_PAIRS: u8 = 4;
+
+/// A gap that cost this much to find is split by any number of new keys.
+const COSTLY_GAP: Duration = Duration::from_millis(10);
 
 /// The keys from `start` up to, but excluding, `end`.
 pub type KeyRange = std::ops::Range<Vec<u8>>;
@@ -49,6 +53,9 @@ pub(crate) fn successor(key: &[u8]) -> Vec<u8> {
 }
 
 /// Empty ranges that neither overlap nor touch.
+///
+/// Eviction is by GreedyDual: a gap stays for longer the more it cost to find. So the many small gaps of ordinary
+/// requests do not displace one that saves seconds.
 #[derive(Default)]
 pub struct GapCache(Mutex<Vec<KeyGap>>);
 
@@ -63,21 +70,26 @@ struct KeyGap {
     keys: KeyRange,
     /// Whether a new key has split the gap since a scan last passed it.
     was_split: bool,
+    /// The time that scans took to find the gap.
+    cost: Duration,
+    /// The cost, less the credit of each gap that was evicted since this one was last used.
+    credit: Duration,
 }
 
 impl GapCache {
-    /// Records that a range is empty.
-    pub fn add(&self, mut keys: KeyRange) {
+    /// Records that a range is empty, and how long a scan took to learn that.
+    pub fn add(&self, mut keys: KeyRange, mut cost: Duration) {
         let mut gaps = self.0.lock();
-        gaps.retain_mut(|KeyGap { keys: known, .. }| {
+        gaps.retain_mut(|KeyGap { keys: known, cost: known_cost, .. }| {
             let touches = known.start <= keys.end && keys.start <= known.end;
             if touches {
                 let KeyRange { start, end } = take(known);
                 keys = start.min(take(&mut keys.start))..end.max(take(&mut keys.end));
+                cost += *known_cost;
             }
             !touches
         });
-        push(&mut gaps, KeyGap { keys, was_split: false });
+        push(&mut gaps, KeyGap { keys, was_split: false, cost, credit: cost });
     }
 
     /// Records that a key has a value. The owner must call this for every key that it writes.
@@ -85,21 +97,25 @@ impl GapCache {
         let gaps = self.0.get_mut();
         let contains = |gap: &KeyGap| &gap.keys.start[..] <= key && key < &gap.keys.end[..];
         let Some(gap) = gaps.iter().position(contains).map(|at| gaps.remove(at)) else { return };
-        // A second split drops the gap. Keys often arrive in order, as at the end of a queue, and the half that
+        // A second split drops a cheap gap. Keys often arrive in order, as at the end of a queue, and the half that
         // receives a second key then has no tombstones to skip.
-        if !gap.was_split {
-            push(gaps, KeyGap { keys: gap.keys.start..key.to_vec(), was_split: true });
-            push(gaps, KeyGap { keys: successor(key)..gap.keys.end, was_split: true });
+        if !gap.was_split || gap.cost >= COSTLY_GAP {
+            let cost = gap.cost / 2;
+            for keys in [gap.keys.start..key.to_vec(), successor(key)..gap.keys.end] {
+                push(gaps, KeyGap { keys, was_split: true, cost, credit: cost });
+            }
         }
     }
 
-    /// The first gap that a scan of a range meets.
+    /// The first gap that a scan of a range meets. That counts as a use of the gap.
     pub fn first_in(&self, range: &KeyRange, descending: bool) -> Option<KeyRange> {
-        let gaps = self.0.lock();
-        let ranges = gaps.iter().map(|gap| &gap.keys);
-        let overlapping = ranges.filter(|gap| gap.start < range.end && range.start < gap.end);
-        let order = |a: &&KeyRange, b: &&KeyRange| a.start.cmp(&b.start);
-        if descending { overlapping.max_by(order) } else { overlapping.min_by(order) }.cloned()
+        let mut gaps = self.0.lock();
+        let overlapping =
+            gaps.iter_mut().filter(|gap| gap.keys.start < range.end && range.start < gap.keys.end);
+        let order = |a: &&mut KeyGap, b: &&mut KeyGap| a.keys.start.cmp(&b.keys.start);
+        let gap = if descending { overlapping.max_by(order) } else { overlapping.min_by(order) }?;
+        gap.credit = gap.cost;
+        Some(gap.keys.clone())
     }
 }
 
@@ -107,8 +123,13 @@ fn push(gaps: &mut Vec<KeyGap>, gap: KeyGap) {
     if gap.keys.is_empty() {
         return;
     }
-    if gaps.len() == MAX_GAPS {
-        gaps.remove(0);
+    if gaps.len() == MAX_GAPS
+        && let Some(cheapest) = (0..MAX_GAPS).min_by_key(|&at| gaps[at].credit)
+    {
+        let evicted = gaps.remove(cheapest);
+        for kept in gaps.iter_mut() {
+            kept.credit -= evicted.credit;
+        }
     }
     gaps.push(gap);
 }
@@ -122,10 +143,10 @@ pub trait ScanSource: Sync {
     fn first_gap(&self, range: &KeyRange, descending: bool) -> Option<KeyRange>;
 
     /// As [`GapCache::add`].
-    fn add_gap(&self, gap: KeyRange);
+    fn add_gap(&self, gap: KeyRange, cost: Duration);
 
-    /// Runs one step of a scan. Returns whether the step may have passed many tombstones.
-    fn is_costly(&self, step: &mut dyn FnMut()) -> bool;
+    /// Runs one step of a scan. Returns its cost if the step may have passed many tombstones.
+    fn measure(&self, step: &mut dyn FnMut()) -> Option<Duration>;
 }
 
 /// The pairs of a range. The scan skips known gaps, and reports new ones.
@@ -193,7 +214,7 @@ impl Iterator for GapScan<'_> {
         }
         self.pairs_to_watch -= 1;
         let (source, mut pair, mut skipped) = (self.source, None, false);
-        let costly = source.is_costly(&mut || (pair, skipped) = self.step());
+        let cost = source.measure(&mut || (pair, skipped) = self.step());
         let mut passed = take(&mut self.beyond_last_pair);
         match &pair {
             Some(Ok((key, _))) => {
@@ -203,8 +224,8 @@ impl Iterator for GapScan<'_> {
             Some(Err(_)) => (passed, self.pairs_to_watch) = (KeyRange::default(), 0),
             None => {}
         }
-        if (costly || skipped) && !passed.is_empty() {
-            source.add_gap(passed);
+        if (cost.is_some() || skipped) && !passed.is_empty() {
+            source.add_gap(passed, cost.unwrap_or_default());
         }
         pair
     }

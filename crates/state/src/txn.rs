@@ -4,7 +4,7 @@ use kvstore::{
     Error, Pair, Pairs, Read,
     gaps::{self, GapCache, KeyRange},
 };
-use std::{collections::BTreeMap, iter::Peekable, ops::Bound};
+use std::{collections::BTreeMap, iter::Peekable, ops::Bound, time::Duration};
 
 /// Up to this many changes in a range, a scan steps over removals instead of tracking gaps.
 const FEW_CHANGES: usize = 16;
@@ -113,13 +113,13 @@ impl gaps::ScanSource for Txn<'_> {
         self.gaps.first_in(range, descending)
     }
 
-    fn add_gap(&self, gap: KeyRange) {
-        self.gaps.add(gap);
+    fn add_gap(&self, gap: KeyRange, cost: Duration) {
+        self.gaps.add(gap, cost);
     }
 
-    fn is_costly(&self, step: &mut dyn FnMut()) -> bool {
+    fn measure(&self, step: &mut dyn FnMut()) -> Option<Duration> {
         step();
-        true
+        Some(Duration::ZERO)
     }
 }
 

@@ -9,6 +9,7 @@ use parking_lot::RwLock;
 use std::collections::{BTreeMap, btree_map::Entry};
 use std::ops::Bound;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The memory overhead of an entry, in addition to its key and value.
 const ENTRY_BYTES: u64 = 96;
@@ -157,10 +158,10 @@ impl BufferSnapshot {
     }
 
     /// Records a gap that this snapshot found, if the range is still empty.
-    pub fn add_gap(&self, gap: KeyRange) {
+    pub fn add_gap(&self, gap: KeyRange, cost: Duration) {
         let buffer = self.buffer.read();
         if buffer.is_unchanged(&self.epoch, &gap) {
-            buffer.gaps.add(gap);
+            buffer.gaps.add(gap, cost);
         }
     }
 

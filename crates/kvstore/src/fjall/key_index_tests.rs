@@ -1,4 +1,4 @@
-//! Scans that were prepared: they pass no tombstone, and return what any other scan would.
+//! Scans that skip tombstones, by an index or by gaps, return what any other scan would.
 
 use super::{Config, FjallDatabase, PartitionStore, key_index::KeyIndex};
 use crate::gaps::{KeyRange, PlannedScan};
@@ -157,4 +157,33 @@ fn a_partition_keeps_few_indexes_and_none_after_it_is_cleared() {
         put(&store, [2]);
     });
     assert_eq!(numbers(&store.view(), &(key(0)..key(30)), false), [2]);
+}
+
+#[test]
+fn gaps_among_long_runs_of_tombstones_hide_no_stored_or_buffered_key() {
+    for descending in [false, true] {
+        let directory = TempDir::new().unwrap();
+        let (_database, store) = open(&directory);
+        let mut live: BTreeSet<u16> = (10_000..50_000).step_by(10_000).collect();
+        put(&store, 0..50_000);
+        store.sync().unwrap();
+        remove(&store, (0..50_000).filter(|number| !live.contains(number)));
+        store.sync().unwrap();
+        let range = key(0)..key(60_000);
+        // The first scan meets runs with no buffered key, one, several, and with one at each end.
+        let batches: [&[u16]; 3] =
+            [&[15_000, 22_000, 25_000, 28_000, 30_001, 39_999], &[0, 9_999, 15_001], &[59_999]];
+        for batch in batches {
+            let (earlier, live_earlier) = (store.view(), Vec::from_iter(live.clone()));
+            put(&store, batch.iter().copied());
+            live.extend(batch);
+            for _ in 0..2 {
+                assert_eq!(
+                    numbers(&store.view(), &range, descending),
+                    Vec::from_iter(live.clone())
+                );
+                assert_eq!(numbers(&earlier, &range, descending), live_earlier);
+            }
+        }
+    }
 }

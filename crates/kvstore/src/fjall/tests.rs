@@ -5,10 +5,11 @@ use crate::gaps::ScanSource;
 use crate::{Change, RESERVED_KEY, Read, Store, SyncNeed};
 use std::{
     fs,
-    ops::Bound::{Excluded, Unbounded},
+    ops::Bound::{Excluded, Included, Unbounded},
     os::unix::fs::MetadataExt,
     path::Path,
     sync::Arc,
+    time::Duration,
 };
 use tempfile::TempDir;
 
@@ -189,9 +190,42 @@ fn a_sync_keeps_the_known_gaps() {
     let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
     let store = PartitionStore::open(database.shared.clone(), "partition").unwrap();
     store.write(vec![(vec![9], Some(vec![]))]).unwrap();
-    store.view().add_gap(vec![1]..vec![9]);
+    store.view().add_gap(vec![1]..vec![9], Duration::ZERO);
     store.sync().unwrap();
     assert_eq!(store.view().first_gap(&(vec![0]..vec![255]), false), Some(vec![1]..vec![9]));
+}
+
+#[test]
+fn a_scan_records_the_stored_tombstones_behind_any_number_of_stored_or_buffered_pairs() {
+    for (descending, is_buffered, pairs_read) in
+        [(false, false, 11), (true, false, 11), (false, true, 2), (true, true, 2)]
+    {
+        let key = |number: u16| if descending { !number } else { number }.to_be_bytes().to_vec();
+        let directory = TempDir::new().unwrap();
+        let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
+        let store = PartitionStore::open(database.shared.clone(), "partition").unwrap();
+        for value in [Some(vec![]), None] {
+            let changes = (100..50_000).map(|number| (key(number), value.clone()));
+            store.write(changes.collect()).unwrap();
+            store.sync().unwrap();
+        }
+        store.write((10..20).map(|number| (key(number), Some(vec![]))).collect()).unwrap();
+        if !is_buffered {
+            store.sync().unwrap();
+        }
+        let scan = |limit| {
+            let view = store.view();
+            let pairs = view.range(Included(&[0]), Excluded(&[255; 3]), descending).take(limit);
+            pairs.map(|pair| pair.unwrap().0).collect::<Vec<_>>()
+        };
+        scan(pairs_read);
+
+        let (first, last) = (key(100), key(49_999));
+        let removed = if descending { last..first } else { first..last };
+        let gap = store.view().first_gap(&removed, descending).unwrap();
+        assert!(gap.contains(&removed.start) && gap.contains(&removed.end), "{gap:?}");
+        assert_eq!(scan(usize::MAX), (10..20).map(key).collect::<Vec<_>>());
+    }
 }
 
 #[test]

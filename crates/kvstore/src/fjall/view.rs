@@ -7,13 +7,16 @@ use crate::{Error, MAX_KEY_BYTES, Pairs, RESERVED_KEY, Read, bounds};
 use ::fjall::{AbstractTree, Keyspace, Readable, Slice, Snapshot};
 use lsm_tree::Guard;
 use std::cmp::Ordering;
-use std::ops::Bound;
+use std::ops::Bound::{self, Excluded, Included};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The engine hides its tombstones, so only timing reveals them. An iterator step that takes this long has skipped
 /// hundreds.
 const COSTLY_STEP: Duration = Duration::from_micros(100);
+
+/// A step through the engine's tables that takes this long is recorded as a gap, wherever in a scan it occurs.
+const COSTLY_STORED_STEP: Duration = Duration::from_millis(1);
 
 /// A scan that takes less gets no index.
 const MIN_INDEXED_SCAN: Duration = Duration::from_millis(2);
@@ -47,10 +50,67 @@ impl PartitionSnapshot {
         let Some(range) = bounds::normalise(from, to) else {
             return Box::new(std::iter::empty());
         };
-        let stored = self.keyspace_pairs(range.clone(), descending);
+        self.overlay_buffers(self.keyspace_pairs(range.clone(), descending), &range, descending)
+    }
+
+    fn overlay_buffers<'a>(
+        &self,
+        stored: Pairs<'a>,
+        range: &bounds::KeyBounds,
+        descending: bool,
+    ) -> Pairs<'a> {
         self.buffers().rev().fold(stored, |older, buffer| {
             overlay(older, buffer.clone().into_range(range.clone(), descending), descending)
         })
+    }
+
+    /// As `merged_pairs`, but records the long runs of tombstones in the engine.
+    ///
+    /// Only the engine's own steps show where those are: a merge reads the next stored pair before it returns a
+    /// buffered one, and so passes tombstones that lie beyond the last pair that its caller reads.
+    fn watched_pairs(&self, keys: KeyRange, descending: bool) -> Pairs<'_> {
+        let Some(range) = bounds::normalise(Included(&keys.start), Excluded(&keys.end)) else {
+            return Box::new(std::iter::empty());
+        };
+        let mut stored = self.keyspace_pairs(range.clone(), descending);
+        let mut previous: Option<Vec<u8>> = None;
+        let mut has_failed = false;
+        let watched = std::iter::from_fn(move || {
+            let began = Instant::now();
+            let pair = stored.next();
+            let cost = began.elapsed();
+            has_failed |= matches!(pair, Some(Err(_)));
+            let key = pair.as_ref().and_then(|pair| pair.as_ref().ok()).map(|(key, _)| key);
+            if cost >= COSTLY_STORED_STEP && !has_failed {
+                let (low, high) =
+                    if descending { (key, previous.as_ref()) } else { (previous.as_ref(), key) };
+                let start = low.map_or_else(|| keys.start.clone(), |low| gaps::successor(low));
+                self.add_outer_gaps(start..high.unwrap_or(&keys.end).clone(), cost);
+            }
+            if let Some(key) = key {
+                previous.get_or_insert_default().clone_from(key);
+            }
+            pair
+        });
+        self.overlay_buffers(Box::new(watched), &range, descending)
+    }
+
+    /// Of a range without stored pairs, records the gaps before the first buffered pair and after the last.
+    fn add_outer_gaps(&self, keys: KeyRange, cost: Duration) {
+        let Some(range) = bounds::normalise(Included(&keys.start), Excluded(&keys.end)) else {
+            return;
+        };
+        let outermost = |descending| {
+            let mut pairs = self.overlay_buffers(Box::new(std::iter::empty()), &range, descending);
+            pairs.find_map(Result::ok).map(|(key, _)| key)
+        };
+        match outermost(false).zip(outermost(true)) {
+            Some((first, last)) => {
+                self.active.add_gap(keys.start..first, cost / 2);
+                self.active.add_gap(gaps::successor(&last)..keys.end, cost / 2);
+            }
+            None => self.active.add_gap(keys, cost),
+        }
     }
 
     /// Inserts the first keys of a scan into an index. Returns whether the index makes that scan faster.
@@ -86,17 +146,14 @@ impl PartitionSnapshot {
 
     /// The pairs of a range. The first ones are looked up by an index, if there is one.
     fn indexed_pairs(&self, mut unread: KeyRange, descending: bool) -> Pairs<'_> {
-        let read_rest = move |KeyRange { start, end }| {
-            self.merged_pairs(Bound::Included(&start), Bound::Excluded(&end), descending)
-        };
         let Some(index) = self.index_at_start(&unread, descending) else {
-            return read_rest(unread);
+            return self.watched_pairs(unread, descending);
         };
         let mut rest: Option<Pairs<'_>> = None;
         Box::new(std::iter::from_fn(move || {
             while rest.is_none() {
                 let Some(key) = index.next_key(&mut unread, descending) else {
-                    rest = Some(read_rest(std::mem::take(&mut unread)));
+                    rest = Some(self.watched_pairs(std::mem::take(&mut unread), descending));
                     break;
                 };
                 match self.get(&key) {
@@ -162,14 +219,14 @@ impl gaps::ScanSource for PartitionSnapshot {
         self.active.first_gap(range, descending)
     }
 
-    fn add_gap(&self, gap: KeyRange) {
-        self.active.add_gap(gap);
+    fn add_gap(&self, gap: KeyRange, cost: Duration) {
+        self.active.add_gap(gap, cost);
     }
 
-    fn is_costly(&self, step: &mut dyn FnMut()) -> bool {
+    fn measure(&self, step: &mut dyn FnMut()) -> Option<Duration> {
         let began = Instant::now();
         step();
-        began.elapsed() >= COSTLY_STEP
+        Some(began.elapsed()).filter(|cost| *cost >= COSTLY_STEP)
     }
 }
 

@@ -38,13 +38,13 @@ impl ScanSource for CountingMap {
         self.gaps.first_in(range, descending)
     }
 
-    fn add_gap(&self, gap: KeyRange) {
-        self.gaps.add(gap);
+    fn add_gap(&self, gap: KeyRange, cost: Duration) {
+        self.gaps.add(gap, cost);
     }
 
-    fn is_costly(&self, step: &mut dyn FnMut()) -> bool {
+    fn measure(&self, step: &mut dyn FnMut()) -> Option<Duration> {
         step();
-        true
+        Some(Duration::ZERO)
     }
 }
 
@@ -65,10 +65,37 @@ fn repeatedly_removing_the_first_or_second_key_takes_linear_time() {
 #[test]
 fn new_keys_at_the_end_of_a_queue_leave_the_gap_at_its_front() {
     let mut gaps = GapCache::default();
-    gaps.add(vec![0]..vec![255]);
+    gaps.add(vec![0]..vec![255], Duration::ZERO);
     (100..200).for_each(|key| gaps.record_write(&[key]));
     assert_eq!(gaps.first_in(&(vec![0]..vec![255]), false), Some(vec![0]..vec![100]));
     assert_eq!(gaps.first_in(&(vec![100]..vec![255]), false), None);
+}
+
+#[test]
+fn several_new_versions_in_one_batch_leave_a_costly_gap_behind_them() {
+    let mut gaps = GapCache::default();
+    gaps.add(vec![0]..vec![255], Duration::from_secs(1));
+    (1..=4).for_each(|key| gaps.record_write(&[key]));
+    assert_eq!(gaps.first_in(&(vec![0]..vec![255]), true), Some(vec![4, 0]..vec![255]));
+}
+
+#[test]
+fn a_costly_gap_outlasts_cheap_ones_for_as_long_as_scans_use_it() {
+    let gaps = GapCache::default();
+    let costly = vec![0]..vec![1];
+    gaps.add(costly.clone(), Duration::from_secs(1));
+    let add_cheap_gaps = |count: u32| {
+        for number in 0..count {
+            let key = [&[2], &number.to_be_bytes()[..]].concat();
+            gaps.add(key.clone()..successor(&key), Duration::from_millis(10));
+        }
+    };
+    for _ in 0..10 {
+        add_cheap_gaps(1000);
+        assert_eq!(gaps.first_in(&costly, false), Some(costly.clone()));
+    }
+    add_cheap_gaps(4000);
+    assert_eq!(gaps.first_in(&costly, false), None);
 }
 
 fn key() -> impl Strategy<Value = Vec<u8>> {
