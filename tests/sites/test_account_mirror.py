@@ -295,8 +295,13 @@ def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
         with raises_s3_error(409):
             write()
     assert admin.read("data", "first") == b"unsent"
-    result = replication(b, "failover")
-    assert "remote other is fenced" in result["steps"] and not result["problems"]
+
+    def reports_the_fence():
+        # The new source learns of the fence with its next pass, and pauses for longer after a slow one.
+        result = replication(b, "failover")
+        assert "remote other is fenced" in result["steps"] and not result["problems"]
+
+    eventually(reports_the_fence, 60)
 
     replication(a, "unfence", "--all")
     admin.s3.put_object(Bucket="data", Key="at both sites", Body=b"3")
