@@ -174,7 +174,8 @@ fn gaps_among_long_runs_of_tombstones_hide_no_stored_or_buffered_key() {
         let batches: [&[u16]; 3] =
             [&[15_000, 22_000, 25_000, 28_000, 30_001, 39_999], &[0, 9_999, 15_001], &[59_999]];
         for batch in batches {
-            let (earlier, live_earlier) = (store.view(), Vec::from_iter(live.clone()));
+            let earlier = store.view();
+            let live_earlier = Vec::from_iter(live.clone());
             put(&store, batch.iter().copied());
             live.extend(batch);
             for _ in 0..2 {
