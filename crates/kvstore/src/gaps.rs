@@ -5,12 +5,13 @@
 
 use crate::{Error, Pair, Pairs};
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::mem::{replace, take};
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
 use std::time::Duration;
 
-/// The maximum number of gaps.
-const MAX_GAPS: usize = 32;
+/// The maximum number of gaps. A write may scan 1,000 versions of its object, with a gap behind each.
+const MAX_GAPS: usize = 4096;
 
 /// A scan looks for new gaps only before each of its first few pairs; this many. A source may report further gaps
 /// itself.
@@ -57,7 +58,7 @@ pub(crate) fn successor(key: &[u8]) -> Vec<u8> {
 /// Eviction is by GreedyDual: a gap stays for longer the more it cost to find. So the many small gaps of ordinary
 /// requests do not displace one that saves seconds.
 #[derive(Default)]
-pub struct GapCache(Mutex<Vec<KeyGap>>);
+pub struct GapCache(Mutex<Gaps>);
 
 impl Clone for GapCache {
     fn clone(&self) -> Self {
@@ -65,73 +66,108 @@ impl Clone for GapCache {
     }
 }
 
+#[derive(Clone, Default)]
+struct Gaps {
+    by_start: BTreeMap<Vec<u8>, KeyGap>,
+    /// The highest priority of an evicted gap.
+    evicted_priority: Duration,
+}
+
 #[derive(Clone)]
 struct KeyGap {
-    keys: KeyRange,
+    end: Vec<u8>,
     /// Whether a new key has split the gap since a scan last passed it.
     was_split: bool,
     /// The time that scans took to find the gap.
     cost: Duration,
-    /// The cost, less the credit of each gap that was evicted since this one was last used.
-    credit: Duration,
+    /// The cost, plus the `evicted_priority` at the gap's last use. The lowest priorities are evicted.
+    priority: Duration,
+}
+
+impl Gaps {
+    /// The last gap that starts within a bound, with its start.
+    fn last_up_to(&self, bound: Bound<&[u8]>) -> Option<(&Vec<u8>, &KeyGap)> {
+        self.by_start.range::<[u8], _>((Unbounded, bound)).next_back()
+    }
+
+    fn start_of_gap_with(&self, key: &[u8]) -> Option<&Vec<u8>> {
+        let (start, gap) = self.last_up_to(Included(key))?;
+        (key < &gap.end[..]).then_some(start)
+    }
+
+    fn remove_touching(&mut self, keys: &KeyRange) -> Option<(Vec<u8>, KeyGap)> {
+        let (start, gap) = self.last_up_to(Included(&keys.end))?;
+        if gap.end < keys.start {
+            return None;
+        }
+        self.by_start.remove_entry(&start.clone())
+    }
+
+    fn insert(&mut self, keys: KeyRange, cost: Duration, was_split: bool) {
+        if keys.is_empty() {
+            return;
+        }
+        if self.by_start.len() == MAX_GAPS {
+            self.evict_half();
+        }
+        let priority = self.evicted_priority + cost;
+        self.by_start.insert(keys.start, KeyGap { end: keys.end, was_split, cost, priority });
+    }
+
+    fn evict_half(&mut self) {
+        let mut priorities: Vec<_> = self.by_start.values().map(|gap| gap.priority).collect();
+        let median = *priorities.select_nth_unstable(MAX_GAPS / 2).1;
+        self.by_start.retain(|_, gap| gap.priority > median);
+        self.evicted_priority = median;
+    }
 }
 
 impl GapCache {
     /// Records that a range is empty, and how long a scan took to learn that.
     pub fn add(&self, mut keys: KeyRange, mut cost: Duration) {
+        if keys.is_empty() {
+            return;
+        }
         let mut gaps = self.0.lock();
-        gaps.retain_mut(|KeyGap { keys: known, cost: known_cost, .. }| {
-            let touches = known.start <= keys.end && keys.start <= known.end;
-            if touches {
-                let KeyRange { start, end } = take(known);
-                keys = start.min(take(&mut keys.start))..end.max(take(&mut keys.end));
-                cost += *known_cost;
-            }
-            !touches
-        });
-        push(&mut gaps, KeyGap { keys, was_split: false, cost, credit: cost });
+        while let Some((start, known)) = gaps.remove_touching(&keys) {
+            keys = start.min(keys.start)..known.end.max(keys.end);
+            cost += known.cost;
+        }
+        gaps.insert(keys, cost, false);
     }
 
     /// Records that a key has a value. The owner must call this for every key that it writes.
     pub fn record_write(&mut self, key: &[u8]) {
         let gaps = self.0.get_mut();
-        let contains = |gap: &KeyGap| &gap.keys.start[..] <= key && key < &gap.keys.end[..];
-        let Some(gap) = gaps.iter().position(contains).map(|at| gaps.remove(at)) else { return };
+        let Some(start) = gaps.start_of_gap_with(key).cloned() else { return };
+        let Some(gap) = gaps.by_start.remove(&start) else { return };
         // A second split drops a cheap gap. Keys often arrive in order, as at the end of a queue, and the half that
         // receives a second key then has no tombstones to skip.
         if !gap.was_split || gap.cost >= COSTLY_GAP {
-            let cost = gap.cost / 2;
-            for keys in [gap.keys.start..key.to_vec(), successor(key)..gap.keys.end] {
-                push(gaps, KeyGap { keys, was_split: true, cost, credit: cost });
-            }
+            gaps.insert(start..key.to_vec(), gap.cost / 2, true);
+            gaps.insert(successor(key)..gap.end, gap.cost / 2, true);
         }
     }
 
     /// The first gap that a scan of a range meets. That counts as a use of the gap.
     pub fn first_in(&self, range: &KeyRange, descending: bool) -> Option<KeyRange> {
         let mut gaps = self.0.lock();
-        let overlapping =
-            gaps.iter_mut().filter(|gap| gap.keys.start < range.end && range.start < gap.keys.end);
-        let order = |a: &&mut KeyGap, b: &&mut KeyGap| a.keys.start.cmp(&b.keys.start);
-        let gap = if descending { overlapping.max_by(order) } else { overlapping.min_by(order) }?;
-        gap.credit = gap.cost;
-        Some(gap.keys.clone())
-    }
-}
-
-fn push(gaps: &mut Vec<KeyGap>, gap: KeyGap) {
-    if gap.keys.is_empty() {
-        return;
-    }
-    if gaps.len() == MAX_GAPS
-        && let Some(cheapest) = (0..MAX_GAPS).min_by_key(|&at| gaps[at].credit)
-    {
-        let evicted = gaps.remove(cheapest);
-        for kept in gaps.iter_mut() {
-            kept.credit -= evicted.credit;
+        let start = if descending {
+            gaps.last_up_to(Excluded(&range.end))?.0
+        } else if let Some(start) = gaps.start_of_gap_with(&range.start) {
+            start
+        } else {
+            gaps.by_start.range::<[u8], _>((Included(&range.start[..]), Unbounded)).next()?.0
+        };
+        let start = start.clone();
+        let evicted_priority = gaps.evicted_priority;
+        let gap = gaps.by_start.get_mut(&start)?;
+        if range.end <= start || gap.end <= range.start {
+            return None;
         }
+        gap.priority = evicted_priority + gap.cost;
+        Some(start..gap.end.clone())
     }
-    gaps.push(gap);
 }
 
 /// A snapshot that has tombstones, and caches its gaps.

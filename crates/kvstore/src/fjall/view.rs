@@ -15,8 +15,9 @@ use std::time::{Duration, Instant};
 /// hundreds.
 const COSTLY_STEP: Duration = Duration::from_micros(100);
 
-/// A step through the engine's tables that takes this long is recorded as a gap, wherever in a scan it occurs.
-const COSTLY_STORED_STEP: Duration = Duration::from_millis(1);
+/// A step through the engine's tables that takes this long is recorded as a gap, wherever in a scan it occurs. So
+/// a repeated scan of 1,000 pairs spends at most 0.4 s on tombstones.
+const COSTLY_STORED_STEP: Duration = Duration::from_micros(400);
 
 /// A scan that takes less gets no index.
 const MIN_INDEXED_SCAN: Duration = Duration::from_millis(2);

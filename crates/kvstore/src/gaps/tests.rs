@@ -83,19 +83,34 @@ fn several_new_versions_in_one_batch_leave_a_costly_gap_behind_them() {
 fn a_costly_gap_outlasts_cheap_ones_for_as_long_as_scans_use_it() {
     let gaps = GapCache::default();
     let costly = vec![0]..vec![1];
-    gaps.add(costly.clone(), Duration::from_secs(1));
-    let add_cheap_gaps = |count: u32| {
-        for number in 0..count {
+    gaps.add(costly.clone(), Duration::from_millis(100));
+    let mut numbers = 0_u32..;
+    let mut add_cheap_gaps = |count: usize| {
+        for number in numbers.by_ref().take(count) {
             let key = [&[2], &number.to_be_bytes()[..]].concat();
             gaps.add(key.clone()..successor(&key), Duration::from_millis(10));
         }
     };
     for _ in 0..10 {
-        add_cheap_gaps(1000);
+        add_cheap_gaps(2 * MAX_GAPS);
         assert_eq!(gaps.first_in(&costly, false), Some(costly.clone()));
     }
-    add_cheap_gaps(4000);
+    add_cheap_gaps(20 * MAX_GAPS);
     assert_eq!(gaps.first_in(&costly, false), None);
+}
+
+#[test]
+fn a_scan_of_a_thousand_versions_skips_the_run_of_tombstones_behind_each() {
+    for descending in [false, true] {
+        let mut map = CountingMap::default();
+        let key = |number: u16| number.to_be_bytes().to_vec();
+        (0..=10_000).for_each(|number| map.set(&key(number), number % 10 == 0));
+        for locked in (0..10_000).step_by(10) {
+            map.gaps.add(successor(&key(locked))..key(locked + 10), Duration::from_millis(1));
+        }
+        assert_eq!(map.first(vec![]..vec![255], descending, 1000).len(), 1000);
+        assert_eq!(map.passed.into_inner(), 1000);
+    }
 }
 
 fn key() -> impl Strategy<Value = Vec<u8>> {
