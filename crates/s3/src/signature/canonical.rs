@@ -12,10 +12,6 @@ use http::{HeaderMap, HeaderName, HeaderValue, request::Parts};
 use sha2::{Digest, Sha256};
 use std::{borrow::Cow, collections::BTreeSet};
 
-/// Headers that a proxy consumes and drops, each with the one value that clients send.
-const DROPPED_BY_PROXIES: [(&str, &str); 2] =
-    [("expect", "100-continue"), ("transfer-encoding", "chunked")];
-
 /// The candidate strings that a client may have signed.
 pub struct StringsToSign {
     pub texts: Vec<String>,
@@ -88,7 +84,7 @@ pub fn header_lines(headers: &HeaderMap, signed: &str) -> Vec<u8> {
     for name in signed.split(';') {
         lines.extend_from_slice(name.as_bytes());
         lines.push(b':');
-        if let Some((_, value)) = DROPPED_BY_PROXIES.iter().find(|(dropped, _)| *dropped == name)
+        if let Some(value) = dropped_by_proxy(headers, name)
             && !headers.contains_key(name)
         {
             lines.extend_from_slice(value.as_bytes());
@@ -104,6 +100,17 @@ pub fn header_lines(headers: &HeaderMap, signed: &str) -> Vec<u8> {
         lines.push(b'\n');
     }
     lines
+}
+
+/// The one value that a client can have sent, if the header is one that proxies consume and drop.
+fn dropped_by_proxy(headers: &HeaderMap, name: &str) -> Option<&'static str> {
+    match name {
+        "expect" => Some("100-continue"),
+        "transfer-encoding" => Some("chunked"),
+        // A signature for an empty body must not admit a chunked one.
+        "content-length" if !headers.contains_key("transfer-encoding") => Some("0"),
+        _ => None,
+    }
 }
 
 /// Requires that `Host` and every `x-amz-*` header is `signed`, or is signed `as_parameter`. Otherwise the

@@ -191,6 +191,21 @@ fn headers_dropped_by_a_proxy_are_restored() {
 }
 
 #[test]
+fn a_dropped_length_is_restored_only_without_a_body() {
+    let without_length = |length: &str| {
+        let (mut head, _) = signed_request("PUT /k", &[HOST, length]);
+        head.headers.remove("content-length");
+        head
+    };
+    let mismatch = Some(Code::SignatureDoesNotMatch);
+    assert_eq!(error_code(&without_length("content-length:5"), NOW), mismatch);
+    let mut head = without_length("content-length:0");
+    assert_eq!(error_code(&head, NOW), None);
+    head.headers.insert("transfer-encoding", "chunked".parse().unwrap());
+    assert_eq!(error_code(&head, NOW), mismatch);
+}
+
+#[test]
 fn a_wrong_signature_shows_the_canonical_request_without_keys() {
     let key = "x-amz-server-side-encryption-customer-key:c2VjcmV0";
     let (mut head, _) = signed_request("GET /k?acl", &[HOST, key]);
