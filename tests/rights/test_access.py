@@ -80,7 +80,8 @@ def test_a_policy_can_test_source_address_and_tls(store, s3, anonymous, bucket):
     for network, status in [("127.0.0.0/8", 200), ("192.0.2.0/24", 403)]:
         source = {"aws:SourceIp": network}
         put_policy(s3, bucket, statement("Allow", "ListBucket", bucket, Bool=secure, IpAddress=source))
-        assert anonymous.send("GET", f"/{bucket}", headers={"x-forwarded-for": "192.0.2.1"}).status == status
+        assert anonymous.send("GET", f"/{bucket}").status == status
+        assert anonymous.send("GET", f"/{bucket}", headers={"x-forwarded-for": "192.0.2.1"}).status == 403
 
 
 def test_conditions_see_the_values_in_bodies(main, s3):

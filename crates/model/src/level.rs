@@ -145,3 +145,6 @@ pub const SETS: u32 = 13;
 
 /// The feature level of the first release whose gateways continue an S3 listing within a folder of deleted names.
 pub const SHORT_PAGES: u32 = 14;
+
+/// The feature level from which a gateway tells the metadata nodes that a proxy hides its client's address.
+pub const HIDDEN_ADDRESSES: u32 = 14;

@@ -193,6 +193,7 @@ impl Gate {
             let direct = Delegation {
                 protocol: Protocol::Native,
                 source,
+                hides_source: crate::is_forwarded(&request.headers),
                 secure,
                 tls_version,
                 session: None,

@@ -17,6 +17,7 @@ mod cache;
 mod capability;
 mod channel;
 mod connect;
+mod forwarded;
 mod guarded_body;
 mod interceptor;
 mod io;
@@ -50,6 +51,7 @@ pub use capability::{
 };
 pub use channel::Channel;
 pub use connect::{Connect, LocalConnector, TcpConnector};
+pub use forwarded::is_forwarded;
 pub use guarded_body::guarded_body;
 pub use interceptor::{AuthInterceptor, channel};
 pub use io::{BoxIo, Io};

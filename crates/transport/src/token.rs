@@ -6,12 +6,13 @@
 //!
 //! | bytes | field |
 //! |---|---|
-//! | 1 | format, 1 to 3 |
+//! | 1 | format, 1 to 4 |
 //! | 1 | role, counted from 1 |
 //! | 8 | expiry in seconds since 1970, big-endian |
 //! | 8 | the user's credential generation (`revision`), big-endian |
-//! | variable | in formats 2 and 3: the fields of a [`Delegation`] but the TLS version, in postcard's encoding |
+//! | variable | from format 2 on: the protocol, source, `secure` and session of a [`Delegation`], in postcard's encoding |
 //! | variable | in format 3: the TLS version, likewise |
+//! | variable | in format 4, whose source is a proxy: the optional TLS version, likewise |
 //! | variable | the user's name |
 //! | last 32 | keyed BLAKE3 over all preceding bytes |
 //!
@@ -27,6 +28,7 @@ use std::{fmt, net::IpAddr};
 const PLAIN: u8 = 1;
 const DELEGATED: u8 = 2;
 const WITH_TLS_VERSION: u8 = 3;
+const WITH_HIDDEN_SOURCE: u8 = 4;
 const MAC_BYTES: usize = 32;
 /// In hexadecimal, a token of this size still fits into the 16 KiB of a call's headers.
 const MAX_BYTES: usize = 6 * 1024;
@@ -67,6 +69,8 @@ pub struct Delegation {
     pub protocol: Protocol,
     /// The client's address.
     pub source: Option<IpAddr>,
+    /// Whether `source` is only a proxy, so that policies do not know the client's address.
+    pub hides_source: bool,
     /// Whether the client uses TLS.
     pub secure: bool,
     /// The version of TLS, if it is known.
@@ -102,11 +106,15 @@ impl TokenKey {
     }
 
     /// Signs a token of format 2, which metadata nodes accept from feature level 12 on. With a TLS version, it has
-    /// format 3 and needs feature level 13.
+    /// format 3 and needs feature level 13. With a hidden source, it has format 4 and needs level 14.
     pub fn mint_delegated(&self, claims: &Claims, delegation: &Delegation) -> String {
-        let Delegation { protocol, source, secure, tls_version, session } = delegation;
+        let Delegation { protocol, source, hides_source, secure, tls_version, session } =
+            delegation;
         let fields = (protocol, source, secure, session);
         let (format, encoded) = match tls_version {
+            _ if *hides_source => {
+                (WITH_HIDDEN_SOURCE, postcard::to_extend(&(fields, tls_version), Vec::new()))
+            }
             None => (DELEGATED, postcard::to_extend(&fields, Vec::new())),
             Some(version) => {
                 (WITH_TLS_VERSION, postcard::to_extend(&(fields, version), Vec::new()))
@@ -151,7 +159,7 @@ impl TokenKey {
         let (revision, payload) = payload.split_first_chunk::<8>()?;
         let (delegation, name) = match *format {
             PLAIN => (None, payload),
-            DELEGATED | WITH_TLS_VERSION => {
+            DELEGATED | WITH_TLS_VERSION | WITH_HIDDEN_SOURCE => {
                 let ((protocol, source, secure, session), mut rest) =
                     postcard::take_from_bytes(payload).ok()?;
                 let mut tls_version = None;
@@ -160,7 +168,21 @@ impl TokenKey {
                     tls_version = Some(version);
                     rest = name;
                 }
-                (Some(Delegation { protocol, source, secure, tls_version, session }), rest)
+                let hides_source = *format == WITH_HIDDEN_SOURCE;
+                if hides_source {
+                    (tls_version, rest) = postcard::take_from_bytes(rest).ok()?;
+                }
+                (
+                    Some(Delegation {
+                        protocol,
+                        source,
+                        hides_source,
+                        secure,
+                        tls_version,
+                        session,
+                    }),
+                    rest,
+                )
             }
             _ => return None,
         };
@@ -208,7 +230,14 @@ mod tests {
     fn delegation() -> Delegation {
         let source = Some(IpAddr::from([192, 0, 2, 7]));
         let tls_version = Some(TlsVersion::V1_2);
-        Delegation { protocol: Protocol::Console, source, secure: true, tls_version, session: None }
+        Delegation {
+            protocol: Protocol::Console,
+            source,
+            hides_source: false,
+            secure: true,
+            tls_version,
+            session: None,
+        }
     }
 
     #[test]
@@ -218,6 +247,16 @@ mod tests {
         assert_eq!(key(1).verify_delegated(&token, 999), Some((payload, Some(delegation()))));
         assert_eq!(key(1).verify_delegated(&token, 1000), None);
         assert_eq!(key(1).verify(&token, 999), None);
+    }
+
+    #[test]
+    fn a_token_keeps_a_hidden_source_and_the_proxy() {
+        let payload = claims("acme:alice", Role::Reader);
+        for tls_version in [None, Some(TlsVersion::V1_3)] {
+            let hidden = Delegation { hides_source: true, tls_version, ..delegation() };
+            let token = key(1).mint_delegated(&payload, &hidden);
+            assert_eq!(key(1).verify_delegated(&token, 0), Some((payload.clone(), Some(hidden))));
+        }
     }
 
     #[test]

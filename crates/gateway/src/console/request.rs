@@ -158,11 +158,13 @@ impl UserRequest {
     ) -> Self {
         let mut features = request.gateway_cluster().cached_features();
         features.policies_bind = bind;
-        let ConditionContext { protocol, source, secure, mut tls_version, now, .. } =
-            request.gateway.condition_context(bind);
+        let ConditionContext {
+            protocol, source, hides_source, secure, mut tls_version, now, ..
+        } = request.gateway.condition_context(bind);
         if features.level < model::level::CONDITION_KEYS {
             tls_version = None;
         }
+        let hides_source = hides_source && features.level >= model::level::HIDDEN_ADDRESSES;
         let ConsoleUser { role, revision, .. } = user;
         let claims =
             Claims { user: user.name.clone(), role, revision, expires: now + TOKEN_SECONDS };
@@ -170,7 +172,7 @@ impl UserRequest {
         let token = match features.level >= model::level::IAM || session.is_some() {
             true => tokens.mint_delegated(
                 &claims,
-                &Delegation { protocol, source, secure, tls_version, session },
+                &Delegation { protocol, source, hides_source, secure, tls_version, session },
             ),
             false => tokens.mint(&claims),
         };

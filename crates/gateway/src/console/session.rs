@@ -149,6 +149,7 @@ pub async fn begin_with_role(
     let login = Delegation {
         protocol: Protocol::Console,
         source: None,
+        hides_source: false,
         secure: false,
         tls_version: None,
         session,

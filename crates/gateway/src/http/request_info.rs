@@ -11,6 +11,8 @@ pub struct RequestInfo {
     pub transaction_id: String,
     /// The client's address, behind any trusted proxies.
     pub remote: IpAddr,
+    /// Whether `remote` is only a proxy, so that no right may depend on it.
+    pub hides_remote: bool,
     /// Scheme and host under which the client reaches this gateway.
     pub base_url: String,
     /// The version of TLS, if the client's own connection uses TLS and ends at this gateway.
@@ -42,6 +44,7 @@ impl RequestInfo {
         Self {
             transaction_id: transaction_id(text("x-trans-id-extra"), env),
             remote,
+            hides_remote: false,
             base_url: base,
             tls_version: None,
         }

@@ -3,7 +3,8 @@
 use crate::{
     env::GatewayEnv,
     http::{
-        access_log, forwarded,
+        access_log,
+        forwarded::ClientAddress,
         linger::{self, RequestBody, UnreadFlag},
         presence::{SocketState, WatchedStream},
         request_info::RequestInfo,
@@ -22,7 +23,13 @@ use hyper_util::{
 use model::{Protocol, iam::TlsVersion};
 use rustix::event::{PollFd, PollFlags, Timespec};
 use s3::access::CidrRange;
-use std::{future::Future, io, net::IpAddr, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    io,
+    net::IpAddr,
+    sync::{Arc, Once},
+    time::Duration,
+};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
@@ -216,9 +223,14 @@ where
         presence.set_handling(true);
         request.extensions_mut().insert::<Arc<dyn WaitingCaller>>(presence.clone());
         let url = (settings.public_url.as_deref(), settings.tls.is_some());
-        let remote = forwarded::client_address(peer, request.headers(), &settings.trusted_proxies);
+        let client = ClientAddress::of(peer, request.headers(), &settings.trusted_proxies);
+        if client == ClientAddress::Untrusted {
+            note_untrusted_proxy(peer);
+        }
+        let remote = client.or_peer(peer);
         let mut info = RequestInfo::new(request.headers(), remote, url, &settings.env);
-        let is_direct = remote == peer;
+        info.hides_remote = client.is_hidden();
+        let is_direct = remote == peer && client != ClientAddress::Missing;
         if is_direct && info.is_secure() {
             info.tls_version = tls_version;
         }
@@ -269,4 +281,16 @@ where
     tasks.close();
     tasks.wait().await;
     is_still_sending
+}
+
+/// A request that an Allow does not cover gets no reason, so the log has it: once, because anybody can cause it.
+fn note_untrusted_proxy(peer: IpAddr) {
+    static NOTED: Once = Once::new();
+    NOTED.call_once(|| {
+        tracing::info!(
+            proxy = %peer.to_canonical(),
+            "a request came through a proxy that is not in `trusted_proxies` (CAIRN_TRUSTED_PROXIES). \
+             Logs and limits use the proxy's address, and rules for addresses admit none of its clients"
+        );
+    });
 }

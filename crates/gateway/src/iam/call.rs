@@ -44,6 +44,6 @@ impl QueryCall<'_> {
             self.info.is_secure(),
             now,
         );
-        ConditionContext { headers: &self.headers, ..context }
+        ConditionContext { headers: &self.headers, hides_source: self.info.hides_remote, ..context }
     }
 }

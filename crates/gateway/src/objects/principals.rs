@@ -187,7 +187,8 @@ impl Gateway {
             self.env.now_seconds(),
         );
         let tls_version = self.scope.as_ref().and_then(|scope| scope.tls_version);
-        ConditionContext { tls_version, ..context }
+        let hides_source = self.scope.as_ref().is_some_and(|scope| scope.hides_source);
+        ConditionContext { hides_source, tls_version, ..context }
     }
 
     /// Counts this request against its sender's limits, which from now on also apply to its bytes and transfers.

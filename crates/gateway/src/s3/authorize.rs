@@ -29,6 +29,7 @@ impl S3Call {
             headers: &self.headers,
             query: &self.query,
             source: Some(self.info.remote),
+            hides_source: self.info.hides_remote,
             secure: self.is_secure(),
             tls_version: self.info.tls_version,
             now: self.now(),

@@ -120,9 +120,10 @@ async fn handle_target(
     let (method, headers) = (&parts.method, &parts.headers);
     let mut query = Query::parse(parts.uri.query().unwrap_or_default())?;
     let form_boundary = formpost::boundary(method, headers);
+    let address = (!info.hides_remote).then_some(info.remote);
     let temp_url = match form_boundary {
         Some(_) => None,
-        None => tempurl::check(gateway, method, headers, &target, &query, info.remote).await?,
+        None => tempurl::check(gateway, method, headers, &target, &query, address).await?,
     };
     let mut headers = headers.clone();
     let caller = match &temp_url {

@@ -121,6 +121,7 @@ impl Request<'_> {
             headers: &headers,
             query: &query,
             source: self.fact(SOURCE_IP).and_then(|address| address.parse().ok()),
+            hides_source: false,
             secure: self.fact(SECURE) == Some("true"),
             tls_version: None,
             now: self.seconds(TIME).unwrap_or_default(),

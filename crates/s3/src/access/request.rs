@@ -27,6 +27,8 @@ pub struct ConditionContext<'a> {
     pub query: &'a Query,
     /// The client's address.
     pub source: Option<IpAddr>,
+    /// Whether `source` is only a proxy. The client's address then satisfies no Allow, and escapes no Deny.
+    pub hides_source: bool,
     /// Whether the request used TLS.
     pub secure: bool,
     /// The version of TLS; `None` without TLS, or if TLS ends at a proxy.
@@ -57,6 +59,7 @@ impl<'a> ConditionContext<'a> {
             headers,
             query,
             source,
+            hides_source: false,
             secure,
             tls_version: None,
             now,

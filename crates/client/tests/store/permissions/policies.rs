@@ -256,7 +256,7 @@ async fn a_delegated_token_carries_its_address_and_ends_with_its_session() {
         issued: 0,
         expires: tomorrow(),
     };
-    let client = |host: u8, expires| {
+    let client_behind = |hides_source, host: u8, expires| {
         let claims = Claims {
             user: session.user_name(),
             role: Role::Member,
@@ -268,17 +268,20 @@ async fn a_delegated_token_carries_its_address_and_ends_with_its_session() {
         let delegation = Delegation {
             protocol: Protocol::Console,
             source,
+            hides_source,
             secure: true,
             tls_version: None,
             session,
         };
         cluster.client.with_token(&secret().keys().tokens.mint_delegated(&claims, &delegation))
     };
+    let client = |host, expires| client_behind(false, host, expires);
     let (valid, open) = (client(1, tomorrow()), object("open"));
     stones(&valid).show_object(&open).await.unwrap();
     assert_denied(stones(&valid).show_object(&object("secret")).await);
     assert_denied(valid.access_keys().list(None).await);
     assert_denied(stones(&client(2, tomorrow())).show_object(&open).await);
+    assert_denied(stones(&client_behind(true, 1, tomorrow())).show_object(&open).await);
     assert_denied(stones(&client(1, 1)).show_object(&open).await);
     iam.revoke_sessions(&name).await.unwrap();
     assert_denied(stones(&valid).show_object(&open).await);

@@ -23,6 +23,8 @@ pub struct RequestScope {
     pub id: String,
     /// The client's address.
     pub source: IpAddr,
+    /// Whether `source` is only a proxy, so that no right may depend on it.
+    pub hides_source: bool,
     /// Whether the client used TLS.
     pub is_secure: bool,
     /// The version of TLS, unless TLS ends at a proxy.
@@ -120,6 +122,7 @@ impl RequestScope {
         Arc::new(Self {
             id: info.transaction_id.clone(),
             source: info.remote.to_canonical(),
+            hides_source: info.hides_remote,
             is_secure: info.is_secure(),
             tls_version: info.tls_version,
             protocol,

@@ -148,7 +148,7 @@ pub async fn check(
     headers: &HeaderMap,
     target: &SwiftTarget,
     query: &Query,
-    remote: IpAddr,
+    remote: Option<IpAddr>,
 ) -> Result<Option<TempUrl>, SwiftError> {
     if !query.has("temp_url_sig") && !query.has("temp_url_expires") {
         return Ok(None);
@@ -162,9 +162,8 @@ pub async fn check(
         (None, Some("")) if reads => "",
         (None, _) => return Err(invalid()),
     };
-    if !METHODS.contains(&method.as_str())
-        || params.ip_range.is_some_and(|range| !is_in_range(remote, range))
-    {
+    let has_client = |range: &str| remote.is_some_and(|address| is_in_range(address, range));
+    if !METHODS.contains(&method.as_str()) || !params.ip_range.is_none_or(has_client) {
         return Err(invalid());
     }
     let path = match params.prefix {

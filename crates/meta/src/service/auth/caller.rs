@@ -37,10 +37,11 @@ impl AuthorizedUser {
     }
 
     pub(super) fn context(&self) -> ConditionContext<'_> {
-        let Delegation { protocol, source, secure, tls_version, .. } = self.call.origin;
+        let Delegation { protocol, source, hides_source, secure, tls_version, .. } =
+            self.call.origin;
         let ResolvedUser { caller, bind, .. } = &*self.resolved;
         let context = ConditionContext::new(caller, protocol, *bind, source, secure, self.now);
-        ConditionContext { tls_version, ..context }
+        ConditionContext { hides_source, tls_version, ..context }
     }
 
     /// Rejects an action that concerns no bucket, if a policy denies it.

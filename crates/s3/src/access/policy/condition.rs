@@ -149,6 +149,12 @@ impl PolicyCondition {
         evaluation.request.s3().is_some_and(|request| self.key.was_checked_at_creation(request))
     }
 
+    /// Whether the condition tests the client's address, and a proxy hides that.
+    pub fn tests_hidden_source(&self, request: AnyRequest<'_>) -> bool {
+        matches!(self.key, ConditionKey::Global(GlobalKey::SourceIp))
+            && request.context().hides_source
+    }
+
     pub fn holds(&self, evaluation: &PolicyEvaluation<'_>) -> bool {
         // This condition is common, and printing and parsing the address would be most of its cost.
         if let (ConditionKey::Global(GlobalKey::SourceIp), [ValueMatcher::Address(_), ..]) =

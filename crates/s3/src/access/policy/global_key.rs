@@ -138,8 +138,12 @@ impl GlobalKey {
     }
 
     /// Whether the key is a claim that the token only refers to, or that no policy named when the session began.
-    /// Another account's groups are unknown too: that account can give them any name.
+    /// Another account's groups are unknown too: that account can give them any name. So is an address behind a proxy
+    /// that is not trusted.
     pub fn is_unknown(&self, request: AnyRequest<'_>) -> bool {
+        if matches!(self, Self::SourceIp) {
+            return request.context().hides_source;
+        }
         if matches!(self, Self::Groups) {
             let has_groups = request.signer().is_some_and(|signer| !signer.groups.is_empty());
             return has_groups && !request.is_same_account();

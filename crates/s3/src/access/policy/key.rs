@@ -227,6 +227,9 @@ impl ConditionKey {
                 "a claim that the token only referred to, or that no policy named when the session began"
             }
             Self::Global(GlobalKey::Groups) => "aws:groups for a user of another account",
+            Self::Global(GlobalKey::SourceIp) => {
+                "aws:SourceIp, but no proxy in `trusted_proxies` has named the client's address"
+            }
             Self::TlsVersion => "s3:TlsVersion, but TLS ends at a proxy and its version is unknown",
             _ => return None,
         };

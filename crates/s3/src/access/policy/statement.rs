@@ -364,13 +364,16 @@ impl PolicyStatement {
             evaluation.request.s3().is_some_and(|request| request.keys == Keys::Any);
         let applies_in_doubt = self.allows == is_preliminary;
         let certainly = applies_in_doubt == self.resources.inverted;
-        let holds =
-            |condition: &PolicyCondition| match condition.was_checked_at_creation(evaluation) {
-                true => self.allows,
-                false => {
-                    evaluation.if_known(|| condition.holds(evaluation)).unwrap_or(applies_in_doubt)
-                }
-            };
+        let holds = |condition: &PolicyCondition| {
+            // Also in a preliminary decision: no later one will know the address.
+            if condition.tests_hidden_source(evaluation.request) {
+                return self.denies();
+            }
+            if condition.was_checked_at_creation(evaluation) {
+                return self.allows;
+            }
+            evaluation.if_known(|| condition.holds(evaluation)).unwrap_or(applies_in_doubt)
+        };
         let verdict = self.verdict_on_caller(evaluation.request);
         let applies = verdict != PolicyVerdict::NotApplicable
             && self.resources.has(|resource| resource.matches(evaluation, certainly))
