@@ -66,6 +66,6 @@ pub use seal::SealingKey;
 pub use secret::Secret;
 pub use task::in_own_task;
 pub use time::ClusterTime;
-pub use tls::{PublicKey, TlsConnector};
+pub use tls::{PublicKey, TlsConnector, connection_problem};
 pub use token::{Claims, Delegation, TokenKey};
 pub use volume_queue::VolumeQueue;

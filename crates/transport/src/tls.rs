@@ -4,8 +4,10 @@
 //! 7250), and callers pin its 32 bytes, so nothing expires.
 
 mod accept;
+mod wording;
 
 pub(crate) use accept::MaybeTlsStream;
+pub use wording::connection_problem;
 
 use crate::{App, BoxIo, Connect, Secret};
 use futures::{FutureExt, future::BoxFuture};
@@ -152,8 +154,9 @@ impl Connect for TlsConnector {
             let handshake =
                 tls.connect_with(name, io, |tls| tls.set_buffer_limit(Some(WRITE_BYTES)));
             let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await?;
-            let failed =
-                |error: io::Error| io::Error::new(error.kind(), format!("TLS failed: {error}"));
+            let failed = |error: io::Error| {
+                io::Error::new(error.kind(), format!("TLS failed: {}", connection_problem(&error)))
+            };
             Ok(Box::new(secured.map_err(failed)?) as BoxIo)
         }
         .boxed()

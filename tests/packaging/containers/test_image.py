@@ -113,7 +113,7 @@ def test_a_provider_is_found_in_dns_and_checked_against_the_authorities(tmp_path
     start(*options, "--name=provider", command="server --tls-cert /files/pem --tls-key /files/key")
     server = start(*options, "--env=CAIRN_CONFIG=/files/cairn.toml")
     # Without authorities, the server would not even connect.
-    wait_until("the certificate is rejected", lambda: "not trusted (UnknownIssuer)" in server.log())
+    wait_until("the certificate is rejected", lambda: "is not trusted: no known authority" in server.log())
 
 
 def test_a_busy_server_stays_within_256_mib() -> None:

@@ -180,7 +180,8 @@ async fn serve_connection<C: ClientConnection, A, F>(
                         .await
                 }
                 Ok(Err(error)) => {
-                    tracing::debug!(%error, "the TLS handshake with a client failed");
+                    let error = transport::connection_problem(&error);
+                    tracing::debug!(error, "the TLS handshake with a client failed");
                     false
                 }
                 Err(_) => {

@@ -2,7 +2,7 @@
 
 use super::{
     error::{ApiError, ApiErrorKind, ApiResult},
-    proxy,
+    proxy, rejection,
     response::{ApiResponse, ResponseBody},
     trust,
 };
@@ -14,7 +14,6 @@ use hyper::{
     client::conn::http1::{self, SendRequest},
 };
 use hyper_util::rt::TokioIo;
-use model::error_condition::UNTRUSTED_CERTIFICATE;
 use parking_lot::Mutex;
 use std::{
     io,
@@ -324,17 +323,20 @@ impl Server {
 
 fn explain(server: &str, error: &io::Error) -> ApiError {
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-        Some(rustls::Error::InvalidCertificate(why)) => ApiError::invalid(format!(
-            "{UNTRUSTED_CERTIFICATE} {server} is not trusted ({why}): check the URL and this machine's clock, or \
-             name the file of its certificate authority, if need be in SSL_CERT_FILE"
-        )),
+        Some(rustls::Error::InvalidCertificate(why)) => {
+            ApiError::invalid(rejection::explain(server, why))
+        }
         Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
             ApiError::invalid(format!(
                 "{server} does not use TLS: correct the port, or use http://"
             ))
         }
         _ => {
-            ApiError::new(ApiErrorKind::Unreachable, format!("cannot connect to {server}: {error}"))
+            let problem = transport::connection_problem(error);
+            ApiError::new(
+                ApiErrorKind::Unreachable,
+                format!("cannot connect to {server}: {problem}"),
+            )
         }
     }
 }

@@ -66,9 +66,10 @@ impl ApiError {
     }
 
     pub(super) fn interrupted(error: hyper::Error) -> Self {
-        let error: &dyn std::error::Error = &error;
-        let cause = std::iter::successors(Some(error), |error| error.source()).last();
-        let message = format!("the connection broke: {}", cause.unwrap_or(error));
+        let error: &(dyn std::error::Error + 'static) = &error;
+        let cause = std::iter::successors(Some(error), |&error| error.source()).last();
+        let problem = transport::connection_problem(cause.unwrap_or(error));
+        let message = format!("the connection broke: {problem}");
         Self::new(ApiErrorKind::Interrupted, message)
     }
 

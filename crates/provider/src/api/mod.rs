@@ -10,6 +10,7 @@ mod error;
 mod internet;
 mod listing;
 mod proxy;
+mod rejection;
 mod request;
 mod response;
 #[cfg(test)]

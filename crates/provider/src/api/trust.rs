@@ -1,12 +1,14 @@
 //! The certificates that a client trusts.
 
-use super::error::{ApiError, ApiResult};
+use super::{
+    error::{ApiError, ApiResult},
+    rejection::ChainProblem,
+};
 use std::{path::Path, sync::Arc};
 use tokio_rustls::{
     TlsConnector,
     rustls::{
-        self, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore,
-        SignatureScheme,
+        self, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
         client::{
             WebPkiServerVerifier,
             danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -89,18 +91,6 @@ impl Verifier {
     }
 }
 
-/// Whether a verification failed for the certificate's place in a chain. Its dates have been checked by then.
-fn is_about_the_chain(error: &rustls::Error) -> bool {
-    match error {
-        rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer) => true,
-        // rustls does not export the type of this cause.
-        rustls::Error::InvalidCertificate(CertificateError::Other(cause)) => {
-            format!("{cause:?}").contains("CaUsedAsEndEntity")
-        }
-        _ => false,
-    }
-}
-
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
@@ -112,7 +102,9 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, rustls::Error> {
         let is_trusted = || self.trusted.iter().any(|known| known[..] == certificate[..]);
         match self.usual.verify_server_cert(certificate, intermediates, name, ocsp, now) {
-            Err(error) if is_about_the_chain(&error) && is_trusted() => {
+            Err(rustls::Error::InvalidCertificate(why))
+                if ChainProblem::of(&why).is_some() && is_trusted() =>
+            {
                 verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
                 Ok(ServerCertVerified::assertion())
             }
