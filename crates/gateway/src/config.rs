@@ -136,7 +136,7 @@ pub struct WebhookConfig {
     /// The `http` or `https` URL to which events are posted.
     pub url: http::Uri,
     /// The key of the HMAC over each body.
-    pub secret: String,
+    pub secret: transport::Renewable<String>,
     /// The accounts whose buckets may use this webhook.
     pub accounts: Vec<AccountName>,
 }

@@ -28,6 +28,7 @@ mod local;
 mod pool;
 mod preface;
 mod relay;
+mod renewable;
 mod seal;
 mod secret;
 mod task;
@@ -62,6 +63,7 @@ pub use pool::{
     ERROR_KIND, HttpPool, PoolError, ProbeResponse, ProbeSize, SHORT_READ, SHORT_READ_BYTES,
 };
 pub use relay::{Relay, relay_path};
+pub use renewable::Renewable;
 pub use seal::SealingKey;
 pub use secret::Secret;
 pub use task::in_own_task;

@@ -1,11 +1,11 @@
 //! The `[[s3.remote]]` sections: the object stores to which buckets can be replicated.
 
-use super::{remote_volume::read_key, validate::check_name};
+use super::{remote_volume::key_reader, validate::check_name};
 use crate::failure::usage;
 use gateway::RemoteConfig;
 use model::{AccountName, ReplicationMode};
 use serde::Deserialize;
-use std::{path::PathBuf, sync::Arc};
+use std::path::PathBuf;
 
 /// `[[s3.remote]]`
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -34,7 +34,7 @@ pub fn resolve(sections: &[RemoteSection]) -> anyhow::Result<Vec<RemoteConfig>> 
         if remotes.iter().any(|remote| remote.name == name) {
             return Err(usage!("[[s3.remote]] {name} is defined twice"));
         }
-        let key = Arc::new(move || read_key(&key_file));
+        let key = key_reader(key_file);
         let tags = tags.unwrap_or(true);
         let encrypt = encrypt.unwrap_or(true);
         let remote =

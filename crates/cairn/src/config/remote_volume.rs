@@ -5,7 +5,7 @@ use super::{ByteSize, TimeSpan, Volume};
 use crate::failure::usage;
 use chunk::RemoteConfig;
 use model::{Class, Location};
-use provider::{ProviderBucket, ProviderKey, ProviderSettings, api::Internet};
+use provider::{KeyReader, ProviderBucket, ProviderKey, ProviderSettings, api::Internet};
 use serde::Deserialize;
 use std::{
     io::ErrorKind,
@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use transport::SecretError;
+use transport::{Renewable, SecretError};
 
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -65,13 +65,12 @@ impl RemoteVolumeSpec {
         let valid_intervals = Duration::from_millis(200)..=Duration::from_secs(600);
         anyhow::ensure!(valid_intervals.contains(&beat), "`beat` must be from 200ms to 10m");
         anyhow::ensure!(self.capacity.0 > 0, "`capacity` must not be 0");
-        read_key(&self.key_file).map_err(anyhow::Error::msg)?;
+        let key = key_reader(self.key_file.clone());
+        key().map_err(anyhow::Error::msg)?;
         let name = format!("{}-{}", settings.bucket, settings.prefix).replace(['.', '/'], "-");
         let name = name.trim_end_matches('-');
         let path = self.path.unwrap_or_else(|| data.join("buckets").join(name));
         let location = self.location.map_or_else(|| default_location(&settings, name), Ok)?;
-        let key_file = self.key_file.clone();
-        let key = Arc::new(move || read_key(&self.key_file));
         let network = Arc::new(Internet::from_environment());
         let bucket = Arc::new(ProviderBucket::new(settings, key, network));
         Ok(Volume {
@@ -80,7 +79,7 @@ impl RemoteVolumeSpec {
             class: Some(self.class),
             remote: Some(RemoteConfig {
                 bucket,
-                key_file,
+                key_file: self.key_file,
                 capacity: self.capacity.0,
                 renewal_interval: beat,
             }),
@@ -103,6 +102,12 @@ fn key_file_error(error: SecretError) -> String {
         _ => "",
     };
     crate::failure::chain(&error.into()) + advice
+}
+
+/// Reads the current key of a remote or a remote volume.
+pub(super) fn key_reader(file: PathBuf) -> KeyReader {
+    let key = Renewable::new("key of another store", vec![file.clone()], move |_| read_key(&file));
+    Arc::new(move || key.read().map(Arc::unwrap_or_clone))
 }
 
 /// Reads a provider's key. Discards the TOML parser's error, which would quote the secret.

@@ -6,7 +6,7 @@ use super::{
     section::{ArgExt, section},
     validate::{check_name, is_label},
 };
-use crate::failure::usage;
+use crate::failure::{chain, usage};
 use anyhow::Context;
 use gateway::{OutboundNetwork, S3Config, WebhookConfig};
 use model::AccountName;
@@ -14,6 +14,7 @@ use provider::api::Internet;
 use s3::cors::DefaultCors;
 use serde::Deserialize;
 use std::{fmt, path::PathBuf, time::Duration};
+use transport::Renewable;
 
 /// The default S3 port.
 pub const DEFAULT_S3_PORT: u16 = 9000;
@@ -170,18 +171,29 @@ impl WebhookSection {
         });
         let url = url.ok_or_else(|| usage!("write its url as http[s]://HOST[:PORT]/PATH"))?;
         let secret = match (&self.secret, &self.secret_file) {
-            (Some(secret), None) => secret.clone(),
-            (None, Some(file)) => transport::read_private(file)?.trim_end().to_owned(),
+            (Some(secret), None) if secret.is_empty() => return Err(usage!("its secret is empty")),
+            (Some(secret), None) => Renewable::fixed(secret.clone()),
+            (None, Some(file)) => renewable_secret(file.clone())?,
             _ => return Err(usage!("set either `secret` or `secret_file`")),
         };
-        if secret.is_empty() {
-            return Err(usage!("its secret is empty"));
-        }
         if self.accounts.is_empty() {
             return Err(usage!("list the accounts whose buckets may use it in `accounts`"));
         }
         Ok(WebhookConfig { name: self.name.clone(), url, secret, accounts: self.accounts.clone() })
     }
+}
+
+fn renewable_secret(file: PathBuf) -> anyhow::Result<Renewable<String>> {
+    let paths = vec![file.clone()];
+    let read = move || -> anyhow::Result<String> {
+        match transport::read_private(&file)?.trim_end() {
+            "" => Err(usage!("the secret in {} is empty", file.display())),
+            secret => Ok(secret.to_owned()),
+        }
+    };
+    let secret = read()?;
+    let load = move |_: Option<&String>| read().map_err(|error| chain(&error));
+    Ok(Renewable::new("secret of a webhook", paths, load).with_loaded(secret))
 }
 
 impl fmt::Debug for WebhookSection {

@@ -15,19 +15,14 @@ use hyper::{
 };
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use std::{
-    io,
-    path::PathBuf,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{io, path::PathBuf, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::{
     TlsConnector,
     rustls::{self, InvalidMessage, pki_types::ServerName},
 };
 use tokio_util::task::AbortOnDropHandle;
-use transport::{BoxIo, Connect};
+use transport::{BoxIo, Connect, Renewable};
 
 /// Providers close idle connections after 20 s.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -86,24 +81,23 @@ pub(super) struct Connection {
     _driver: AbortOnDropHandle<hyper::Result<()>>,
 }
 
-/// A network, and the certificates to trust in it. Clones share the certificates, which are loaded on first use.
+/// A network, and the certificates to trust in it. Clones share the certificates, which are loaded on first use, and
+/// again for a new connection if their files have changed.
 #[derive(Clone)]
 pub struct Network {
     connector: Arc<dyn Connect>,
-    ca_file: Option<PathBuf>,
-    tls: Arc<OnceLock<TlsConnector>>,
+    tls: Renewable<TlsConnector>,
 }
 
 impl Network {
     /// Trusts only the certificates in `ca_file`; by default the system's, or those in `SSL_CERT_FILE`.
     pub fn new(connector: Arc<dyn Connect>, ca_file: Option<PathBuf>) -> Self {
-        Self { connector, ca_file, tls: Arc::default() }
+        Self { connector, tls: trust::renewable(ca_file) }
     }
 
     /// Trusts only the certificates in `pem`.
     pub(super) fn trusting(connector: Arc<dyn Connect>, pem: &str) -> ApiResult<Self> {
-        let tls = OnceLock::from(trust::connector_for_pem(pem)?);
-        Ok(Self { connector, ca_file: None, tls: Arc::new(tls) })
+        Ok(Self { connector, tls: Renewable::fixed(trust::connector_for_pem(pem)?) })
     }
 
     pub fn connector(&self) -> Arc<dyn Connect> {
@@ -143,15 +137,14 @@ impl Network {
         })
     }
 
-    fn tls_for(&self, host: &str) -> ApiResult<(TlsConnector, ServerName<'static>)> {
+    fn tls_for(&self, host: &str) -> ApiResult<(Renewable<TlsConnector>, ServerName<'static>)> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
         let name =
             name.map_err(|_| ApiError::invalid(format!("{host} is not a valid host name")))?;
-        if let Some(loaded) = self.tls.get() {
-            return Ok((loaded.clone(), name));
+        if self.tls.loaded().is_none() {
+            self.tls.read().map_err(ApiError::invalid)?;
         }
-        let new = trust::connector(self.ca_file.as_deref())?;
-        Ok((self.tls.get_or_init(|| new).clone(), name))
+        Ok((self.tls.clone(), name))
     }
 }
 
@@ -160,7 +153,7 @@ struct Server {
     /// The value of the `Host` header.
     host: String,
     address: String,
-    tls: Option<(TlsConnector, ServerName<'static>)>,
+    tls: Option<(Renewable<TlsConnector>, ServerName<'static>)>,
 }
 
 struct Proxy {
@@ -314,10 +307,9 @@ impl Endpoint {
 impl Server {
     /// Starts TLS, if the server uses it.
     async fn secure(&self, io: BoxIo) -> io::Result<BoxIo> {
-        match &self.tls {
-            Some((tls, name)) => Ok(Box::new(tls.connect(name.clone(), io).await?)),
-            None => Ok(io),
-        }
+        let Some((tls, name)) = &self.tls else { return Ok(io) };
+        let tls = tls.current().await.map_err(io::Error::other)?;
+        Ok(Box::new(tls.connect(name.clone(), io).await?))
     }
 }
 

@@ -4,7 +4,11 @@ use super::{
     error::{ApiError, ApiResult},
     rejection::ChainProblem,
 };
-use std::{path::Path, sync::Arc};
+use std::{
+    env,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 use tokio_rustls::{
     TlsConnector,
     rustls::{
@@ -19,6 +23,15 @@ use tokio_rustls::{
         server::ParsedCertificate,
     },
 };
+use transport::Renewable;
+
+/// Where the distributions keep all the system's authorities in one file.
+const SYSTEM_FILES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
 
 /// Checks that a file has a certificate to trust.
 pub fn check_ca_file(path: &Path) -> ApiResult<()> {
@@ -26,7 +39,25 @@ pub fn check_ca_file(path: &Path) -> ApiResult<()> {
 }
 
 /// Trusts the certificates in `ca_file`; by default the system's, or those in `SSL_CERT_FILE`.
-pub(super) fn connector(ca_file: Option<&Path>) -> ApiResult<TlsConnector> {
+pub(super) fn renewable(ca_file: Option<PathBuf>) -> Renewable<TlsConnector> {
+    let paths = ca_file.clone().map_or_else(system_paths, |path| vec![path]);
+    Renewable::new("trusted certificates", paths, move |_| {
+        connector(ca_file.as_deref()).map_err(|error| error.message)
+    })
+}
+
+fn system_paths() -> Vec<PathBuf> {
+    let mut paths = Vec::from_iter(env::var_os("SSL_CERT_FILE").map(PathBuf::from));
+    if let Some(directories) = env::var_os("SSL_CERT_DIR") {
+        paths.extend(env::split_paths(&directories));
+    }
+    if paths.is_empty() {
+        paths.extend(SYSTEM_FILES.map(PathBuf::from));
+    }
+    paths
+}
+
+fn connector(ca_file: Option<&Path>) -> ApiResult<TlsConnector> {
     let certificates = match ca_file {
         Some(path) => read(path)?,
         None => rustls_native_certs::load_native_certs().certs,

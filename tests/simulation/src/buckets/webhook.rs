@@ -31,7 +31,7 @@ pub fn settings(observer: &Observer, rng: Rng) -> gateway::S3Config {
     let webhook = gateway::WebhookConfig {
         name: "hook".to_owned(),
         url: Uri::from_static("http://webhook.invalid/"),
-        secret: "secret".to_owned(),
+        secret: transport::Renewable::fixed("secret".to_owned()),
         accounts: Vec::from_iter(ACCOUNT.parse()),
     };
     let outbound = gateway::OutboundNetwork::new(Arc::new(receiver));

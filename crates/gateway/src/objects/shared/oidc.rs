@@ -20,9 +20,9 @@ use s3::{
     sts::{KeySet, VerifiedToken, WebToken},
 };
 use serde_json::Value;
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
-use transport::BoxError;
+use transport::{BoxError, Renewable};
 
 /// How long a key is accepted after the provider has withdrawn it.
 const MAX_AGE: Duration = Duration::from_secs(300);
@@ -42,6 +42,10 @@ pub struct OidcProvider {
     /// The settings.
     pub config: OidcConfig,
     network: OutboundNetwork,
+    /// The contents of `jwks_file`, `token_file` and the console's `secret_file`.
+    keys: Option<Renewable<KeySet>>,
+    token: Option<Renewable<String>>,
+    client_secret: Option<Renewable<String>>,
     cached: Mutex<Option<Arc<ProviderMetadata>>>,
     /// When the last fetch ended, and whether it succeeded. The lock is held during a fetch.
     last_fetch: tokio::sync::Mutex<Option<(Instant, bool)>>,
@@ -56,9 +60,14 @@ struct ProviderMetadata {
 impl OidcProvider {
     /// Connects to nothing yet, so that a gateway starts while the provider is down.
     pub fn new(config: &OidcConfig, network: &OutboundNetwork) -> Self {
+        let token_file = config.token_file.as_deref();
+        let secret_file = config.console.as_ref().and_then(|client| client.secret_file.as_deref());
         Self {
             config: config.clone(),
             network: network.trusting(config.ca_file.clone()),
+            keys: config.jwks_file.clone().map(renewable_keys),
+            token: token_file.map(|path| Renewable::text("token for an OIDC provider", path)),
+            client_secret: secret_file.map(|path| Renewable::text("OIDC client secret", path)),
             cached: Mutex::default(),
             last_fetch: None.into(),
         }
@@ -80,9 +89,9 @@ impl OidcProvider {
         if !self.is_issuer(token.issuer()) {
             return Err(Code::InvalidIdentityToken.because("The token is from another issuer."));
         }
-        if let Some(path) = &self.config.jwks_file {
-            let keys = read_text(path).await.and_then(|text| parse_keys(text.as_bytes()));
-            return token.verify(&keys.map_err(|error| self.failure(&error))?, now);
+        if let Some(keys) = &self.keys {
+            let keys = keys.current().await.map_err(|error| self.failure(&error.into()))?;
+            return token.verify(&keys, now);
         }
         match token.verify(&self.metadata().await?.keys, now) {
             // The provider may have a new key.
@@ -123,14 +132,16 @@ impl OidcProvider {
         let (id, mut headers) = (escape(&client.client_id), HeaderMap::new());
         headers.insert(header::CONTENT_TYPE, "application/x-www-form-urlencoded".parse()?);
         let methods = discovery["token_endpoint_auth_methods_supported"].as_array();
-        match &client.secret_file {
-            Some(path) if methods.is_none_or(|all| all.contains(&"client_secret_basic".into())) => {
-                let pair =
-                    BASE64_STANDARD.encode(format!("{id}:{}", escape(&read_text(path).await?)));
+        match &self.client_secret {
+            Some(secret)
+                if methods.is_none_or(|all| all.contains(&"client_secret_basic".into())) =>
+            {
+                let secret = secret.current().await?;
+                let pair = BASE64_STANDARD.encode(format!("{id}:{}", escape(&secret)));
                 headers.insert(header::AUTHORIZATION, format!("Basic {pair}").parse()?);
             }
-            Some(path) => {
-                let secret = read_text(path).await?;
+            Some(secret) => {
+                let secret = secret.current().await?;
                 form += &format!("&client_id={id}&client_secret={}", escape(&secret));
             }
             None => form += &format!("&client_id={id}"),
@@ -187,8 +198,8 @@ impl OidcProvider {
 
     async fn get(&self, url: &Uri) -> CallResult<Bytes> {
         let mut headers = HeaderMap::new();
-        if let Some(path) = &self.config.token_file {
-            let token = read_text(path).await?;
+        if let Some(token) = &self.token {
+            let token = token.current().await?;
             headers.insert(header::AUTHORIZATION, format!("Bearer {token}").parse()?);
         }
         match self.network.fetch(Method::GET, url, headers, Bytes::new()).await {
@@ -249,8 +260,11 @@ fn encode_form(fields: &[(&str, &str)]) -> String {
     fields.collect::<Vec<_>>().join("&")
 }
 
-/// Files are read at each use, because Kubernetes replaces them.
-async fn read_text(path: &Path) -> CallResult<String> {
-    let text = tokio::fs::read(path).await.and_then(|bytes| model::text::decode(&bytes));
-    Ok(text.map_err(|error| format!("cannot read {}: {error}", path.display()))?.trim().to_owned())
+fn renewable_keys(path: PathBuf) -> Renewable<KeySet> {
+    Renewable::new("keys of an OIDC provider", vec![path.clone()], move |_| {
+        let file = path.display();
+        let text = std::fs::read(&path).and_then(|bytes| model::text::decode(&bytes));
+        let text = text.map_err(|error| format!("cannot read {file}: {error}"))?;
+        KeySet::parse(text.as_bytes()).ok_or_else(|| format!("{file} is not a JSON Web Key Set"))
+    })
 }

@@ -85,7 +85,9 @@ impl<'a> WebhookSender<'a> {
         message: String,
     ) -> Result<(), DeliveryError> {
         let mut request_headers = HeaderMap::new();
-        let signature = notification::signature(&webhook.secret, &message);
+        let secret = webhook.secret.current().await;
+        let secret = secret.map_err(|error| DeliveryError::Unreachable(error.into()))?;
+        let signature = notification::signature(&secret, &message);
         headers::set(&mut request_headers, "content-type", "application/json");
         headers::set(&mut request_headers, "user-agent", "cairn");
         headers::set(&mut request_headers, "x-cairn-signature", &signature);

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, Uri, header};
 use serde_json::Value;
 use std::{path::PathBuf, time::Duration};
-use transport::BoxError;
+use transport::{BoxError, Renewable};
 
 /// The pauses before the second and the third attempt of a call.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(400)];
@@ -26,6 +26,7 @@ pub struct VaultApi {
     /// The URL, without a slash at the end.
     base: String,
     token_file: PathBuf,
+    token: Renewable<String>,
     /// The servers to which a redirect may take the token.
     servers: Vec<Uri>,
     network: OutboundNetwork,
@@ -37,20 +38,17 @@ impl VaultApi {
         Self {
             base: config.url.to_string().trim_end_matches('/').to_owned(),
             token_file: config.token_file.clone(),
+            token: Renewable::text("token of a Vault", &config.token_file),
             servers: urls.filter(|url| url.scheme() == config.url.scheme()).cloned().collect(),
             network: gateway.s3.outbound.trusting(config.ca_file.clone()),
         }
     }
 
-    /// Reads the token from its file.
+    /// The token that is in its file now.
     pub async fn token(&self) -> Result<HeaderValue, BoxError> {
         let file = self.token_file.display();
-        let token = tokio::fs::read(&self.token_file)
-            .await
-            .and_then(|bytes| model::text::decode(&bytes))
-            .map_err(|error| format!("cannot read {file}: {error}"))?;
-        Ok(HeaderValue::from_str(token.trim())
-            .map_err(|_| format!("{file} must have only the token"))?)
+        let token = self.token.current().await?;
+        Ok(HeaderValue::from_str(&token).map_err(|_| format!("{file} must have only the token"))?)
     }
 
     /// Sends a request for a path below `/v1/`. A standby that lags answers 412, and one without a leader 5xx.
