@@ -88,7 +88,7 @@ fn reload_accepts_a_renewed_certificate_and_rejects_a_bad_one() {
 
     let old = CertificateDer::from_pem_file(&cert).unwrap();
     issue_certificate(&cert, &scene.path("new-key.pem"));
-    reload_until("keeping the old certificate");
+    reload_until("do not match");
     assert_presents(&old);
     std::fs::rename(scene.path("new-key.pem"), &key).unwrap();
     reload_until("loaded the renewed TLS certificate");

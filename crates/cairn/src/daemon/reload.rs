@@ -1,10 +1,11 @@
-//! Adds and removes disks while a chunk server runs: SIGUSR1 reloads the volume settings.
+//! Adds and removes disks while a chunk server runs: SIGUSR1 reloads the volume settings. The signal also
+//! orders a look at renewed files.
 
 use super::{replacement::released_volumes, volumes};
 use crate::{config::Volume, failure::chain};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The reload signal, and a function that reads the settings.
@@ -54,5 +55,25 @@ fn log_outcome(outcome: anyhow::Result<usize>) {
             error = chain(&error),
             "cannot reload the volumes: fix the cause, and reload again"
         ),
+    }
+}
+
+/// Says when to look at the files of a certificate or a key whose use cannot wait for a disk.
+pub struct RenewalTimer(Option<Signal>);
+
+impl RenewalTimer {
+    /// Tools that renew files often send no signal.
+    const INTERVAL: Duration = Duration::from_secs(10);
+
+    pub fn start() -> Self {
+        Self(signal(SignalKind::user_defined1()).ok())
+    }
+
+    /// Waits for SIGUSR1, or for the interval.
+    pub async fn tick(&mut self) {
+        tokio::select! {
+            Some(()) = async { self.0.as_mut()?.recv().await } => {}
+            () = tokio::time::sleep(Self::INTERVAL) => {}
+        }
     }
 }

@@ -1,63 +1,59 @@
 //! TLS: the gateway's certificate and key.
 
-use parking_lot::Mutex;
+mod x509;
+
+use jiff::Timestamp;
 use std::{
-    fmt, io,
+    fs, io,
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     sync::Arc,
 };
 use tokio_rustls::{
     TlsAcceptor,
     rustls::{
-        self, CertificateError, RootCertStore, ServerConfig,
-        client::verify_server_cert_signed_by_trust_anchor,
+        ServerConfig,
         crypto::{CryptoProvider, ring},
-        pki_types::{
-            CertificateDer, PrivateKeyDer, UnixTime,
-            pem::{self, PemObject},
-        },
-        server::ParsedCertificate,
+        pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+        sign::{CertifiedKey, SigningKey, SingleCertAndKey},
     },
 };
+use transport::Renewable;
+use x509::CertificateFields;
 
-/// The gateway's TLS certificate and key. Clones share them, also after a reload.
-#[derive(Clone)]
-pub struct TlsCertificate(Arc<TlsFiles>);
-
-struct TlsFiles {
-    certificates: PathBuf,
-    key: PathBuf,
-    loaded: Mutex<LoadedCertificate>,
-}
+/// The gateway's TLS certificate and key. Clones share them, also after a renewal.
+#[derive(Debug, Clone)]
+pub struct TlsCertificate(Renewable<LoadedCertificate>);
 
 struct LoadedCertificate {
-    chain: Vec<CertificateDer<'static>>,
+    path: PathBuf,
+    not_before: Timestamp,
+    not_after: Timestamp,
     acceptor: TlsAcceptor,
-}
-
-impl fmt::Debug for TlsCertificate {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("TlsCertificate(..)")
-    }
 }
 
 /// Why a certificate or a key cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file has no valid PEM item of the expected kind.
-    #[error("{path} contains no {expected} in PEM format")]
-    File {
+    /// The contents of a file cannot be used.
+    #[error("{path} {problem}")]
+    Contents {
         /// The file.
         path: PathBuf,
-        /// The kind of PEM item expected.
-        expected: &'static str,
-        /// The cause.
-        #[source]
-        source: pem::Error,
+        /// What is wrong, and what to do.
+        problem: &'static str,
     },
-    /// The certificate or the key is unsupported, or they do not match.
-    #[error("the TLS certificate and key are unsupported or do not match")]
-    Pair(#[source] rustls::Error),
+    /// The key belongs to another certificate.
+    #[error(
+        "the key in {key} and the first certificate in {certificates} do not match: use the \
+         certificate's own key, and put the certificates of authorities last"
+    )]
+    Mismatch {
+        /// The file of the certificates.
+        certificates: PathBuf,
+        /// The file of the key.
+        key: PathBuf,
+    },
     /// The certificate has expired, or is not valid yet.
     #[error("the certificate in {path} {problem}")]
     Dates {
@@ -65,12 +61,6 @@ pub enum TlsError {
         path: PathBuf,
         /// Whether it has expired or is not valid yet, with the date.
         problem: String,
-    },
-    /// The key file is world-readable.
-    #[error("{path} is accessible to all users: restrict it with `chmod o-rwx`")]
-    KeyPermissions {
-        /// The file.
-        path: PathBuf,
     },
     /// A file cannot be read.
     #[error("cannot read {path}")]
@@ -89,27 +79,23 @@ impl TlsCertificate {
     /// # Errors
     /// A file is missing or invalid.
     pub fn read(certificates: &Path, key: &Path) -> Result<Self, TlsError> {
-        let loaded = Mutex::new(LoadedCertificate::read(certificates, key)?);
-        Ok(Self(Arc::new(TlsFiles { certificates: certificates.into(), key: key.into(), loaded })))
+        let loaded = LoadedCertificate::read(certificates, key)?;
+        let certificates = certificates.to_owned();
+        let key = key.to_owned();
+        let paths = vec![certificates.clone(), key.clone()];
+        let files = Renewable::new("TLS certificate", paths, move |previous| {
+            LoadedCertificate::renew(&certificates, &key, previous).map_err(|error| match &error {
+                TlsError::Unreadable { source, .. } => format!("{error}: {source}"),
+                _ => error.to_string(),
+            })
+        });
+        Ok(Self(files.with_loaded(loaded)))
     }
 
-    /// Reads the files again for new connections, and returns whether the certificates have changed. Blocks.
-    ///
-    /// # Errors
-    /// As [`TlsCertificate::read`]. Also fails if the new certificate is outside its validity period while the previous
-    /// one is still valid. After an error, the previous certificate stays in use.
-    pub fn reload(&self) -> Result<bool, TlsError> {
-        let new = LoadedCertificate::read(&self.0.certificates, &self.0.key)?;
-        let mut loaded = self.0.loaded.lock();
-        // The acceptor is replaced only on a change, because a new one forgets the sessions that clients can resume.
-        let has_changed = new.chain != loaded.chain;
-        if has_changed {
-            if loaded.check_dates(&self.0.certificates).is_ok() {
-                new.check_dates(&self.0.certificates)?;
-            }
-            *loaded = new;
-        }
-        Ok(has_changed)
+    /// Serves new connections with the present files, if those are valid. A handshake never waits for the files.
+    pub async fn renew(&self) {
+        // There is a previous certificate, so an error is logged and not returned.
+        let _ = self.0.current().await;
     }
 
     /// Checks the dates of the certificate in use.
@@ -117,66 +103,83 @@ impl TlsCertificate {
     /// # Errors
     /// The certificate has expired, or is not valid yet.
     pub fn check_dates(&self) -> Result<(), TlsError> {
-        self.0.loaded.lock().check_dates(&self.0.certificates)
+        self.loaded().check_dates()
     }
 
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
-        self.0.loaded.lock().acceptor.clone()
+        self.loaded().acceptor.clone()
+    }
+
+    fn loaded(&self) -> Arc<LoadedCertificate> {
+        self.0.loaded().expect("`read` has loaded a certificate")
     }
 }
 
 impl LoadedCertificate {
     fn read(certificates: &Path, key: &Path) -> Result<Self, TlsError> {
-        let file = |path: &Path, expected| {
-            let path = path.to_path_buf();
-            move |source| TlsError::File { path, expected, source }
-        };
-        check_permissions(key)?;
-        let chain = CertificateDer::pem_slice_iter(&pem_text(certificates)?)
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(file(certificates, "certificate"))?;
-        if chain.is_empty() {
-            return Err(file(certificates, "certificate")(pem::Error::NoItemsFound));
+        let invalid = |problem| TlsError::Contents { path: certificates.to_owned(), problem };
+        let text = pem_text(certificates)?;
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+        let chain = chain.map_err(|_| invalid("has a damaged or incomplete PEM section"))?;
+        let leaf = chain.first().ok_or_else(|| invalid("contains no certificate in PEM format"))?;
+        let CertificateFields { not_before, not_after, public_key } =
+            CertificateFields::parse(leaf).ok_or_else(|| invalid("has a damaged certificate"))?;
+        let signer = read_key(key)?;
+        if signer.public_key().is_some_and(|own| own.as_ref() != public_key) {
+            return Err(TlsError::Mismatch { certificates: certificates.into(), key: key.into() });
         }
-        let key =
-            PrivateKeyDer::from_pem_slice(&pem_text(key)?).map_err(file(key, "private key"))?;
+        let resolver = SingleCertAndKey::from(CertifiedKey::new(chain, signer));
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
-            .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain.clone(), key))
-            .map_err(TlsError::Pair)?;
+            .expect("the provider has ciphers of TLS 1.2 and 1.3")
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(resolver));
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self { chain, acceptor: TlsAcceptor::from(Arc::new(config)) })
+        warn_if_exposed(key);
+        let acceptor = TlsAcceptor::from(Arc::new(config));
+        Ok(Self { path: certificates.to_owned(), not_before, not_after, acceptor })
     }
 
-    fn check_dates(&self, path: &Path) -> Result<(), TlsError> {
-        let Some(Ok(leaf)) = self.chain.first().map(ParsedCertificate::try_from) else {
+    /// A certificate outside its dates never replaces a valid one.
+    fn renew(certificates: &Path, key: &Path, previous: Option<&Self>) -> Result<Self, TlsError> {
+        let new = Self::read(certificates, key)?;
+        if previous.is_some_and(|previous| previous.check_dates().is_ok()) {
+            new.check_dates()?;
+        }
+        Ok(new)
+    }
+
+    fn check_dates(&self) -> Result<(), TlsError> {
+        let now = Timestamp::now();
+        let problem = if now > self.not_after {
+            format!("expired at {}", self.not_after)
+        } else if now < self.not_before {
+            format!("is not valid before {}", self.not_before)
+        } else {
             return Ok(());
         };
-        // The verifier checks the dates before it looks for a trust anchor.
-        let (roots, now) = (RootCertStore::empty(), UnixTime::now());
-        let verdict = verify_server_cert_signed_by_trust_anchor(&leaf, &roots, &[], now, &[]);
-        let Err(rustls::Error::InvalidCertificate(error)) = verdict else { return Ok(()) };
-        let date = |time: UnixTime| {
-            jiff::Timestamp::from_second(time.as_secs() as i64).unwrap_or(jiff::Timestamp::MAX)
-        };
-        let problem = match error {
-            CertificateError::ExpiredContext { not_after, .. } => {
-                format!("expired at {}", date(not_after))
-            }
-            CertificateError::NotValidYetContext { not_before, .. } => {
-                format!("is not valid before {}", date(not_before))
-            }
-            CertificateError::Expired => "has expired".to_owned(),
-            _ => return Ok(()),
-        };
-        Err(TlsError::Dates { path: path.to_path_buf(), problem })
+        Err(TlsError::Dates { path: self.path.clone(), problem })
     }
+}
+
+fn read_key(path: &Path) -> Result<Arc<dyn SigningKey>, TlsError> {
+    let invalid = |problem| TlsError::Contents { path: path.to_owned(), problem };
+    let text = pem_text(path)?;
+    let Ok(key) = PrivateKeyDer::from_pem_slice(&text) else {
+        if String::from_utf8_lossy(&text).contains("ENCRYPTED") {
+            return Err(invalid("has a key with a password: remove that with `openssl pkey`"));
+        }
+        return Err(invalid("contains no private key in PEM format"));
+    };
+    provider().key_provider.load_private_key(key).map_err(|_| {
+        invalid("has an unsupported key: use RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519")
+    })
 }
 
 /// Reads a file, dropping a byte order mark. Text outside the PEM sections may be in any encoding.
 fn pem_text(path: &Path) -> Result<Vec<u8>, TlsError> {
     let unreadable = |source| TlsError::Unreadable { path: path.to_path_buf(), source };
-    let bytes = std::fs::read(path).map_err(unreadable)?;
+    let bytes = fs::read(path).map_err(unreadable)?;
     Ok(model::text::decode(&bytes).map_or(bytes, String::into_bytes))
 }
 
@@ -185,13 +188,12 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-/// Rejects a world-readable key. Group access is allowed, which is how services on a host share keys.
-fn check_permissions(path: &Path) -> Result<(), TlsError> {
-    use std::os::unix::fs::PermissionsExt;
-    let unreadable = |source| TlsError::Unreadable { path: path.to_path_buf(), source };
-    let mode = std::fs::metadata(path).map_err(unreadable)?.permissions().mode();
-    match mode & 0o007 {
-        0 => Ok(()),
-        _ => Err(TlsError::KeyPermissions { path: path.to_path_buf() }),
+/// Git and Kubernetes give a key such a mode, so it is no error. Services on a host share keys through a group.
+fn warn_if_exposed(key: &Path) {
+    if fs::metadata(key).is_ok_and(|file| file.permissions().mode() & 0o007 != 0) {
+        let key = key.display();
+        tracing::warn!(
+            "the TLS key {key} is accessible to all users: restrict it with `chmod o-rwx`"
+        );
     }
 }
