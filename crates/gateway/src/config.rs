@@ -10,8 +10,9 @@ use crate::http::{outbound::OutboundNetwork, tls::TlsCertificate};
 use audit::AuditLog;
 use client::{AccountName, UserKey, UserName};
 use model::Limits;
+use parking_lot::Mutex;
 use s3::{access::CidrRange, cors::DefaultCors};
-use std::{fmt, num::NonZeroU32, path::PathBuf, time::Duration};
+use std::{fmt, num::NonZeroU32, path::PathBuf, sync::Arc, time::Duration};
 use transport::{Budget, Keys};
 
 /// The gateway's configuration.
@@ -52,8 +53,8 @@ pub struct Config {
     pub oidc: Vec<OidcConfig>,
     /// The settings of the console, if enabled.
     pub console: Option<ConsoleConfig>,
-    /// The key pair that logs in to the console as an operator, if any.
-    pub operator_pair: Option<OperatorPair>,
+    /// The key pair that logs in to the console as an operator, if any. It changes with its files.
+    pub operator_pair: Option<Arc<Mutex<OperatorPair>>>,
 }
 
 /// A key pair of the daemon's own settings, whose holder enters the console as an operator.

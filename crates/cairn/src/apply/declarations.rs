@@ -14,6 +14,7 @@ use s3::{
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Display,
+    path::PathBuf,
 };
 
 /// Everything that a file or the variables declare.
@@ -23,6 +24,8 @@ pub struct Declarations {
     pub buckets: Vec<DeclaredBucket>,
     pub users: Vec<DeclaredUser>,
     pub identities: Vec<DeclaredIdentity>,
+    /// The files from which a file of declarations has taken secrets.
+    pub secret_files: Vec<PathBuf>,
 }
 
 #[derive(Debug, Clone)]
@@ -163,12 +166,56 @@ impl DeclaredBucket {
     }
 }
 
+impl DeclaredUser {
+    /// Returns whether a secret has changed.
+    fn renew_secrets(&mut self, later: &Self) -> bool {
+        let mut has_changed = false;
+        if let (Some(old), Some(new)) = (&mut self.password, &later.password) {
+            has_changed |= old.reveal() != new.reveal();
+            *old = new.clone();
+        }
+        for key in &mut self.keys {
+            // The ID of the variables' key may be in a file too.
+            let is_same = |new: &&DeclaredKey| new.id == key.id || new.replaces_older;
+            let Some(renewed) = later.keys.iter().find(is_same) else { continue };
+            if let (Some(old), Some(new)) = (&mut key.secret, &renewed.secret) {
+                has_changed |= old.reveal() != new.reveal() || key.id != renewed.id;
+                *old = new.clone();
+                key.id = renewed.id.clone();
+            }
+        }
+        has_changed
+    }
+}
+
 impl Declarations {
     pub fn is_empty(&self) -> bool {
         self.accounts.is_empty()
             && self.buckets.is_empty()
             && self.users.is_empty()
             && self.identities.is_empty()
+    }
+
+    /// Only the access key of the variables, and its user.
+    pub fn key_pair(&self) -> Self {
+        let has_pair = |user: &&DeclaredUser| user.keys.iter().any(|key| key.replaces_older);
+        Self { users: self.users.iter().filter(has_pair).cloned().collect(), ..Self::default() }
+    }
+
+    /// Takes over the passwords and secret keys of a later reading of the same declarations, and nothing else.
+    /// Returns the users that have changed, with their rights: a new user must not begin without them.
+    pub fn renew_secrets(&mut self, later: &Self) -> Self {
+        let mut changed = Self::default();
+        for user in &mut self.users {
+            let renewed = later.users.iter().find(|renewed| renewed.name == user.name);
+            if renewed.is_some_and(|renewed| user.renew_secrets(renewed)) {
+                changed.users.push(user.clone());
+                let name = IdentityName::of_user(&user.name);
+                let rights = self.identities.iter().filter(|identity| identity.name == name);
+                changed.identities.extend(rights.cloned());
+            }
+        }
+        changed
     }
 
     /// Adds the variables to a file's declarations. The file may hold the settings of a bucket in the variables.

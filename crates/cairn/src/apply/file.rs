@@ -21,7 +21,10 @@ use s3::{
     access::{Policy, TrustPolicy},
     settings,
 };
-use std::path::Path;
+use std::{
+    cell::RefCell,
+    path::{Path, PathBuf},
+};
 use toml::de::{DeTable, DeValue};
 
 /// The fields of a bucket that name a file with a configuration.
@@ -43,8 +46,13 @@ pub fn read_file(path: &Path, environment: Environment) -> Result<Declarations> 
         let cause = model::text::lookalike(&text, offset);
         usage!("{}: {}", file.origin(offset), cause.as_deref().unwrap_or(error.message()))
     })?;
-    let parser = FileParser { directory: path.parent().unwrap_or(path), environment };
-    let declarations = parser.root(TableReader::new(&file, root.get_ref(), 0));
+    let parser = FileParser {
+        directory: path.parent().unwrap_or(path),
+        environment,
+        secret_files: RefCell::default(),
+    };
+    let mut declarations = parser.root(TableReader::new(&file, root.get_ref(), 0));
+    declarations.secret_files = parser.secret_files.take();
     declarations.validated(file.problems.take())
 }
 
@@ -52,6 +60,7 @@ struct FileParser<'a> {
     /// The base of relative paths.
     directory: &'a Path,
     environment: Environment<'a>,
+    secret_files: RefCell<Vec<PathBuf>>,
 }
 
 impl FileParser<'_> {
@@ -253,7 +262,11 @@ impl FileParser<'_> {
                         name.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b'_'));
                     if is_name { error.context(name.to_owned()) } else { error }
                 }),
-            (Some(1), _, Some(path)) => input::secret_from_file(&self.directory.join(path)),
+            (Some(1), _, Some(path)) => {
+                let path = self.directory.join(path);
+                self.secret_files.borrow_mut().push(path.clone());
+                input::secret_from_file(&path)
+            }
             _ => bail!(
                 "expected {{ env = \"NAME\" }} or {{ file = \"PATH\" }}: this file must not hold secrets"
             ),

@@ -41,6 +41,7 @@ impl KeyVariables {
 }
 
 /// Where a start finds its key, and which buckets it declares besides those of `CAIRN_S3_BUCKETS`.
+#[derive(Clone)]
 pub struct VariableSource {
     pub key: KeyVariables,
     /// Of buckets with the same name, the first counts.

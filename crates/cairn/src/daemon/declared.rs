@@ -1,8 +1,10 @@
 //! Applies the `CAIRN_S3_` variables and the file of `--apply` when a server or a gateway starts, and reports the
 //! declarations that are not in effect.
 
+mod renewal;
+
 use crate::{
-    apply::{self, Declarations, KeyVariables, PlanOptions, StartRun, VariableSource},
+    apply::{self, Declarations, KeyVariables, PlanOptions, Review, StartRun, VariableSource},
     config::host_location,
     failure::{chain, usage},
     identity::now_micros,
@@ -12,9 +14,13 @@ use diagnosis::declarations::{REPORT_LIFETIME, expired_reports, report, report_k
 use gateway::OperatorPair;
 use model::{AccountName, ErrorCondition, SYSTEM_ACCOUNT};
 use parking_lot::Mutex;
-use std::{path::Path, time::Duration};
+use std::{
+    path::Path,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 use tokio::{sync::Notify, time::Instant};
-use transport::Keys;
+use transport::{Keys, Renewable};
 
 /// How long a start retries while the cluster is unavailable.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,9 +39,16 @@ pub struct Declared {
     role: &'static str,
     /// The path of `--apply`, or nothing.
     file: String,
-    all: Declarations,
-    /// Only the access key of the variables, and its user.
+    /// The declarations, with their newest secrets. Locked while they are applied.
+    all: tokio::sync::Mutex<Declarations>,
+    /// The declarations as they are read again after a change in a file with a secret.
+    files: Renewable<Declarations>,
+    /// The access key of the variables at the start, and its user.
     key_pair: Declarations,
+    /// The pair that the gateway knows.
+    operator_pair: OnceLock<Arc<Mutex<OperatorPair>>>,
+    /// The run of the start, once that has ended.
+    started: OnceLock<StartRun>,
     pub key_variables: KeyVariables,
     /// The run that left declarations unapplied.
     unfinished: Mutex<Option<(StartRun, Outcome)>>,
@@ -58,18 +71,16 @@ impl Declared {
         environment: apply::Environment,
         source: &VariableSource,
     ) -> anyhow::Result<Self> {
-        let variables = apply::read_variables(environment, source)?;
-        let key_pair = Declarations { users: variables.users.clone(), ..Default::default() };
-        let all = match file {
-            Some(file) => apply::read_file(file, environment)?.with_variables(variables)?,
-            None => variables,
-        };
+        let (all, files) = renewal::load(file, environment, source)?;
         Ok(Self {
             daemon: format!("{}/{role}", host_location()),
             role,
             file: file.map(|file| file.display().to_string()).unwrap_or_default(),
-            all,
-            key_pair,
+            key_pair: all.key_pair(),
+            all: all.into(),
+            files,
+            operator_pair: OnceLock::new(),
+            started: OnceLock::new(),
             key_variables: source.key,
             unfinished: Mutex::default(),
             is_unfinished: Notify::new(),
@@ -82,16 +93,21 @@ impl Declared {
     }
 
     /// The key pair in the variables, for `console_key_is_operator`.
-    pub fn operator_pair(&self) -> anyhow::Result<OperatorPair> {
+    pub fn operator_pair(&self) -> anyhow::Result<Arc<Mutex<OperatorPair>>> {
+        let pair = Self::pair_of(&self.key_pair)?;
+        Ok(self.operator_pair.get_or_init(|| Arc::new(Mutex::new(pair))).clone())
+    }
+
+    fn pair_of(key_pair: &Declarations) -> anyhow::Result<OperatorPair> {
         let missing = || {
             usage!(
                 "--console-key-is-operator (console_key_is_operator) needs a key pair: set \
                  CAIRN_S3_ACCESS_KEY and CAIRN_S3_SECRET_KEY"
             )
         };
-        let user = self.key_pair.users.first().ok_or_else(missing)?;
+        let user = key_pair.users.first().ok_or_else(missing)?;
         Ok(OperatorPair {
-            access_key: self.access_key().ok_or_else(missing)?.to_owned(),
+            access_key: user.keys.first().ok_or_else(missing)?.id.as_str().to_owned(),
             secret: user.password.clone().ok_or_else(missing)?,
             user: user.name.clone(),
             operator: super::operator::NAME.parse()?,
@@ -106,7 +122,7 @@ impl Declared {
         gateway: &gateway::Config,
         is_new_store: bool,
     ) -> anyhow::Result<()> {
-        if self.all.is_empty() {
+        if self.all.lock().await.is_empty() {
             self.publish(client, &[]).await;
             return Ok(());
         }
@@ -141,6 +157,7 @@ impl Declared {
             tracing::warn!("a declaration is not in effect: {line}");
         }
         self.publish(client, &outcome.unapplied).await;
+        self.started.get_or_init(|| run.clone());
         if !outcome.unapplied.is_empty() {
             *self.unfinished.lock() = Some((run, outcome));
             self.is_unfinished.notify_one();
@@ -149,17 +166,19 @@ impl Declared {
     }
 
     async fn attempt(&self, run: &StartRun, is_new_store: bool) -> Outcome {
-        let (review, failure) = match Box::pin(run.apply(&self.all)).await {
+        let all = self.all.lock().await;
+        let (review, failure) = match Box::pin(run.apply(&all)).await {
             Ok(review) => (Some(review), None),
             Err(error) if is_new_store => (None, Some(error)),
             Err(error) => {
-                Box::pin(run.restrict(&self.all)).await;
-                if !self.key_pair.is_empty()
-                    && let Err(error) = Box::pin(run.apply(&self.key_pair)).await
+                Box::pin(run.restrict(&all)).await;
+                let key_pair = all.key_pair();
+                if !key_pair.is_empty()
+                    && let Err(error) = Box::pin(run.apply(&key_pair)).await
                 {
                     tracing::warn!(error = chain(&error), "cannot apply the key of the variables");
                 }
-                (run.review(&self.all).await.ok(), Some(error))
+                (run.review(&all).await.ok(), Some(error))
             }
         };
         let is_first = review.as_ref().is_some_and(|review| review.is_first());
@@ -176,11 +195,19 @@ impl Declared {
         outcome
     }
 
+    /// Applies renewed secrets, and keeps the report current. Never returns.
+    pub async fn watch(&self) -> anyhow::Error {
+        tokio::select! {
+            never = Box::pin(self.renew_report()) => never,
+            never = Box::pin(self.apply_renewed_secrets()) => never,
+        }
+    }
+
     /// Renews the report until all declarations are in effect. Never returns.
     ///
     /// Only a run that found the cluster unavailable is repeated. Otherwise a daemon that has not been restarted yet
     /// would undo the newer declarations of another.
-    pub async fn watch(&self) -> anyhow::Error {
+    async fn renew_report(&self) -> anyhow::Error {
         self.is_unfinished.notified().await;
         let unfinished = self.unfinished.lock().take();
         if let Some((run, mut outcome)) = unfinished {
@@ -190,7 +217,7 @@ impl Declared {
                 pause = (pause * 2).min(REPORT_LIFETIME / 3);
                 if outcome.transient_failure().is_some() {
                     outcome = self.attempt(&run, false).await;
-                } else if let Ok(review) = run.review(&self.all).await {
+                } else if let Ok(review) = self.review(&run).await {
                     let unapplied = run.unapplied(&review, outcome.failure.is_some());
                     if unapplied.is_empty() {
                         outcome.failure = None;
@@ -203,6 +230,10 @@ impl Declared {
             }
         }
         std::future::pending().await
+    }
+
+    async fn review(&self, run: &StartRun) -> anyhow::Result<Review> {
+        run.review(&*self.all.lock().await).await
     }
 
     /// Replaces this daemon's report, which `cairn cluster status` and `cairn cluster health` show.

@@ -50,6 +50,7 @@ impl ConsoleUser {
     /// the pair's user and the operator, so a change of either ends the login.
     pub async fn identify_pair(gateway: &Gateway, revision: u64) -> Result<Option<Self>, Error> {
         let Some(pair) = &gateway.config.operator_pair else { return Ok(None) };
+        let pair = pair.lock().clone();
         let user = gateway.principal_uncached(&IdentityName::of_user(&pair.user)).await?;
         let operator = gateway.principal_uncached(&IdentityName::of_user(&pair.operator)).await?;
         let Some((user, operator)) = user.zip(operator) else { return Ok(None) };

@@ -18,7 +18,7 @@ use model::{ContainerName, Identity, IdentityKind, IdentityName, Properties, Quo
 use std::collections::BTreeMap;
 
 /// The inputs of a plan besides the declarations and the state.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct PlanOptions {
     /// The buckets whose steps need no further confirmation.
     pub confirmed: Vec<ContainerName>,

@@ -26,6 +26,7 @@ use std::ops::RangeInclusive;
 const LEVELS_WITHOUT_HISTORY: RangeInclusive<u32> = level::MEMBERS..=level::IAM;
 
 /// One daemon's view of the store.
+#[derive(Clone)]
 pub struct StartRun {
     pub client: Client,
     pub options: PlanOptions,

@@ -112,6 +112,7 @@ async fn operator_of_pair(
 ) -> failure::Result<Option<User>> {
     let gateway = &request.gateway;
     let Some(pair) = &gateway.config.operator_pair else { return Ok(None) };
+    let pair = pair.lock().clone();
     // Hashes are compared in constant time.
     let hash = |key: &UserKey| blake3::hash(key.reveal().as_bytes());
     let is_pair = request.text("user").trim() == pair.access_key && hash(key) == hash(&pair.secret);
