@@ -54,6 +54,6 @@ impl Error {
         action: &'static str,
         source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
     ) -> Self {
-        Self::Engine { action, source: source.into() }
+        Self::Engine { action, source: crate::fjall::wording::plain(source) }
     }
 }

@@ -17,6 +17,7 @@ mod strays;
 mod tests;
 mod throttle;
 mod view;
+pub(crate) mod wording;
 
 use crate::{Error, Store};
 use ::fjall::compaction::Leveled;

@@ -146,10 +146,28 @@ impl Error {
     }
 }
 
+/// Why a Raft group has stopped. Openraft puts the debug form of its step, and the name of a type, before the cause.
+pub(crate) fn stop_reason(fatal: &dyn std::fmt::Display) -> String {
+    let text = fatal.to_string();
+    let cause = text.split_once("::Error: ").map_or(text.as_str(), |(_, cause)| cause);
+    cause.replace("; source: ", ": ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::io;
+
+    #[test]
+    fn a_stop_is_reported_by_its_cause() {
+        use crate::consensus::raft::TypeConfig;
+        use openraft::{ErrorSubject, ErrorVerb, StorageError, errors::Fatal};
+        let cause = io::Error::other("the disk is gone");
+        let subject = ErrorSubject::<TypeConfig>::Snapshot(None);
+        let fatal =
+            Fatal::StorageError(StorageError::from_io_error(subject, ErrorVerb::Write, cause));
+        assert_eq!(stop_reason(&fatal), "the disk is gone");
+    }
 
     #[test]
     fn out_of_space_errors_report_a_full_disk() {

@@ -2,6 +2,12 @@
 
 use std::io;
 
+/// The items with commas between them, or `none`.
+pub fn listed<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
+    let texts: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
+    if texts.is_empty() { "none".to_owned() } else { texts.join(", ") }
+}
+
 /// Quotes a name, so that a command in a message works when it is pasted into a shell.
 pub fn shell_word(name: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "/._-:".contains(c);

@@ -42,18 +42,7 @@ pub fn policy(text: &str) -> String {
 
 /// A bucket configuration in its stored form, or its removal.
 pub fn configuration(kind: DocumentKind, stored: Option<&[u8]>) -> String {
-    let name = match kind {
-        DocumentKind::Acl => "ACL",
-        DocumentKind::Policy => "policy",
-        DocumentKind::PublicAccess => "public access block",
-        DocumentKind::Ownership => "ownership",
-        DocumentKind::Cors => "CORS",
-        DocumentKind::Lifecycle => "lifecycle",
-        DocumentKind::Website => "website",
-        DocumentKind::Notifications => "notifications",
-        DocumentKind::Encryption => "encryption",
-        DocumentKind::Tags => "tags",
-    };
+    let name = kind.to_string();
     // The first byte is the format.
     let json = stored.map(|stored| stored.get(1..).unwrap_or_default());
     match (kind, json) {

@@ -28,16 +28,27 @@ use std::{
 };
 
 /// Why a request got no response.
-#[derive(Debug, thiserror::Error)]
-#[error("no response from {address}")]
+#[derive(Debug)]
 pub struct PoolError {
     /// The server's address.
     pub address: String,
     /// Whether connecting failed, so that nothing was sent.
     pub unsent: bool,
     /// The reason.
-    #[source]
     pub source: hyper_util::client::legacy::Error,
+}
+
+impl std::fmt::Display for PoolError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "no response from {}", self.address)
+    }
+}
+
+impl std::error::Error for PoolError {
+    /// Skips hyper's own message, which is only the name of a variant.
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        self.source.source()
+    }
 }
 
 /// The idle timeout. It is well below the server's; otherwise requests would sometimes hit a closing connection.

@@ -70,7 +70,10 @@ impl LogImage {
             && !matches!(kind, FrameKind::Begin | FrameKind::Moved | FrameKind::Free)
         {
             let place = if self.preamble.is_some() { "inside" } else { "outside" };
-            return inconsistent(format!("a {kind:?} frame is not allowed {place} a preamble"));
+            return inconsistent(format!(
+                "a frame of kind {} is not allowed {place} a preamble",
+                kind as u8
+            ));
         }
         match kind {
             FrameKind::Begin => self.preamble = Some(PendingPreamble::default()),

@@ -104,6 +104,7 @@ fn index_error(error: impl std::fmt::Display) -> IndexError {
 /// Runs a sled operation, and turns a panic into an error.
 fn catch_panic<T>(work: impl FnOnce() -> sled::Result<T>) -> Result<T, IndexError> {
     match catch_unwind(AssertUnwindSafe(work)) {
+        Ok(Err(sled::Error::Corruption { .. })) => Err(index_error("its file is damaged")),
         Ok(result) => result.map_err(index_error),
         Err(_) => Err(index_error("the database panicked")),
     }

@@ -153,7 +153,11 @@ impl GenerationFence {
         if due.is_none() || !saved.contains(&true) {
             return has_changed;
         }
-        tracing::warn!(generation = generation.number, nodes = ?generation.nodes, "the volumes have switched to a restored cluster");
+        tracing::warn!(
+            generation = generation.number,
+            nodes = generation.nodes.join(", "),
+            "the volumes have switched to a restored cluster"
+        );
         let mut state = self.0.lock();
         (state.generation, state.nodes, state.confirmed_at, state.offer) =
             (generation.number, generation.nodes, Instant::now(), None);

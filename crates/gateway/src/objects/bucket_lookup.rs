@@ -91,7 +91,7 @@ impl Gateway {
             revisions.remove(&kind);
             revisions.extend(revision.map(|revision| (kind, revision)));
             if !settings.load(kind, bytes.as_deref()) {
-                tracing::error!(%account, bucket = %name, ?kind, "cannot decode a stored bucket configuration; set it again");
+                tracing::error!(%account, bucket = %name, %kind, "cannot decode a stored bucket configuration; set it again");
             }
         }
         if revisions != *documents {

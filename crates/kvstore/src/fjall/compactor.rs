@@ -101,7 +101,7 @@ impl CompactorState {
     fn serve(&self) {
         while let Some(keyspace) = self.next_turn() {
             let before = keyspace.tree.current_version().id();
-            let compacted = self.compact_once(&keyspace).inspect_err(|error| {
+            let compacted = self.compact_once(&keyspace).map_err(super::wording::plain).inspect_err(|error| {
                 let path = keyspace.path().display();
                 tracing::error!(%error, %path, "cannot compact a state store: check the metadata disk and its free space");
             });

@@ -85,7 +85,7 @@ impl BufferFlusher {
         let gc_sequence = self.shared.gc_sequence();
         let deleted =
             keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), gc_sequence);
-        if let Err(error) = deleted {
+        if let Err(error) = deleted.map_err(super::wording::plain) {
             tracing::warn!(%error, "cannot delete the obsolete tables of a state store");
         }
     }

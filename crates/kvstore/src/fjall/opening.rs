@@ -147,7 +147,7 @@ fn damage_error(
     directory: &Path,
     source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
 ) -> Error {
-    Error::Open { path: directory.to_owned(), source: source.into() }
+    Error::Open { path: directory.to_owned(), source: super::wording::plain(source) }
 }
 
 fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {

@@ -7,6 +7,7 @@ use super::flush::BufferFlusher;
 use super::key_index::{KeyIndex, KeyIndexes};
 use super::throttle::WriteThrottle;
 use super::view::PartitionSnapshot;
+use super::wording::{WriteFailure, plain};
 use crate::gaps::PlannedScan;
 use crate::{Change, Error, Pairs, Read, Store, SyncNeed, check};
 use ::fjall::{AbstractTree, Keyspace};
@@ -38,7 +39,7 @@ pub struct PartitionStore {
     large_value_share: BudgetShare,
     throttle: Mutex<WriteThrottle>,
     /// The error of a failed sync, after which all writes are rejected.
-    failure: OnceLock<Arc<::fjall::Error>>,
+    failure: OnceLock<Arc<WriteFailure>>,
 }
 
 /// The layers that hold a partition's pairs, newest first.
@@ -167,7 +168,10 @@ impl PartitionStore {
     }
 
     fn fail(&self, cause: ::fjall::Error) -> Error {
-        Error::engine("sync", self.failure.get_or_init(|| Arc::new(cause)).clone())
+        Error::engine(
+            "sync",
+            self.failure.get_or_init(|| Arc::new(WriteFailure(plain(cause)))).clone(),
+        )
     }
 
     /// Returns the keyspace, and creates it if there are changes to store. The caller must hold `flusher`.

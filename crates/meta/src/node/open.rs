@@ -211,7 +211,7 @@ impl Node {
                 // Openraft also reports a failed task of the state machine as a plain stop.
                 Ok(Err(Fatal::Stopped)) if is_closing.load(Ordering::Acquire) => return,
                 Ok(Ok(())) => return,
-                Ok(Err(why)) => why.to_string(),
+                Ok(Err(why)) => crate::error::stop_reason(&why),
                 // A panic drops the sender of the metrics.
                 Err(_) => "its Raft task panicked".to_owned(),
             };

@@ -104,7 +104,8 @@ impl ReplicaOpener<'_> {
             state_machine,
         );
         let seed = u64::from_le_bytes(self.seams.random_bytes());
-        let raft = with_seed(seed, opening).await.map_err(|e| failed(e.to_string()))?;
+        let raft =
+            with_seed(seed, opening).await.map_err(|e| failed(crate::error::stop_reason(&e)))?;
         // The metrics show the membership only once Raft is running.
         raft.is_initialized().await.map_err(|e| failed(e.to_string()))?;
         log.report_opened().map_err(io)?;

@@ -172,9 +172,8 @@ fn read_failed(failure: state::Failure) -> RequestError {
 }
 
 /// The error for a result of the wrong type. That is a bug, but must not crash the node.
-fn unexpected_result(reply: CommandResponse) -> RequestError {
-    Error::internal(format!("the state machine returned the result of another command: {reply:?}"))
-        .into()
+fn unexpected_result(_: CommandResponse) -> RequestError {
+    Error::internal("the state machine returned the result of another command").into()
 }
 
 /// Validates the names of a container, and derives its id.

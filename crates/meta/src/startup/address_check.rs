@@ -126,8 +126,8 @@ impl Node {
             self.configured_peers().filter(|address| !members.contains(*address)).collect();
         if !members.is_empty() && !unknown.is_empty() {
             tracing::warn!(
-                ?unknown,
-                ?members,
+                unknown = model::text::listed(&unknown),
+                members = model::text::listed(&members),
                 "the setting `peers` or `join` has addresses of no known member. They are \
                  used only to find members that have moved; add a new member with `cairn \
                  join TOKEN --listen HOST:PORT`"

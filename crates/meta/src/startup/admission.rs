@@ -91,7 +91,7 @@ impl Node {
         while !round.is_complete(self) {
             if started.elapsed() >= ADMISSION_GRACE && round.has_majority(self) {
                 tracing::warn!(
-                    silent = ?round.silent,
+                    silent = round.describe_silent(),
                     "this node is starting with a quorum, although not every member has \
                      admitted it yet; it keeps asking the others"
                 );
@@ -107,7 +107,7 @@ impl Node {
                      TLS: give every server the same --secret file and --cluster-tls"
                 };
                 tracing::warn!(
-                    silent = ?round.silent,
+                    silent = round.describe_silent(),
                     "waiting for other metadata nodes to admit this one. {advice}"
                 );
                 round.refresh_set_voters(self);

@@ -128,7 +128,7 @@ impl Node {
             let initialized = partition.raft().is_initialized().await;
             let failed = |e: openraft::errors::Fatal<_>| Error::Partition {
                 partition: partition.id(),
-                why: e.to_string(),
+                why: crate::error::stop_reason(&e),
             };
             if !initialized.map_err(failed)? {
                 return Ok(false);
@@ -231,7 +231,7 @@ impl Node {
                     Ok(_) => created = true,
                     Err(error) => {
                         tracing::warn!(
-                            ?error,
+                            error = %model::Error::from(error),
                             "cannot write the cluster's first record yet; retrying"
                         );
                     }
@@ -255,7 +255,7 @@ impl Node {
                 match self.directory().propose(self.now(), None, command).await {
                     Ok(_) => return Ok(()),
                     Err(error) => {
-                        tracing::warn!(?error, "cannot update this node's address yet; retrying")
+                        tracing::warn!(error = %model::Error::from(error), "cannot update this node's address yet; retrying")
                     }
                 }
             }

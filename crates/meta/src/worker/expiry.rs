@@ -102,9 +102,8 @@ async fn expire(
             }
             Ok(looked_at as usize == count)
         }
-        Ok(other) => {
-            Err(Error::internal(format!("unexpected result of expiring versions: {other:?}"))
-                .into())
+        Ok(_) => {
+            Err(Error::internal("expiring versions returned the result of another command").into())
         }
         // The container was frozen or deleted meanwhile.
         Err(RequestError::Failed(error)) if error.subject == Subject::Container => Ok(true),

@@ -63,7 +63,7 @@ impl BackgroundTask for RecoveryWorker {
         match self.leader.recover_next_blobs(&map, &recovery, &mut pass, from).await? {
             Some(next) => self.current_pass = Some((pass, next)),
             None => {
-                tracing::info!(partition = %self.leader.partition.id(), ?pass, "finished searching the volumes for the recovery");
+                tracing::info!(partition = %self.leader.partition.id(), pass.chunks, pass.missing, pass.unclaimed, "finished searching the volumes for the recovery");
                 self.leader.propose(Command::RecordRecovery(pass)).await?;
                 self.leader.node.workers.census.note_change(self.leader.partition.id());
                 (self.current_pass, self.since) = (None, Instant::now());

@@ -54,7 +54,7 @@ pub async fn step(
         lost.drain(..left);
     }
     if recorded_lost != lost {
-        tracing::info!(partition = %partition.id(), ?lost, "the set of lost volumes changed");
+        tracing::info!(partition = %partition.id(), lost = model::text::listed(&lost), "the set of lost volumes changed");
         let command = Command::SetLost { volumes: lost.clone() };
         partition.propose(node.now(), None, command).await?;
     }

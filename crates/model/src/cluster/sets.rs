@@ -47,6 +47,16 @@ pub enum MoveStage {
     Cancel,
 }
 
+impl std::fmt::Display for MoveStage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Copy => "copy",
+            Self::Switch => "switch",
+            Self::Cancel => "cancel",
+        })
+    }
+}
+
 /// A move in progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionMove {

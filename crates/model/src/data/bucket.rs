@@ -46,6 +46,23 @@ pub enum DocumentKind {
     Tags,
 }
 
+impl std::fmt::Display for DocumentKind {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Acl => "ACL",
+            Self::Policy => "policy",
+            Self::PublicAccess => "public access block",
+            Self::Ownership => "ownership",
+            Self::Cors => "CORS",
+            Self::Lifecycle => "lifecycle",
+            Self::Website => "website",
+            Self::Notifications => "notifications",
+            Self::Encryption => "encryption",
+            Self::Tags => "tags",
+        })
+    }
+}
+
 impl DocumentKind {
     /// Every kind, in the order of its number.
     pub const ALL: [Self; 10] = [

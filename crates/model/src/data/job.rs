@@ -13,6 +13,15 @@ pub enum JobKind {
     Notifications,
 }
 
+impl std::fmt::Display for JobKind {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Lifecycle => "lifecycle",
+            Self::Notifications => "notifications",
+        })
+    }
+}
+
 /// A job. It exists as long as its container has the corresponding bucket configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {

@@ -59,6 +59,18 @@ pub enum PauseReason {
     Stopping,
 }
 
+impl std::fmt::Display for PauseReason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::SourceRestored => "the source was restored",
+            Self::Diverged => "the replica has diverged",
+            Self::Promoted => "the replica was promoted",
+            Self::OtherSource => "the replica has another source",
+            Self::Stopping => "the rule is being removed",
+        })
+    }
+}
+
 impl PauseReason {
     /// Every reason, in the order of its number.
     pub const ALL: &[Self] =

@@ -198,7 +198,7 @@ impl Conversion {
             Some(part) => Label::content_of_part(part.upload, part.number),
             None => Label::content_of_reencoded(slot, source.at.version),
         };
-        tracing::debug!(partition = %blobs.partition.id(), blob = %old.blob, ?range, "re-encoding a segment");
+        tracing::debug!(partition = %blobs.partition.id(), blob = %old.blob, start = range.start, end = range.end, "re-encoding a segment");
         let download = blobs.open(old, range.clone())?.into_download();
         let damages = download.damages();
         let blob = StreamedBlob {

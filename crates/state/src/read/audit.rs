@@ -89,6 +89,16 @@ struct SmallObjectAudit<'a> {
     faults: Vec<String>,
 }
 
+fn describe(counters: &SmallCounters) -> String {
+    let SmallCounters { unpacked, unpacked_bytes, unpacked_weight, lowest_unpacked, .. } = counters;
+    let SmallCounters { packs, pack_bytes, packed, packed_bytes, moved_bytes, .. } = counters;
+    format!(
+        "{unpacked} inline objects ({unpacked_bytes} bytes, weight {unpacked_weight}, from number \
+         {lowest_unpacked}), {packed} packed objects ({packed_bytes} bytes, {moved_bytes} moved) and \
+         {packs} packs ({pack_bytes} bytes)"
+    )
+}
+
 impl SmallObjectAudit<'_> {
     fn check_inline(&mut self, number: u64, content: &SmallObjectInfo) -> Result<(), Failure> {
         self.counted.unpacked += 1;
@@ -104,7 +114,10 @@ impl SmallObjectAudit<'_> {
                 && blake3::hash(&record.bytes) == content.hash.0
         });
         if !matches {
-            self.faults.push(format!("the bytes of {at:?} are missing or wrong"));
+            self.faults.push(format!(
+                "the bytes of version {} of {} in container {} are missing or wrong",
+                at.version, at.object, at.container
+            ));
         }
         Ok(())
     }
@@ -152,21 +165,23 @@ impl SmallObjectAudit<'_> {
         let counted = self.counted;
         if counted != stored {
             self.faults.push(format!(
-                "the partition has {stored:?}, but its version records add up to {counted:?}"
+                "the partition counts {}, but its version records add up to {}",
+                describe(&stored),
+                describe(&counted)
             ));
         }
-        for (kind, needed) in [
-            (RecordKind::Waiting, counted.unpacked),
-            (RecordKind::Pack, counted.packs),
-            (RecordKind::PackUse, counted.packs),
-            (RecordKind::Roster, self.index_pages),
-            (RecordKind::Worn, self.fragmented_packs),
-            (RecordKind::Transition, PartitionRecord::read(self.view)?.transitions),
+        for (kind, name, needed) in [
+            (RecordKind::Waiting, "inline data", counted.unpacked),
+            (RecordKind::Pack, "packs", counted.packs),
+            (RecordKind::PackUse, "the use of packs", counted.packs),
+            (RecordKind::Roster, "index pages", self.index_pages),
+            (RecordKind::Worn, "fragmented packs", self.fragmented_packs),
+            (RecordKind::Transition, "transitions", PartitionRecord::read(self.view)?.transitions),
         ] {
             let found = self.count(&RecordKey::new(kind))?;
             if found != needed {
                 self.faults.push(format!(
-                    "the number of {kind:?} records is {found}, but should be {needed}"
+                    "the number of records for {name} is {found}, but should be {needed}"
                 ));
             }
         }

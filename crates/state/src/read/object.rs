@@ -73,7 +73,7 @@ pub fn locate_any(
     };
     let source = small_source(view, place)?.ok_or_else(|| {
         let key = version::key(container, name.as_str(), entry.version);
-        kv::unreadable(key.as_bytes(), format!("its data is not at {place:?}"))
+        kv::unreadable(key.as_bytes(), "its inline data or its pack is missing".to_owned())
     })?;
     let mut object = with_metadata(view, container, entry, &record, Body::Extents(Vec::new()))?;
     if let SmallSource::Packed { extent, .. } = &source {

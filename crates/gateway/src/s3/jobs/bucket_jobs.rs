@@ -101,7 +101,7 @@ async fn take_turn(gateway: Gateway, breaker: Arc<WebhookBreaker>, job: Job) {
         }
     };
     if let Err(TurnError::Failed(error)) = turn.await {
-        tracing::warn!(?kind, %error, "a job failed and will resume within a minute");
+        tracing::warn!(%kind, %error, "a job failed and will resume within a minute");
         sleep(RETRY_PAUSE).await;
     }
 }

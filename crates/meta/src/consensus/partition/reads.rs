@@ -130,13 +130,14 @@ fn read_error(error: RaftError<TypeConfig, LinearizableReadError<TypeConfig>>) -
             let leader = forward.leader_node.map(|node| address_of(&node).to_owned());
             RequestError::NotLeader { leader, proposed: false }
         }
-        RaftError::APIError(LinearizableReadError::QuorumNotEnough(error)) => {
-            Error::unavailable(error.to_string()).into()
+        RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => {
+            Error::unavailable("the partition's leader does not reach a quorum of metadata nodes")
+                .into()
         }
         RaftError::Fatal(fatal) => Error::new(
             ErrorKind::Unavailable,
             Subject::Partition,
-            format!("the partition has stopped: {fatal}"),
+            format!("the partition has stopped: {}", crate::error::stop_reason(&fatal)),
         )
         .into(),
     }

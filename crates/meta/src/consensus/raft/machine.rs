@@ -99,7 +99,7 @@ impl StateMachine {
         let is_behind_purge = purged.is_some() && applied < purged;
         if is_behind_purge {
             tracing::warn!(
-                %partition, ?applied, ?purged,
+                %partition, applied, purged,
                 "the state store is older than the log: rebuilding it from a snapshot"
             );
             state_machine.rebuild(purged)?;
@@ -188,7 +188,7 @@ impl StateMachine {
             return self.replay(&log, last.index).await;
         }
         tracing::warn!(
-            partition = %self.partition, ?applied, snapshot = last.index,
+            partition = %self.partition, applied, snapshot = last.index,
             "installing a snapshot that was received before the last stop"
         );
         // Entries at the end of the log were never committed if they contradict the snapshot, and

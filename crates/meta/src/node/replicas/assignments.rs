@@ -115,7 +115,8 @@ impl Node {
                 return Some(self.config.step_interval);
             }
             if let Err(error) = self.apply_assignment(id, assignment).await {
-                tracing::error!(partition = %id, ?error, "cannot open or discard a replica; retrying");
+                let error: &dyn std::error::Error = &error;
+                tracing::error!(partition = %id, error, "cannot open or discard a replica; retrying");
                 retry_delay = Some(RETRY_DELAY);
             }
         }

@@ -101,7 +101,7 @@ impl Services {
         let Some(correction) = counted.correction(&*view, id).map_err(read_failed)? else {
             return Ok(());
         };
-        tracing::warn!(container = %id, ?correction, "correcting the counters of a bucket");
+        tracing::warn!(container = %id, objects = %correction.objects, bytes = %correction.bytes, "correcting the counters of a bucket");
         let request_id = blake3::hash(request_id);
         let request_id = &request_id.as_bytes()[..RequestId::LEN];
         self.propose(partition, request_id, Command::CorrectCounters(correction)).await?;

@@ -59,6 +59,11 @@ pub(super) struct AdmissionRound {
 }
 
 impl AdmissionRound {
+    /// The members that have not admitted this node, each with the reason.
+    pub(super) fn describe_silent(&self) -> String {
+        model::text::listed(self.silent.iter().map(|(address, why)| format!("{address} ({why})")))
+    }
+
     pub(super) fn new(node: &Node, takes_part: bool) -> Self {
         let (calls, asked, reached, silent) = Default::default();
         let agreed = [(node.id.0, true)].into();

@@ -36,7 +36,12 @@ impl BackgroundTask for GoalWorker {
             };
             let Some(next) = next else { continue };
             let named_set = layout.has_sets().then_some(id.0);
-            tracing::info!(set = named_set, voters = ?next.voters, nodes = next.nodes.len(), "changing the cluster's membership");
+            tracing::info!(
+                set = named_set,
+                voters = model::text::listed(&next.voters),
+                nodes = next.nodes.len(),
+                "changing the cluster's membership"
+            );
             let _guard = node.workers.membership_lock.lock().await;
             self.leader.propose(members_command(*id, set.members.clone(), next)).await?;
             return Ok(NextStep::More);

@@ -47,7 +47,7 @@ impl BackgroundTask for GroupWorker {
                 return Ok(IDLE);
             }
             if self.logged.update(reason) {
-                tracing::info!(partition = %partition.id(), ?change, reason, "a change of a partition's membership is waiting");
+                tracing::info!(partition = %partition.id(), change = describe(&change), reason, "a change of a partition's membership is waiting");
             }
             return Ok(NextStep::Wait(RETRY_INTERVAL));
         }
@@ -59,7 +59,7 @@ impl BackgroundTask for GroupWorker {
             return Ok(NextStep::Wait(RETRY_INTERVAL));
         }
         self.logged = LoggedReason::default();
-        tracing::info!(partition = %partition.id(), ?change, "changing the membership of a partition");
+        tracing::info!(partition = %partition.id(), change = describe(&change), "changing the membership of a partition");
         let changed =
             tokio::time::timeout(DEADLINE, partition.raft().change_membership(change, true));
         let reason = match changed.await {
@@ -69,6 +69,16 @@ impl BackgroundTask for GroupWorker {
         };
         tracing::info!(partition = %partition.id(), reason, "a change of a partition's membership will be retried");
         Err(Error::unavailable(reason))
+    }
+}
+
+fn describe(change: &MembershipChange) -> String {
+    use model::text::listed;
+    match change {
+        MembershipChange::SetNodes(nodes) => format!("set the nodes {}", listed(nodes.keys())),
+        MembershipChange::ReplaceAllVoters(nodes) => format!("make {} the voters", listed(nodes)),
+        MembershipChange::RemoveNodes(nodes) => format!("remove the nodes {}", listed(nodes)),
+        _ => "change the nodes".to_owned(),
     }
 }
 

@@ -62,7 +62,7 @@ impl BackgroundTask for PartitionMover {
             && current.settings == layout.settings;
         if is_current && let Err(error) = node.change_layout(&layout, change.clone()).await {
             let error = Error::from(error);
-            tracing::info!(?change, %error, "a step of a partition's move will be retried");
+            tracing::info!(%error, "a step of a partition's move will be retried");
             return Err(error);
         }
         Ok(NextStep::More)
@@ -101,7 +101,7 @@ impl PartitionMover {
                 }
                 MoveStep::Wait(reason) | MoveStep::Blocked(reason) => {
                     if self.logged.entry(partition).or_default().update(&reason) {
-                        tracing::info!(%partition, %to, stage = ?moving.stage, reason, "a partition's move is waiting");
+                        tracing::info!(%partition, %to, stage = %moving.stage, reason, "a partition's move is waiting");
                     }
                     continue;
                 }
@@ -199,8 +199,15 @@ fn log_change(layout: &SetLayout, change: &SetChange) {
                 assignment.moving.is_some_and(|moving| moving.stage == MoveStage::Cancel);
             tracing::info!(%partition, set = %assignment.voting().set, cancelled, "a partition's move has ended");
         }
-        SetChange::Members { .. } | SetChange::Drain { .. } | SetChange::Settings(_) => {
-            tracing::info!(?change, "changed the replica sets");
+        SetChange::Members { set, ref members, .. } => {
+            let voters = model::text::listed(&members.voters);
+            tracing::info!(%set, voters, nodes = members.nodes.len(), "changed the replica sets");
+        }
+        SetChange::Drain { set, draining } => {
+            tracing::info!(%set, draining, "changed the replica sets");
+        }
+        SetChange::Settings(moves) => {
+            tracing::info!(moves.bytes_per_second, moves.paused, "changed the replica sets");
         }
     }
 }

@@ -184,7 +184,7 @@ impl ReconcileWorker {
             }
         }
         let (partition, counts) = (self.leader.partition.id(), pass.counts);
-        tracing::debug!(%partition, ?counts, "finished reconciling the volumes with the metadata");
+        tracing::debug!(%partition, counts.chunks, counts.missing, counts.trashed, counts.purged, "finished reconciling the volumes with the metadata");
         passes.last = Some(pass);
         self.idle_since = Instant::now();
     }

@@ -119,7 +119,12 @@ pub(super) async fn send_trash_requests(
         match response {
             Ok(count) => done += count,
             Err(error) => {
-                tracing::warn!(%volume, ?order, %error, "a trash request to a volume failed");
+                let order = match order {
+                    TrashAction::Trash => "trash",
+                    TrashAction::Return => "return",
+                    TrashAction::Purge => "purge",
+                };
+                tracing::warn!(%volume, order, %error, "a trash request to a volume failed");
                 pass.skipped.insert(volume);
             }
         }

@@ -172,7 +172,7 @@ impl RebuildTask<'_> {
         let delete_grace = ABANDON_GRACE.as_micros() as u64;
         let command = Command::EndRebuilds { chunks: vec![chunk], delete_grace };
         if let Err(error) = self.leader.propose(command).await {
-            tracing::debug!(%chunk, ?error, "cannot abandon a chunk now; retrying later");
+            tracing::debug!(%chunk, error = %Error::from(error), "cannot abandon a chunk now; retrying later");
         }
     }
 }

@@ -43,7 +43,7 @@ pub fn load(documents: &StoredConfigs) -> Result<BucketSettings, String> {
     let mut settings = BucketSettings::default();
     for (kind, bytes) in documents {
         if !settings.load(*kind, Some(bytes.as_slice())) {
-            return Err(format!("the {kind:?} configuration cannot be read: set it again"));
+            return Err(format!("the {kind} configuration cannot be read: set it again"));
         }
     }
     Ok(settings)

@@ -65,7 +65,8 @@ impl ReplicationAudit<'_> {
         }
         let is_source_and_replica = role.rule.is_some() && role.replica;
         if role.rule != expected_rule || is_source_and_replica {
-            self.faults.push(format!("container {name} has the wrong role {role:?}"));
+            self.faults
+                .push(format!("the role of container {name} does not fit its replication rule"));
         }
         if role.replica {
             self.expect_key(replica::key(id));

@@ -118,7 +118,7 @@ impl Source {
     ) -> Result<ReplicationStatus, JobError> {
         let status = self.record(step).await?;
         if let Some(reason) = status.paused {
-            tracing::warn!(?reason, "replication is paused; see `cairn replication status`");
+            tracing::warn!(%reason, "replication is paused; see `cairn replication status`");
         }
         self.check_lease(status)
     }

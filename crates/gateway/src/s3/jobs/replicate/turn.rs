@@ -53,7 +53,7 @@ async fn lease_and_run(mut source: Source, jobs_wait: &AtomicBool) -> Result<(),
         Err(JobError::LeaseLost) => return Ok(()),
         Err(JobError::Reconnect) => ReplicationStep::Release { pause: 0, idle: 0, error: None },
         Err(JobError::Pause(reason)) => {
-            tracing::warn!(?reason, "replication is paused; see `cairn replication status`");
+            tracing::warn!(%reason, "replication is paused; see `cairn replication status`");
             ReplicationStep::Pause(reason)
         }
         Err(JobError::Retry(failure)) => {

@@ -27,6 +27,15 @@ enum Site {
     Replica,
 }
 
+impl Site {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Source => "source",
+            Self::Replica => "replica",
+        }
+    }
+}
+
 impl ReplicaWriter<'_> {
     /// Heals the versions that either site knows to be unreadable. No healing begins after the `deadline`.
     pub async fn heal_known_losses(self, deadline: Option<Instant>) -> Result<Losses, JobError> {
@@ -94,7 +103,7 @@ impl ReplicaWriter<'_> {
             }
             let error = match Box::pin(self.heal_version(&at, site)).await {
                 Ok(()) => {
-                    tracing::info!(object = %at.name, version = %at.version, ?site, "healed a lost version");
+                    tracing::info!(object = %at.name, version = %at.version, site = site.name(), "healed a lost version");
                     return None;
                 }
                 Err(SendError::Failed(failure) | SendError::Job(JobError::Retry(failure))) => {
@@ -102,7 +111,7 @@ impl ReplicaWriter<'_> {
                 }
                 Err(SendError::Job(_)) => "the job has ended".to_owned(),
             };
-            tracing::warn!(object = %at.name, version = %at.version, ?site, error, "cannot heal a lost version");
+            tracing::warn!(object = %at.name, version = %at.version, site = site.name(), error, "cannot heal a lost version");
             Some(at.name)
         };
         let heals = Vec::from_iter(lost.into_iter().map(heal));
