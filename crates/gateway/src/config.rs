@@ -88,6 +88,8 @@ pub struct ConsoleConfig {
 pub struct S3Config {
     /// The public URL, if the gateway is behind a proxy. With `https`, requests count as sent over TLS.
     pub public_url: Option<String>,
+    /// The URL for links if there is no `public_url`. It does not make requests count as sent over TLS.
+    pub link_url: Option<String>,
     /// The region of all buckets. Requests may be signed for any region.
     pub region: String,
     /// Whether CreateBucket is rejected if it specifies another region.
@@ -123,6 +125,11 @@ pub struct S3Config {
 }
 
 impl S3Config {
+    /// The URL with which links begin, if the operator has set one.
+    pub(crate) fn url_for_links(&self) -> Option<&str> {
+        self.public_url.as_deref().or(self.link_url.as_deref())
+    }
+
     /// The remote of this name in the settings, if `account` may use it.
     pub(crate) fn remote(&self, name: &str, account: &AccountName) -> Option<&RemoteConfig> {
         self.remotes.iter().find(|remote| remote.name == name && remote.accounts.contains(account))
@@ -153,6 +160,7 @@ impl Default for S3Config {
     fn default() -> Self {
         Self {
             public_url: None,
+            link_url: None,
             region: "us-east-1".to_owned(),
             enforces_region: false,
             domains: Vec::new(),

@@ -131,6 +131,7 @@ fn load_minio_server(
     let mut config = config.map_err(|error| start.variables.name_in(error))?;
     config.is_minio_store |= start.creates_store();
     start.add_directories(&config)?;
+    config.gateway.s3.link_url = start.variables.link_url();
     let declared = load_declarations("server", config.apply.as_deref(), variables, Some(&start))?;
     start.write_runtime_files(&config);
     Ok((config, declared))

@@ -7,6 +7,7 @@
 mod arguments;
 mod buckets;
 mod directory;
+mod https;
 mod runtime_files;
 mod settings;
 #[cfg(test)]

@@ -80,6 +80,7 @@ impl Translation<'_> {
                 Path::new(home.as_deref().unwrap_or("/root")).join(".minio/certs")
             }
         };
+        super::https::warn_of_unused_certificates(&directory);
         let certificate = directory.join("public.crt");
         if certificate.symlink_metadata().is_ok() {
             self.args.http.tls_cert = Some(certificate);

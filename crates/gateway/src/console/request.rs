@@ -106,12 +106,8 @@ impl ConsoleRequest {
 
     /// The S3 endpoint for the user's machine; `None` if this gateway does not serve S3.
     pub fn s3_url(&self) -> Option<String> {
-        self.gateway
-            .config
-            .s3
-            .public_url
-            .clone()
-            .or_else(|| self.url_at_port(self.settings.s3_port?))
+        let configured = self.gateway.config.s3.url_for_links().map(str::to_owned);
+        configured.or_else(|| self.url_at_port(self.settings.s3_port?))
     }
 
     /// The Swift endpoint for the user's machine; `None` if this gateway does not serve Swift.

@@ -65,9 +65,10 @@ impl S3Call {
 
     /// The bucket's URL. With a public URL it is path-style, whichever host the client used.
     pub fn bucket_url(&self, bucket: &ContainerName) -> String {
-        match self.route.virtual_host && self.gateway.config.s3.public_url.is_none() {
-            true => self.info.base_url.clone(),
-            false => format!("{}/{bucket}", self.info.base_url),
+        match self.gateway.config.s3.url_for_links() {
+            Some(url) => format!("{url}/{bucket}"),
+            None if self.route.virtual_host => self.info.base_url.clone(),
+            None => format!("{}/{bucket}", self.info.base_url),
         }
     }
 
