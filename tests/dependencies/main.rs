@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod crates;
+mod debug_forms;
 mod image;
 mod imports;
 mod modules;
