@@ -2,7 +2,7 @@
 //! reject them.
 
 use disk::{Disk, read_file, replace_file};
-use model::ChunkName;
+use model::{ChunkName, volume_start};
 use serde::{Deserialize, Serialize};
 use std::{collections::VecDeque, io, path::Path};
 
@@ -17,8 +17,10 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct VolumeStateFile {
-    /// A random number for each of the last starts, the newest last.
+    /// The [number](volume_start) of each of the last starts, the newest last.
     pub(crate) starts: Vec<u64>,
+    /// Whether the metadata nodes have yet to acknowledge the last start. For the first start, the volume's ID tells.
+    pub(crate) unregistered: bool,
     /// When the file was created.
     pub(crate) created: u64,
     /// The scrub pass in progress.
@@ -53,10 +55,15 @@ impl VolumeStateFile {
 
     /// Reads the file, and records a start. A lost or damaged file is recreated, and the volume is then
     /// reconciled and scrubbed again.
-    pub(crate) fn start(disk: &dyn Disk, path: &Path, start_number: u64, now: u64) -> Self {
+    pub(crate) fn start(disk: &dyn Disk, path: &Path, has_id: bool, random: u64, now: u64) -> Self {
         let before = Self::read(disk, path).unwrap_or(Self { created: now, ..Self::default() });
         let mut started = before.clone();
-        started.starts.push(start_number);
+        let was_registered = has_id && !before.unregistered;
+        started.starts.push(match before.starts.last() {
+            Some(previous) => volume_start::next(*previous, was_registered, random),
+            None => random,
+        });
+        started.unregistered = true;
         started.starts.drain(..started.starts.len().saturating_sub(MAX_STARTS));
         match started.write(disk, path) {
             Ok(()) => started,

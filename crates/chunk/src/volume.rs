@@ -191,6 +191,15 @@ impl Volume {
         }
     }
 
+    /// Records that the metadata nodes know this start, so that the next start can reveal metadata that does not.
+    pub(crate) async fn note_registered(&self) {
+        let was_unregistered = std::mem::take(&mut self.state.lock().unregistered);
+        if was_unregistered {
+            // A slow disk must not hold up the heartbeats. The next save of the state file catches up.
+            let _ = timeout(SAVE_ID_TIMEOUT, self.save_state()).await;
+        }
+    }
+
     /// Writes the state file, and returns whether that succeeded. After a failure, the next start scrubs some
     /// chunks again.
     pub(crate) async fn save_state(&self) -> bool {

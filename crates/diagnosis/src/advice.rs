@@ -346,6 +346,11 @@ fn volume_list(volumes: &[VolumeId]) -> String {
     format!("volume{} {}", if numbers.len() == 1 { "" } else { "s" }, numbers.join(", "))
 }
 
+/// Formats volumes as the arguments of a command.
+pub(crate) fn volume_arguments(volumes: &[VolumeId]) -> String {
+    Vec::from_iter(volumes.iter().map(ToString::to_string)).join(" ")
+}
+
 /// Formats a volume, as in `volume 12 (paris.r2.chunk4.c)`.
 fn volume_label(volume: &VolumeName) -> String {
     format!("volume {} ({})", volume.id, volume.location)

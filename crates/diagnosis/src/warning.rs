@@ -21,6 +21,12 @@ pub enum Warning {
         /// Whether these are all of the cluster's volumes.
         all: bool,
     },
+    /// Volumes remember starts that the metadata does not. Garbage collection keeps all orphan chunks.
+    #[non_exhaustive]
+    MetadataRolledBack {
+        /// The volumes.
+        volumes: Vec<VolumeId>,
+    },
     /// The hosts have too few volumes to place a policy so that it survives the loss of any one host.
     #[non_exhaustive]
     HostNeeded {
@@ -293,6 +299,7 @@ impl Warning {
     /// The names of the kinds that metrics report.
     pub const KINDS: &'static [&'static str] = &[
         "shared_disk",
+        "metadata_rolled_back",
         "host_needed",
         "below_goal",
         "goal_unreachable",
@@ -330,6 +337,12 @@ impl Warning {
         (!volumes.is_empty()).then(|| Self::DisksAsleep { volumes: Vec::from_iter(volumes) })
     }
 
+    /// The warning about volumes that are newer than the metadata, if there are any.
+    #[doc(hidden)]
+    pub fn of_newer_volumes(volumes: BTreeSet<VolumeId>) -> Option<Self> {
+        (!volumes.is_empty()).then(|| Self::MetadataRolledBack { volumes: Vec::from_iter(volumes) })
+    }
+
     /// The warning about an account's mirror, if it has a problem.
     #[doc(hidden)]
     pub fn of_account_mirror(mirror: model::sites::AccountMirror) -> Option<Self> {
@@ -343,10 +356,13 @@ impl Warning {
         Self::GatewayStalled { gateway }
     }
 
-    /// Whether `cairn cluster status` lists this warning about links or gateways as a problem.
+    /// Whether `cairn cluster status` lists this warning as a problem.
     #[doc(hidden)]
     pub fn is_problem(&self) -> bool {
-        matches!(self, Self::LinkBroken { .. } | Self::GatewayStalled { .. })
+        matches!(
+            self,
+            Self::LinkBroken { .. } | Self::GatewayStalled { .. } | Self::MetadataRolledBack { .. }
+        )
     }
 
     /// Whether the warning is about a broken link, which makes the cluster unhealthy.
@@ -358,6 +374,7 @@ impl Warning {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::SharedDisk { .. } => "shared_disk",
+            Self::MetadataRolledBack { .. } => "metadata_rolled_back",
             Self::HostNeeded { .. } => "host_needed",
             Self::BelowGoal { .. } => "below_goal",
             Self::GoalUnreachable { .. } => "goal_unreachable",

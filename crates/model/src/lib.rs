@@ -48,6 +48,7 @@ pub use cluster::sets::{
     Assignment, Holder, MAX_SETS, MoveReport, MoveSettings, MoveStage, PartitionMove, ReplicaSet,
     SetChange, SetLayout, SetReport, SetsReport,
 };
+pub use cluster::volume_start;
 pub use cluster::volume_status::{Drive, SPIN_UP_TIME, ScrubStatus, Standing, Vitals};
 pub use data::bucket::{Claim, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
 pub use data::chunk::{ChunkName, Extent, Metachunk};

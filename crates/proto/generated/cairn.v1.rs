@@ -4786,6 +4786,9 @@ pub struct NodeStatus {
     /// The same for the disk of the node's log.
     #[prost(bool, tag = "21")]
     pub unresponsive_log: bool,
+    /// The volumes that show that the metadata was rolled back.
+    #[prost(uint32, repeated, tag = "22")]
+    pub newer_volumes: ::prost::alloc::vec::Vec<u32>,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {

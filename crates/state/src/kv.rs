@@ -205,6 +205,8 @@ kinds! {
     /// The replica set of a partition, and its move.
     Assignment = 0x9C,
     MoveSettings = 0x9D,
+    /// A volume that is newer than the metadata.
+    NewerVolume = 0x9E,
 }
 
 /// A type that is stored as the value of a key.

@@ -44,7 +44,9 @@ pub(crate) use account::existing as existing_account;
 pub use account::{account_quota, account_usage, list_accounts, list_containers, show_account};
 pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim, oldest_container};
-pub use cluster::{cluster_map, former_codes, goals, map_epoch, volume_by_identity, volume_starts};
+pub use cluster::{
+    cluster_map, former_codes, goals, map_epoch, newer_volumes, volume_by_identity, volume_starts,
+};
 pub use container::{
     bucket_usage, bucket_usages, find_container, find_containers, irreversible_changes,
     list_objects, list_snapshot_target, lost_history, may_have_blobs, policies_in_use,

@@ -117,16 +117,18 @@ pub enum GarbageAction {
         /// Volume ID
         volume: u32,
     },
-    /// Allow deleting a volume's orphan chunks even above the safety limit
+    /// Allow deleting the orphan chunks of volumes even above the safety limit
     #[command(after_help = "\
 Garbage collection (the comparison worker) stops on a volume if more than 1,000 chunks, and more
-than 1% of a partition's chunks, are orphans, because the metadata may have lost objects. This
-command lifts that safety limit for one pass, and starts the pass.
+than 1% of a partition's chunks, are orphans, because the metadata may have lost objects. After a
+rollback of the metadata it keeps every orphan. This command lifts both limits, the first for one
+pass, and starts the pass.
 
 Example: cairn garbage allow 7")]
     Allow {
-        /// Volume ID
-        volume: u32,
+        /// Volume IDs
+        #[arg(id = "volume", value_name = "VOLUME", required = true)]
+        volumes: Vec<u32>,
     },
 }
 

@@ -75,8 +75,7 @@ pub struct VolumeRegistration {
     pub capacity: u64,
     /// Bytes free.
     pub free: u64,
-    /// One random number for each of the volume's last starts, the newest last. They reveal a copied or rolled-back
-    /// disk.
+    /// The numbers of the volume's last starts, the newest last. They reveal a rollback of the disk or of the metadata.
     pub starts: Vec<u64>,
     /// The volume's disk.
     pub drive: Drive,
@@ -429,6 +428,7 @@ impl RegistrationState {
                 (self.registered, self.was_registered) = (true, true);
                 match volume.assign_id(id, cluster).await {
                     Ok(()) => {
+                        volume.note_registered().await;
                         tracing::info!(%path, volume = %id, %cluster, "the volume is registered");
                     }
                     Err(error @ (VolumeError::OutOfSpace { .. } | VolumeError::Hangs { .. })) => {

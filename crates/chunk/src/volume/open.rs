@@ -222,6 +222,7 @@ fn record_start(
             _ => format::complete(disk, paths)?,
         }
     }
-    let start_number = u128::from_le_bytes((dependencies.random)()) as u64;
-    Ok(VolumeStateFile::start(disk, &file, start_number, (dependencies.now)() * 1000))
+    let random = u128::from_le_bytes((dependencies.random)()) as u64;
+    let now = (dependencies.now)() * 1000;
+    Ok(VolumeStateFile::start(disk, &file, identity.id.is_some(), random, now))
 }

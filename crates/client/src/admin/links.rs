@@ -177,7 +177,7 @@ impl Cluster {
     }
 }
 
-/// The warnings about links, slow hosts and gateways that follow from the statuses of the nodes that responded.
+/// The warnings about links, slow hosts, gateways and a rollback that follow from the statuses of the nodes.
 fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
     let probed = statuses.iter().flat_map(|status| &status.probed_links);
@@ -201,6 +201,8 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
     let stalled =
         BTreeSet::from_iter(gateways.filter(|it| it.stalled).map(|it| it.gateway.clone()));
     warnings.extend(stalled.into_iter().map(Warning::of_stalled_gateway));
+    let newer = statuses.iter().flat_map(|status| &status.newer_volumes);
+    warnings.extend(Warning::of_newer_volumes(newer.copied().map(VolumeId).collect()));
     warnings
 }
 

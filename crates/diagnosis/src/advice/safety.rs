@@ -209,6 +209,10 @@ fn has_stall(health: &Health, warnings: &[Warning]) -> bool {
         || warnings.iter().any(|warning| matches!(warning, Warning::GatewayStalled { .. }))
 }
 
+fn rollback(warnings: &[Warning]) -> Option<&Warning> {
+    warnings.iter().find(|warning| matches!(warning, Warning::MetadataRolledBack { .. }))
+}
+
 /// The verdict as text: whether everything is readable, which further failures the objects survive, and the next step
 /// if there is one.
 pub(super) fn verdict(
@@ -222,6 +226,10 @@ pub(super) fn verdict(
         // The census shows only that the chunks exist.
         let data = state.replace("All objects are readable", "All objects are stored");
         state = format!("A part of the store is stalled, so requests may fail. {data}");
+    }
+    if rollback(warnings).is_some() {
+        let known = state.replace("All objects", "All known objects");
+        state = format!("The metadata was rolled back, so later objects are missing. {known}");
     }
     if health.waiting > 0
         && matches!(health.verdict, Verdict::Whole { .. } | Verdict::Reduced { .. })
@@ -320,6 +328,9 @@ fn next_step(health: &Health, warnings: &[Warning], down_hosts: &[DownHost<'_>])
     }
     if let Some(link) = warnings.iter().find(|warning| warning.is_broken_link()) {
         return Some(format!("check why {}", link.note().text));
+    }
+    if let Some(warning) = rollback(warnings) {
+        return warning.note().step;
     }
     let findings = || health.findings.iter();
     for host in down_hosts {

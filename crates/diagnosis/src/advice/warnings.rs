@@ -1,6 +1,6 @@
 //! Renders warnings as text.
 
-use super::{Note, goals::goal_text, note, replication::Route, volume_list};
+use super::{Note, goals::goal_text, note, replication::Route, volume_arguments, volume_list};
 use crate::{
     STALL_SECONDS, Warning,
     goal::goal_flags,
@@ -33,6 +33,19 @@ impl Warning {
                 "disks",
                 format!("{} are on one disk, and would fail together", volume_list(volumes)),
                 "give each volume its own disk".to_owned(),
+            ),
+            Self::MetadataRolledBack { volumes } => note(
+                "old copy",
+                format!(
+                    "the metadata was rolled back: it is older than {}, and lacks the later changes. \
+                     The chunks of later objects are kept",
+                    volume_list(volumes)
+                ),
+                format!(
+                    "salvage the later objects, as \"Roll back the metadata\" in operate/disks.md of \
+                     the manual describes, or give them up with `cairn garbage allow {}`",
+                    volume_arguments(volumes)
+                ),
             ),
             Self::DisksAsleep { volumes } => note(
                 "disks",

@@ -199,6 +199,12 @@ impl ClusterRegistry {
         Ok(starts.clone())
     }
 
+    /// The volumes that show that the metadata was rolled back. Their orphans may belong to the objects that it lacks.
+    pub fn newer_volumes(&self) -> Result<BTreeSet<VolumeId>, Error> {
+        let volumes = state::read::newer_volumes(&*self.directory.snapshot());
+        Ok(BTreeSet::from_iter(volumes.map_err(|e| Error::internal(e.to_string()))?))
+    }
+
     /// The cluster's generation: 0 unless it was restored.
     pub fn generation(&self) -> Result<u64, Error> {
         let recovery = state::read::recovery(&*self.directory.snapshot());

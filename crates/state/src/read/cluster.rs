@@ -107,6 +107,12 @@ pub fn volume_starts(view: &dyn Read) -> Result<Vec<(VolumeId, u64)>, Failure> {
     Ok(starts)
 }
 
+/// The volumes that have shown that the metadata was rolled back, and whose garbage no operator has given up yet.
+pub fn newer_volumes(view: &dyn Read) -> Result<Vec<VolumeId>, Failure> {
+    let numbers: Vec<volume::VolumeNumber> = all_records(view, &volume::all_newer())?;
+    Ok(numbers.into_iter().map(|number| number.0).collect())
+}
+
 /// The number of the volume with an identity, if one is registered.
 pub fn volume_by_identity(view: &dyn Read, identity: &str) -> Result<Option<VolumeId>, Failure> {
     let number: Option<volume::VolumeNumber> =

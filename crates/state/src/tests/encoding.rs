@@ -359,6 +359,7 @@ fn the_samples_write_every_kind_of_record() {
         }
     }
     kinds.extend(super::writers::kinds_written_by_deletions());
+    kinds.extend(super::volume_status::after_rollback().memory.0.keys().map(|key| key[0]));
     kinds.extend(super::sets::after_samples().memory.0.keys().map(|key| key[0]));
     let all = RecordKind::ALL.iter().map(|k| *k as u8);
     assert_eq!(kinds.into_iter().collect::<Vec<_>>(), {

@@ -1,8 +1,8 @@
 //! The status of volumes, and the records of workers.
 
 use super::{harness::TestPartition, users};
-use crate::{AdvanceWorker, Command, OpenVolume, RegisterVolume, VolumeMark, read};
-use model::{Drive, ErrorKind, Liveness, Passes, Volume, VolumeId, Worker, level};
+use crate::{AdvanceWorker, BeginRecovery, Command, OpenVolume, RegisterVolume, VolumeMark, read};
+use model::{Drive, ErrorKind, Liveness, Passes, Volume, VolumeId, Worker, level, volume_start};
 
 pub(super) fn register_with_starts(starts: &[u64]) -> Command {
     let volume = RegisterVolume {
@@ -45,6 +45,84 @@ fn a_disk_that_lacks_its_last_recorded_start_is_an_outdated_copy() {
     }
     partition.apply_ok(register_with_starts(&[4, 5]));
     assert!(Passes::default().doubts(&volume(&partition)));
+}
+
+/// The last 16 start numbers of a volume that began with start 1. `registered` has the outcome of each earlier start.
+fn starts_after(registered: &[bool]) -> Vec<u64> {
+    let mut starts = vec![1];
+    for (random, was_registered) in (2..).zip(registered) {
+        starts.push(volume_start::next(*starts.last().unwrap(), *was_registered, random));
+    }
+    starts.split_off(starts.len().saturating_sub(16))
+}
+
+fn upgraded_partition() -> TestPartition {
+    let mut partition = new_partition();
+    partition.apply_ok(Command::RaiseFeatureLevel { level: level::NEWER_VOLUMES });
+    partition
+}
+
+/// A directory that has forgotten the second start of its volume.
+pub(super) fn after_rollback() -> TestPartition {
+    let mut partition = upgraded_partition();
+    partition.apply_ok(register_with_starts(&starts_after(&[true, true])));
+    partition
+}
+
+fn newer_volumes(partition: &TestPartition) -> Vec<VolumeId> {
+    read::newer_volumes(&partition.memory).unwrap()
+}
+
+#[test]
+fn only_a_forgotten_registration_shows_that_the_metadata_was_rolled_back() {
+    for (registered, is_newer) in [
+        (&[true][..], false),
+        (&[false, false], false),
+        (&[true, false, false], false),
+        (&[true, true], true),
+        (&[true, true, false], true),
+        (&[true; 40], true),
+    ] {
+        let command = register_with_starts(&starts_after(registered));
+        let mut partition = upgraded_partition();
+        partition.apply_ok(command.clone());
+        assert_eq!(!newer_volumes(&partition).is_empty(), is_newer, "{registered:?}");
+
+        let mut older_level = new_partition();
+        older_level.apply_ok(command);
+        assert_eq!(newer_volumes(&older_level), []);
+    }
+}
+
+#[test]
+fn an_unknown_volume_is_newer_than_the_metadata_if_it_was_registered_before() {
+    for (was_registered, expected) in [(false, Vec::new()), (true, vec![VolumeId(2)])] {
+        let mut partition = upgraded_partition();
+        let command = register_with_starts(&starts_after(&[was_registered]));
+        let Command::OpenVolume(mut other) = command else { unreachable!() };
+        other.volume.identity = "other".into();
+        partition.apply_ok(Command::OpenVolume(other));
+        assert_eq!(newer_volumes(&partition), expected);
+    }
+}
+
+#[test]
+fn a_volume_stays_newer_until_its_garbage_is_allowed_or_a_recovery_begins() {
+    let mut partition = after_rollback();
+    partition.apply_ok(register_with_starts(&starts_after(&[true; 3])));
+    assert_eq!(newer_volumes(&partition), [VolumeId(1)]);
+    partition.apply_ok(Command::MarkVolume { volume: VolumeId(1), mark: VolumeMark::AllowGarbage });
+    assert_eq!(newer_volumes(&partition), []);
+
+    let mut restored = after_rollback();
+    let node = model::Node { id: model::NodeId(9), address: "h:9".into() };
+    restored.apply_ok(Command::BeginRecovery(BeginRecovery {
+        generation: 5,
+        backup_time: 4,
+        node,
+    }));
+    restored.apply_ok(register_with_starts(&starts_after(&[true; 9])));
+    assert_eq!(newer_volumes(&restored), []);
 }
 
 #[test]

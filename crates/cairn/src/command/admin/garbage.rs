@@ -1,28 +1,48 @@
 //! `cairn garbage`: lists the orphan chunks of a volume, or allows reconciliation to delete them.
 
-use super::{volume::find_volume, worker};
+use super::{
+    volume::{existing_ids, find_volume},
+    worker,
+};
 use crate::{
     arguments::{GarbageAction, GarbageCommand},
     command::common::session,
     output::{Output, printable, words},
 };
-use client::{Garbage, VolumeId, Worker};
+use client::{Cluster, Garbage, VolumeId, Worker};
 use futures::TryStreamExt;
 use serde_json::json;
 
 pub async fn run(command: GarbageCommand, output: Output) -> anyhow::Result<()> {
-    let cluster = session::open(&command.access, output).await?.cluster();
-    let (GarbageAction::List { volume } | GarbageAction::Allow { volume }) = command.action;
-    let volume = find_volume(&*cluster.map().await?, VolumeId(volume))?.id;
-    if let GarbageAction::Allow { .. } = command.action {
-        cluster.allow_garbage(volume).await?;
-        worker::request_pass(&cluster, Worker::Comparison, None, output).await?;
+    let client = session::open(&command.access, output).await?;
+    let cluster = client.cluster();
+    match command.action {
+        GarbageAction::List { volume } => {
+            let volume = find_volume(&*cluster.map().await?, VolumeId(volume))?.id;
+            list(&cluster, volume, output).await
+        }
+        GarbageAction::Allow { volumes } => {
+            allow(&cluster, &existing_ids(&client, volumes).await?, output).await
+        }
+    }
+}
+
+async fn allow(cluster: &Cluster, volumes: &[VolumeId], output: Output) -> anyhow::Result<()> {
+    for volume in volumes {
+        cluster.allow_garbage(*volume).await?;
+    }
+    worker::request_pass(cluster, Worker::Comparison, None, output).await?;
+    for volume in volumes {
         let message = format!(
             "started a comparison of metadata and disks, which may delete all orphan chunks \
              of volume {volume}"
         );
-        return Ok(output.show(&json!({ "volume": volume }), |_| message)?);
+        output.show(&json!({ "volume": volume }), |_| message)?;
     }
+    Ok(())
+}
+
+async fn list(cluster: &Cluster, volume: VolumeId, output: Output) -> anyhow::Result<()> {
     let (mut pages, mut chunks, mut bytes) = (cluster.garbage(volume).await?, 0, 0);
     while let Some(page) = pages.try_next().await? {
         chunks += page.len() as u64;

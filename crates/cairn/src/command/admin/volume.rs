@@ -156,7 +156,7 @@ struct VolumeStateView {
 }
 
 /// Checks that all volumes exist before any is changed.
-async fn existing_ids(client: &Client, volumes: Vec<u32>) -> anyhow::Result<Vec<VolumeId>> {
+pub async fn existing_ids(client: &Client, volumes: Vec<u32>) -> anyhow::Result<Vec<VolumeId>> {
     let map = client.cluster().map().await?;
     volumes.into_iter().map(|volume| Ok(find_volume(&map, VolumeId(volume))?.id)).collect()
 }

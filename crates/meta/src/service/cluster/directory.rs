@@ -398,6 +398,7 @@ impl Services {
         }
         message.unresponsive_volumes =
             self.node.registry.unresponsive_volumes().iter().map(|id| id.0).collect();
+        message.newer_volumes = self.node.registry.newer_volumes()?.iter().map(|id| id.0).collect();
         message.unresponsive_log = self.node.admission.hang_detector().is_unresponsive();
         message.slow_syncs = self.node.admission.loads.slow_syncs();
         message.offers_to_lead = self.node.offers_to_lead();

@@ -232,8 +232,14 @@ impl ReconcileWorker {
 
         self.breaker.add_seen(&reconciled.seen);
         let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
-        let is_allowed =
-            |id| map.volume(id).is_some_and(|volume| volume.standing.garbage_allowed > last_epoch);
+        let registry = &self.leader.node.registry;
+        // A volume's registration may yet show that the metadata was rolled back, and its heartbeats come after that.
+        let unregistered = registry.without_heartbeat()?;
+        let newer = registry.newer_volumes()?;
+        let is_allowed = |id| {
+            !newer.contains(&id)
+                && map.volume(id).is_some_and(|volume| volume.standing.garbage_allowed > last_epoch)
+        };
         let recovery = self.leader.recovery_with_losses()?;
         let mut garbage = BTreeMap::<VolumeId, Vec<ChunkName>>::new();
         for stray in reconciled.strays {
@@ -243,9 +249,14 @@ impl ReconcileWorker {
                     pass.counts.kept += 1;
                     self.leader.node.repairs.last_copies.add(stray.chunk, stray.volume);
                 }
+                ChunkVerdict::Orphan if unregistered.contains(&stray.volume) => {
+                    pass.skipped.insert(stray.volume);
+                }
+                // After a rollback, the missing objects may have chunks on any volume.
                 ChunkVerdict::Orphan
                     if !is_allowed(stray.volume)
-                        && (pass.held.contains_key(&stray.volume)
+                        && (!newer.is_empty()
+                            || pass.held.contains_key(&stray.volume)
                             || recovery.as_ref().is_some_and(|last| was_missed(last, &stray))
                             || self.breaker.blocks(stray.volume)) =>
                 {

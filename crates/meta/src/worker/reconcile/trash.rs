@@ -38,6 +38,7 @@ pub(super) async fn step(
     };
     let view = leader.partition.linearizable_view().await?;
     let has_repairs = read::status(&*view).map_err(internal_error)?.repairs > 0;
+    let is_held = !pass.held.is_empty() || !leader.node.registry.newer_volumes()?.is_empty();
     let judge = move |(chunk, volume)| Ok((chunk, volume, read::judge(&*view, chunk, volume)?));
     let judged: Vec<_> =
         leader.run_long_read(move || listing.chunks.into_iter().map(judge).collect()).await?;
@@ -53,7 +54,7 @@ pub(super) async fn step(
             }
             ChunkVerdict::Pending => {}
             // The circuit breaker has tripped, and the objects that it protects may have chunks on any volume.
-            ChunkVerdict::Orphan if !pass.held.is_empty() => {}
+            ChunkVerdict::Orphan if is_held => {}
             // After a restore, the metadata may reference deleted packs whose objects were merged into this pack. Keep
             // it while repairs are queued.
             ChunkVerdict::Orphan if chunk.blob.is_pack() && has_repairs => {}

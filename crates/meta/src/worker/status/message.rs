@@ -36,6 +36,7 @@ pub(crate) fn status_to_proto(
         slow_syncs: None,
         unresponsive_volumes: Vec::new(),
         unresponsive_log: false,
+        newer_volumes: Vec::new(),
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
         vaults: vaults.into_iter().map(vault_to_proto).collect(),

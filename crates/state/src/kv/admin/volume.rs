@@ -74,6 +74,15 @@ pub(crate) fn key(id: VolumeId) -> RecordKey {
     all().u32(id.0)
 }
 
+/// The [`VolumeNumber`]s of the volumes that are newer than the metadata.
+pub(crate) fn all_newer() -> RecordKey {
+    RecordKey::new(RecordKind::NewerVolume)
+}
+
+pub(crate) fn newer_key(id: VolumeId) -> RecordKey {
+    all_newer().u32(id.0)
+}
+
 pub(crate) fn identity_key(identity: &str) -> RecordKey {
     RecordKey::new(RecordKind::VolumeIdentity).name(identity)
 }

@@ -57,6 +57,8 @@ fn reset_directory(
     members::drop_all_tokens(cx)?;
     for volume in map.volumes.iter().filter(|volume| volume.exists()) {
         volume::set_liveness(cx, volume.id, Liveness::Down)?;
+        // The recovery keeps all garbage, and its end is the operator's decision about it.
+        volume::unmark_newer(cx, volume.id)?;
     }
     Ok(())
 }

@@ -12,7 +12,10 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::{Administrative, Drive, Liveness, Standing, Volume, VolumeId, clock::is_future};
+use model::{
+    Administrative, Drive, Liveness, Standing, Volume, VolumeId, clock::is_future, level,
+    volume_start::registered_between,
+};
 
 /// The longest identity, in bytes.
 const MAX_IDENTITY_BYTES: usize = 128;
@@ -37,7 +40,12 @@ pub(crate) fn register(
         Some(number) => register_again(cx, number.0, command, starts, drive),
         None => {
             let status = Standing { drive: drive.cloned(), ..Standing::default() };
-            register_new(cx, command, VolumeHistory { last_start: starts.last().copied(), status })
+            let history = VolumeHistory { last_start: starts.last().copied(), status };
+            let id = register_new(cx, command, history)?;
+            if starts.iter().any(|earlier| registered_since(*earlier, starts) > 0) {
+                mark_newer(cx, id)?;
+            }
+            Ok(CommandResponse::Volume { id })
         }
     }
 }
@@ -46,7 +54,7 @@ fn register_new(
     cx: &mut ApplyContext,
     command: &RegisterVolume,
     history: VolumeHistory,
-) -> Result<CommandResponse, ApplyError> {
+) -> Result<VolumeId, ApplyError> {
     let mut cluster = cluster::existing(cx)?;
     let id = VolumeId(cluster.next_volume);
     cluster.next_volume += 1;
@@ -64,7 +72,7 @@ fn register_new(
     kv::put(&mut cx.txn, volume::identity_key(&command.identity), &volume::VolumeNumber(id))?;
     kv::put(&mut cx.txn, volume::key(id), &record)?;
     cluster::save_changed(cx, cluster)?;
-    Ok(CommandResponse::Volume { id })
+    Ok(id)
 }
 
 fn register_again(
@@ -84,6 +92,10 @@ fn register_again(
     if is_rolled_back(&record.history, starts) {
         record.history.status.reverted = epoch;
     }
+    // The recorded start itself accounts for one registration.
+    if record.history.last_start.is_some_and(|recorded| registered_since(recorded, starts) > 1) {
+        mark_newer(cx, id)?;
+    }
     record.history.last_start = starts.last().copied();
     record.history.status.drive = drive.cloned();
     record.address.clone_from(&command.address);
@@ -100,6 +112,33 @@ fn is_rolled_back(history: &VolumeHistory, starts: &[u64]) -> bool {
     let Some(last_start) = history.last_start else { return false };
     // A chunk server of an older release sends no start numbers, so their absence proves nothing.
     !starts.is_empty() && !starts.contains(&last_start)
+}
+
+/// The acknowledged starts of a volume from `earlier` on, before its present start.
+fn registered_since(earlier: u64, starts: &[u64]) -> u64 {
+    starts.last().map_or(0, |present| registered_between(earlier, *present))
+}
+
+/// Records that a volume remembers a registration which the metadata lacks. After a restore that is expected, and the
+/// recovery keeps the garbage.
+fn mark_newer(cx: &mut ApplyContext, id: VolumeId) -> Result<(), ApplyError> {
+    if cx.partition.feature_level < level::NEWER_VOLUMES {
+        return Ok(());
+    }
+    let is_recovering = read::recovery(&cx.txn)?.is_some_and(|last| last.finished.is_none());
+    if !is_recovering {
+        kv::put(&mut cx.txn, volume::newer_key(id), &volume::VolumeNumber(id))?;
+    }
+    Ok(())
+}
+
+/// Undoes [`mark_newer`].
+pub(super) fn unmark_newer(cx: &mut ApplyContext, id: VolumeId) -> Result<(), ApplyError> {
+    let key = volume::newer_key(id);
+    if cx.has(key.as_bytes())? {
+        cx.txn.delete(key.as_bytes().to_vec());
+    }
+    Ok(())
 }
 
 /// Marks a volume up or down. A removed volume stays down.
@@ -142,13 +181,17 @@ pub(crate) fn mark(
             }
             status.paused_until = cx.end_of_pause(seconds);
         }
-        VolumeMark::AllowGarbage => status.garbage_allowed = next_epoch(cx)?,
+        VolumeMark::AllowGarbage => {
+            status.garbage_allowed = next_epoch(cx)?;
+            unmark_newer(cx, id)?;
+        }
         VolumeMark::Remove { down_since } => {
             if status.down_since != Some(down_since) {
                 return Err(Reason::VolumeCameBack { volume: id }.into());
             }
             status.removed = Some(cx.date());
             record.administrative = Administrative::Out;
+            unmark_newer(cx, id)?;
         }
     }
     save(cx, record)
