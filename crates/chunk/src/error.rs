@@ -230,8 +230,8 @@ pub enum VolumeOpenError {
     },
     /// The volume that was at this path is missing.
     #[error(
-        "{path} held the volume {identity}, which is not there now; mount its disk and \
-         reload the server. If the disk is permanently lost, run `cairn volume rebuild VOLUME` and \
+        "{path} held the volume {identity}, which is not there now; mount its disk. If the disk \
+         is permanently lost, run `cairn volume rebuild VOLUME` and \
          mount a new one there; if the path is not a mount point, remove it from {record_file} and \
          reload"
     )]

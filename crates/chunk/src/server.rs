@@ -100,20 +100,23 @@ impl ChunkServer {
         self.reloader.lock().await.reload(volumes, abandoned).await
     }
 
-    /// Whether a volume has a problem or is not served, so that [`Self::replace_disks`] may have work.
+    /// Whether a volume has a problem or is not served, so that [`Self::open_mounted_disks`] may have work.
     pub fn has_missing_disks(&self) -> bool {
         !self.volumes.unserved().is_empty()
             || self.volumes.all().iter().any(|volume| volume.health().problem().is_some())
     }
 
-    /// Closes the failed volumes whose identities are in `abandoned`, and formats each empty file system that is
-    /// mounted at the path of such a volume.
+    /// Opens the volumes whose disks are back, and formats each empty file system that is mounted at the path of a
+    /// volume whose identity is in `abandoned`.
     ///
     /// # Errors
     /// The server's record of its volumes cannot be read or written.
     #[boxed]
-    pub async fn replace_disks(&self, abandoned: &BTreeSet<String>) -> Result<(), VolumeOpenError> {
-        self.reloader.lock().await.replace_disks(abandoned).await
+    pub async fn open_mounted_disks(
+        &self,
+        abandoned: &BTreeSet<String>,
+    ) -> Result<(), VolumeOpenError> {
+        self.reloader.lock().await.open_mounted_disks(abandoned).await
     }
 
     /// The cluster's time, in microseconds since 1970.

@@ -1,4 +1,4 @@
-//! Replaces dead disks without a reload, once their volumes are out or served elsewhere.
+//! Opens disks without a reload: those that return, and the replacements of volumes that are out or served elsewhere.
 
 use crate::failure::chain;
 use chunk::{ChunkServer, DirectoryConnection};
@@ -8,17 +8,17 @@ use std::{collections::BTreeSet, time::Duration};
 /// How often the map is fetched and new disks are looked for, while a disk is missing.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Opens replacement disks as they appear; never returns.
+/// Opens disks as they appear; never returns.
 pub async fn run<T>(server: &ChunkServer, directory: &DirectoryConnection) -> T {
     let mut last_failure = None;
     loop {
-        if server.has_missing_disks()
-            && let Ok(map) = directory.map().await
-        {
-            let replaced = server.replace_disks(&released_volumes(server, &map)).await;
-            let failure = replaced.err().map(|error| chain(&error.into()));
+        if server.has_missing_disks() {
+            let released =
+                directory.map().await.map(|map| released_volumes(server, &map)).unwrap_or_default();
+            let failure =
+                server.open_mounted_disks(&released).await.err().map(|error| chain(&error.into()));
             if let Some(error) = failure.as_ref().filter(|_| failure != last_failure) {
-                tracing::error!(error, "cannot add the replacement disks");
+                tracing::error!(error, "cannot open the disks that were mounted");
             }
             last_failure = failure;
         }

@@ -16,6 +16,14 @@ use tokio::task::{AbortHandle, JoinSet};
 /// Bytes that must be allocatable before a volume that was out of space accepts chunks again.
 const PROBE_BYTES: u64 = 4 << 20;
 
+/// Why a volume fails whose disk is no longer at its path.
+pub(super) const VOLUME_REPLACED: &str = "another volume is at its path";
+pub(super) const VOLUME_MISSING: &str =
+    "its volume.json is missing; its disk may have been unmounted";
+
+/// Precedes the error of a disk that is still at its path.
+pub(super) const VOLUME_UNREADABLE: &str = "cannot read its volume.json";
+
 const WAKE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Checks every volume's disk for as long as the server runs.
@@ -150,11 +158,11 @@ fn identity_fault(
 ) -> Option<String> {
     match stored_identity {
         Ok(Some(stored)) if stored.identity == identity => None,
-        Ok(Some(_)) => Some("another volume is at its path; reload the server".to_owned()),
-        Ok(None) => Some("its volume.json is missing; its disk may have been unmounted".to_owned()),
+        Ok(Some(_)) => Some(VOLUME_REPLACED.to_owned()),
+        Ok(None) => Some(VOLUME_MISSING.to_owned()),
         Err(VolumeOpenError::Io { source, .. }) => match source.raw_os_error() {
             Some(ENOMEM | ENFILE | EMFILE) => None,
-            _ => Some(format!("cannot read its volume.json: {source}")),
+            _ => Some(format!("{VOLUME_UNREADABLE}: {source}")),
         },
         // One damaged file does not imply damaged chunks.
         Err(_) => None,

@@ -1,9 +1,12 @@
 //! Changes the volumes of a running server.
 
+mod returns;
+
+use super::probe::{VOLUME_MISSING, VOLUME_REPLACED, VOLUME_UNREADABLE};
 use crate::{
     VolumeConfig, VolumeOpenError,
     identity::KnownVolumes,
-    inspect::{PathContents, inspect_path, is_mount_point, is_new_disk},
+    inspect::{PathContents, inspect_path, is_mount_point},
     volume::{
         Volume,
         open::OpenContext,
@@ -14,6 +17,7 @@ use crate::{
 use disk::offload;
 use futures::future::join_all;
 use parking_lot::Mutex;
+use returns::{PathState, ReturnTracker};
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
@@ -27,10 +31,11 @@ pub(crate) struct VolumeSetReloader {
     context: OpenContext,
     /// The volumes in the settings that were read last.
     configured: Vec<VolumeConfig>,
-    /// Paths where a check for a new disk is still running. Each further check would hold another thread.
+    /// Paths where a check for a mounted disk is still running. Each further check would hold another thread.
     inspecting: Arc<Mutex<BTreeSet<PathBuf>>>,
     /// The abandoned volumes whose paths have been logged as unused.
-    logged_unused: Mutex<BTreeSet<String>>,
+    logged_unused: BTreeSet<String>,
+    returns: ReturnTracker,
 }
 
 impl VolumeSetReloader {
@@ -44,7 +49,8 @@ impl VolumeSetReloader {
             context,
             configured,
             inspecting: Arc::default(),
-            logged_unused: Mutex::default(),
+            logged_unused: BTreeSet::new(),
+            returns: ReturnTracker::default(),
         }
     }
 
@@ -58,6 +64,7 @@ impl VolumeSetReloader {
     ) -> Result<(), VolumeOpenError> {
         let context = self.current_context().await?;
         self.configured = configured.to_vec();
+        self.returns = ReturnTracker::default();
         let (volumes, served) = (&self.volumes, self.volumes.all());
         // Close before opening: two disks may have swapped paths.
         let stays =
@@ -71,32 +78,34 @@ impl VolumeSetReloader {
         self.open_missing(context, configured, abandoned).await
     }
 
-    /// Adds the replacement disks at the paths of `abandoned` volumes, and touches no other volume.
-    pub(crate) async fn replace_disks(
-        &self,
+    /// Opens the volumes whose disks are back, and adds the replacement disks at the paths of `abandoned` volumes.
+    /// Touches no other volume.
+    pub(crate) async fn open_mounted_disks(
+        &mut self,
         abandoned: &BTreeSet<String>,
     ) -> Result<(), VolumeOpenError> {
-        let (context, served) = (self.current_context().await?, self.volumes.all());
-        let mut new = Vec::new();
+        let context = self.current_context().await?;
+        let mut mounted = Vec::new();
         for config in self.configured.iter().filter(|other| other.remote.is_none()) {
             let path = &config.path;
-            let Some(identity) =
-                context.known.volumes.get(path).filter(|old| abandoned.contains(*old))
-            else {
-                continue;
-            };
-            let old = served.iter().find(|volume| volume.path() == path);
+            let old = self.volumes.all().into_iter().find(|volume| volume.path() == path);
             // Keep a volume that has not failed: repairs may need the last copies on a disk that is read-only, or
             // hangs for a while.
-            if old.is_some_and(|volume| volume.health().failed().is_none()) {
+            if old.as_ref().is_some_and(|volume| volume.health().failed().is_none()) {
                 continue;
             }
-            if self.has_new_disk(path).await {
-                if let Some(old) = old {
-                    self.volumes.release(old, None, OPEN_TIMEOUT).await;
-                }
-                new.push(config.clone());
-            } else if self.logged_unused.lock().insert(identity.clone()) {
+            let Some(state) = self.look_at(path).await else { continue };
+            let at_failure = self.state_at_failure(path, old.as_deref());
+            let has_returned = self.returns.has_returned(path, at_failure, &state);
+            let abandoned_here =
+                context.known.volumes.get(path).filter(|identity| abandoned.contains(*identity));
+            let is_replaced = abandoned_here.is_some() && state == PathState::NewDisk;
+            if has_returned || is_replaced {
+                self.release_failed(&context, path, &state).await;
+                mounted.push(config.clone());
+            } else if let Some(identity) = abandoned_here
+                && self.logged_unused.insert(identity.clone())
+            {
                 tracing::warn!(
                     "{} stays unused until an empty file system is mounted there. To use a \
                      directory that is not a mount point, remove the path from {} and reload",
@@ -105,7 +114,34 @@ impl VolumeSetReloader {
                 );
             }
         }
-        self.open_missing(context, &new, abandoned).await
+        self.open_missing(context, &mounted, abandoned).await
+    }
+
+    /// What was at a path when its volume failed or could not be opened, if that was the cause.
+    fn state_at_failure(&self, path: &Path, failed: Option<&Volume>) -> Option<PathState> {
+        let Some(volume) = failed else {
+            let (_, error) =
+                self.volumes.unserved().into_iter().find(|(other, _)| other == path)?;
+            let has_vanished = matches!(*error, VolumeOpenError::Vanished { .. });
+            return has_vanished.then_some(PathState::NoVolume);
+        };
+        match volume.health().failed()? {
+            VOLUME_MISSING | VOLUME_REPLACED => Some(PathState::NoVolume),
+            reason if reason.starts_with(VOLUME_UNREADABLE) => Some(PathState::Unreadable),
+            _ => None,
+        }
+    }
+
+    /// Releases the failed volume at a path, and the one whose disk has moved there from another path.
+    async fn release_failed(&self, context: &OpenContext, path: &Path, state: &PathState) {
+        for volume in self.volumes.all().iter().filter(|it| it.health().failed().is_some()) {
+            if volume.path() == path {
+                self.volumes.release(volume, None, OPEN_TIMEOUT).await;
+            } else if *state == PathState::Volume(volume.identity().identity) {
+                let reason = context.vanished_error(volume.path());
+                self.volumes.release(volume, Some(reason), OPEN_TIMEOUT).await;
+            }
+        }
     }
 
     /// The context for opening volumes, with the server's record of them reread from disk.
@@ -120,18 +156,19 @@ impl VolumeSetReloader {
         Ok(context)
     }
 
-    async fn has_new_disk(&self, path: &Path) -> bool {
+    /// `None` if the disk does not respond.
+    async fn look_at(&self, path: &Path) -> Option<PathState> {
         let (disk, inspecting) = (self.context.dependencies.disk.clone(), self.inspecting.clone());
         let path = path.to_owned();
         if !inspecting.lock().insert(path.clone()) {
-            return false;
+            return None;
         }
         let check = offload(&*self.context.dependencies.disk, move || {
-            let is_new = is_new_disk(&*disk, &path);
+            let state = PathState::of(&*disk, &path);
             inspecting.lock().remove(&path);
-            is_new
+            state
         });
-        timeout(OPEN_TIMEOUT, check).await.unwrap_or(false)
+        timeout(OPEN_TIMEOUT, check).await.ok()
     }
 
     /// Opens the configured volumes that are not served, and records them in the data directory.

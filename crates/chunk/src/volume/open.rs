@@ -99,7 +99,7 @@ impl OpenContext {
         Ok(identity)
     }
 
-    fn vanished_error(&self, path: &Path) -> VolumeOpenError {
+    pub(crate) fn vanished_error(&self, path: &Path) -> VolumeOpenError {
         VolumeOpenError::Vanished {
             path: path.into(),
             identity: self.known.volumes.get(path).cloned().unwrap_or_default(),

@@ -369,7 +369,7 @@ async fn a_read_only_volume_stays_open_for_repairs_after_it_is_abandoned() {
     let _sender = start_heartbeats(&fixture, &directory);
     let abandoned = [fixture.server.volumes().all()[0].identity().identity].into();
     let is_locked = || std::fs::File::open(fixture.paths().lock()).unwrap().try_lock().is_err();
-    fixture.server.replace_disks(&abandoned).await.unwrap();
+    fixture.server.open_mounted_disks(&abandoned).await.unwrap();
     wait_seconds(3).await;
     assert!(is_locked(), "a volume that works stays open");
     fixture.disk.read_only.store(true, Ordering::SeqCst);
@@ -378,7 +378,7 @@ async fn a_read_only_volume_stays_open_for_repairs_after_it_is_abandoned() {
         is_locked() && fixture.server.has_missing_disks(),
         "the volume stays open, so that its chunks can be read"
     );
-    fixture.server.replace_disks(&abandoned).await.unwrap();
+    fixture.server.open_mounted_disks(&abandoned).await.unwrap();
     wait_seconds(3).await;
     assert!(is_locked());
 }
