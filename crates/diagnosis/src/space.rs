@@ -83,7 +83,8 @@ pub fn forecast(
 fn writable_bytes(map: &ClusterMap, repair_reserve_percent: u8) -> Option<u64> {
     let pool = map.pool_of(&map.default_policy);
     let width = map.policy(&map.default_policy).map_or(1, |policy| policy.method.width());
-    let reserves_for_repairs = pool.iter().filter(|volume| volume.exists()).count() > width;
+    let in_use = pool.iter().filter(|volume| volume.administrative == Administrative::In);
+    let reserves_for_repairs = in_use.count() > width;
     let mut rooms = Vec::new();
     for volume in pool.iter().filter(|volume| is_counted(volume)) {
         // The default reserve of a chunk server. Heartbeats do not report a configured one.

@@ -1,6 +1,7 @@
 //! This node's current view of the cluster: the map from its replica of the directory, and the latest heartbeat of
 //! every volume, which is not logged.
 
+mod repair_space;
 pub(crate) mod sleep;
 mod slow;
 
@@ -11,6 +12,7 @@ use model::{
     WorkerSettings,
 };
 use parking_lot::Mutex;
+use repair_space::reserve_repair_space;
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
@@ -416,27 +418,6 @@ impl ClusterRegistry {
         };
         Ok(map.volumes.iter().filter(|v| v.exists()).filter_map(differs).collect())
     }
-}
-
-/// Closes volumes with less than `percent` free to uploads. Nothing is reserved unless the cluster has more volumes
-/// than its default policy has chunks per metachunk, because no volume could take over another's chunks.
-fn reserve_repair_space(mut map: Arc<ClusterMap>, percent: u8) -> Arc<ClusterMap> {
-    let is_low_on_space = |volume: &model::Volume| {
-        volume.score > 0
-            && !volume.is_remote()
-            && volume.free < volume.capacity / 100 * u64::from(percent)
-    };
-    let width = map.policy(&map.default_policy).map_or(1, |policy| policy.method.width());
-    if map.volumes.iter().any(is_low_on_space)
-        && map.pool_of(&map.default_policy).iter().filter(|volume| volume.exists()).count() > width
-    {
-        let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
-        for volume in volumes.filter(|volume| is_low_on_space(volume)) {
-            volume.score = 0;
-            volume.vitals.shortage = Some(format!("its last {percent} % are reserved for repairs"));
-        }
-    }
-    map
 }
 
 #[cfg(test)]

@@ -51,6 +51,23 @@ fn space_is_reserved_for_repairs_only_with_more_volumes_than_the_policy_needs() 
     assert_eq!(scores_with_reserve(&[49, 50, 900], 5), [0, 50, 50]);
     assert_eq!(scores_with_reserve(&[49, 50, 900], 0), [50, 50, 50]);
     assert_eq!(scores_with_reserve(&[49, 49], 5), [50, 50]);
+    assert_eq!(scores_with_reserve(&[49, 49, 49], 5), [0, 0, 0]);
+}
+
+#[test]
+fn a_new_disk_closes_no_volume() {
+    let nearly_full = (40, 0);
+    let empty = (1000, 0);
+    let scores_with_reserve = |map| scores(&reserve_repair_space(Arc::new(map), 5).volumes);
+    assert_eq!(scores_with_reserve(map_of(volumes(&[nearly_full, nearly_full, empty]))), [50; 3]);
+
+    let mut replaced = map_of(volumes(&[nearly_full; 3]));
+    replaced.volumes[0].administrative = Administrative::Out;
+    assert_eq!(scores_with_reserve(replaced), [50; 3]);
+
+    let mut with_class = map_of(volumes(&[empty, empty, empty, nearly_full]));
+    with_class.volumes[3].standing.kind.class = "cold".parse().ok();
+    assert_eq!(scores_with_reserve(with_class), [50; 4]);
 }
 
 #[tokio::test(start_paused = true)]
