@@ -50,6 +50,8 @@ const OVERLOADED: &str = "the store is overloaded: send fewer requests, and see 
 const DISKS_OVERLOADED: &str = "too many concurrent transfers wait for the disks or for the `transfer_memory` of \
      chunk servers: run fewer at a time, and see `cairn top`";
 
+const VOLUMES_STAY_DOWN: &str = "too many volumes are down for uploads: see `cairn cluster status`";
+
 const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
 
 /// The cause of a failed TLS handshake with a daemon whose key is not trusted.
@@ -103,6 +105,8 @@ pub enum ErrorCondition {
     /// A call has waited until its deadline for nodes or disks that work, but are too busy. A write may still be applied if the
     /// error is *indeterminate*.
     Overloaded,
+    /// Too few volumes accept chunks, and the others have been down for longer than a restart takes.
+    VolumesStayDown,
 }
 
 impl Error {
@@ -127,6 +131,9 @@ impl Error {
             }
             (Unavailable, _) if message.starts_with(JOIN_CLOCK_SKEW) => {
                 Some(ErrorCondition::JoinClockSkew)
+            }
+            (Unavailable, Subject::Volume) if message.ends_with(VOLUMES_STAY_DOWN) => {
+                Some(ErrorCondition::VolumesStayDown)
             }
             (Unavailable | Indeterminate, Subject::Request)
                 if message.ends_with(OVERLOADED) || message.ends_with(DISKS_OVERLOADED) =>
@@ -286,6 +293,11 @@ pub fn overloaded(kind: ErrorKind, timeout: &str) -> Error {
 /// Builds [`ErrorCondition::Overloaded`] for a transfer that the volumes' queues do not serve in time.
 pub fn disks_overloaded() -> Error {
     Error::unavailable(DISKS_OVERLOADED)
+}
+
+/// Builds [`ErrorCondition::VolumesStayDown`] from the reason for which a metachunk cannot be placed.
+pub fn volumes_stay_down(reason: &str) -> Error {
+    Error::new(ErrorKind::Unavailable, Subject::Volume, format!("{reason}; {VOLUMES_STAY_DOWN}"))
 }
 
 /// Builds [`ErrorCondition::UpgradeContinues`].

@@ -417,6 +417,7 @@ impl MetadataRpc {
                     expiring.attempt(&address, deadline, send).await
                 }
             };
+            let response = response.map_err(|failure| self.final_if_pointless(failure));
             let partition = current_route().1;
             if response.as_ref().err().is_none_or(AttemptError::is_from_leader) {
                 self.outages.lock().remove(&partition);

@@ -86,6 +86,9 @@ struct MergedMap {
 /// How long the map with the volumes' reports is cached: every upload and read needs it.
 const CACHE_LIFETIME: Duration = Duration::from_millis(100);
 
+/// How long a chunk server may need to restart.
+const RESTART_TIME: Duration = Duration::from_secs(10);
+
 impl ClusterRegistry {
     /// Reads the map from the local replica of the directory.
     pub fn new(directory: Arc<dyn Store>, applied: watch::Receiver<u64>, config: &Config) -> Self {
@@ -357,6 +360,14 @@ impl ClusterRegistry {
             .lock()
             .get(&id)
             .is_some_and(|heartbeat| heartbeat.silence() <= self.heartbeat_timeout)
+    }
+
+    /// Whether a volume has been down for longer than a restart takes, also since this node's own start. `now` is the
+    /// cluster's time.
+    pub fn stays_down(&self, volume: &model::Volume, now: u64) -> bool {
+        let down_for = |since| Duration::from_micros(now.saturating_sub(since));
+        self.started.elapsed() >= RESTART_TIME
+            && volume.standing.down_since.is_some_and(|since| down_for(since) >= RESTART_TIME)
     }
 
     /// The highest lag of a chunk server that is up.

@@ -35,6 +35,7 @@ fn examples(name: &str) -> Vec<(Error, ErrorCondition)> {
         ),
         (upgrade_continues(), ErrorCondition::UpgradeContinues),
         (overloaded(ErrorKind::Indeterminate, "no response"), ErrorCondition::Overloaded),
+        (volumes_stay_down("policy EC42"), ErrorCondition::VolumesStayDown),
     ];
     for refusal in ReplicaRefusal::ALL {
         examples.push((refusal.error(&container), ErrorCondition::Replica(refusal)));
@@ -80,6 +81,7 @@ fn the_texts_do_not_change() {
         "the leader of partition 3 has not responded for 2 s: see `cairn cluster status`",
         "the upgrade is still reading the ACLs of all objects",
         "no response; the store is overloaded: send fewer requests, and see `cairn top`",
+        "policy EC42; too many volumes are down for uploads: see `cairn cluster status`",
         "container c is a read-only replica; to make it writable, end its import with `cairn \
          import --finish`, or its mirror with `cairn replication promote`",
         "container c is not a replica; `cairn replication accept` makes it one",

@@ -1,13 +1,15 @@
 //! Calls that a gateway makes for a waiting client. They change nothing once that client has gone, and do not keep it
-//! waiting for a partition that is known to be out of reach.
+//! waiting for a partition or for volumes that are known to be out of reach.
 
 use super::{
-    CallEffect, MetadataRpc,
+    AttemptError, CallEffect, MetadataRpc,
     rejection::{OVERLOAD_LAG, explain_timeout},
 };
 use crate::Error;
 use futures::future::BoxFuture;
-use model::{ErrorKind, PartitionId, TraceId, error_condition::leader_unresponsive};
+use model::{
+    ErrorCondition, ErrorKind, PartitionId, TraceId, error_condition::leader_unresponsive,
+};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use transport::activity::RequestProgress;
@@ -71,6 +73,13 @@ impl MetadataRpc {
             Some(caller) => caller.has_gone().await,
             None => false,
         }
+    }
+
+    /// Ends the retries of a waiting client's upload while volumes stay down.
+    pub(super) fn final_if_pointless(&self, failure: AttemptError) -> AttemptError {
+        let is_pointless =
+            self.fails_fast && failure.error.condition() == Some(ErrorCondition::VolumesStayDown);
+        AttemptError { retryable: failure.retryable && !is_pointless, ..failure }
     }
 
     /// Runs beside a pending call, and returns its error when it should give up. Every call gets one interval, so the

@@ -8,7 +8,8 @@ use crate::{
 };
 use model::{
     AccountName, BlobId, Class, ClusterMap, ContainerId, Error, ErrorKind, Goals, JobId, Method,
-    ObjectName, Policy, PolicyName, ReplicaRefusal, Subject, VolumeId, WriteId, level,
+    ObjectName, Policy, PolicyName, ReplicaRefusal, Subject, VolumeId, WriteId,
+    error_condition::volumes_stay_down, level,
 };
 use placement::Placement;
 use proto::v1;
@@ -211,6 +212,17 @@ impl Services {
         let volume_error = pool.iter().find_map(|volume| {
             Some(format!("; volume {}: {}", volume.id, volume.vitals.trouble.as_ref()?))
         });
+        let message =
+            format!("policy {name}: {}{}", error.message, volume_error.unwrap_or_default());
+        let now = self.node.time();
+        let may_serve_soon = pool.iter().filter(|volume| {
+            volume.administrative == model::Administrative::In
+                && !self.node.registry.stays_down(volume, now)
+        });
+        let has_lost_quorum = may_serve_soon.count() < policy.method.quorum()
+            && pool
+                .iter()
+                .any(|volume| volume.exists() && self.node.registry.stays_down(volume, now));
         match failure {
             // Full volumes are the cause, so return an error that clients do not retry.
             placement::Error::TooFew { exist, take, avoided, .. }
@@ -228,14 +240,8 @@ impl Services {
                 );
                 Err(Error::new(ErrorKind::Exhausted, Subject::Volume, message))
             }
-            _ => Err(Error {
-                message: format!(
-                    "policy {name}: {}{}",
-                    error.message,
-                    volume_error.unwrap_or_default()
-                ),
-                ..error
-            }),
+            placement::Error::TooFew { .. } if has_lost_quorum => Err(volumes_stay_down(&message)),
+            _ => Err(Error { message, ..error }),
         }
     }
 }
