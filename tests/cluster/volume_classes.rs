@@ -40,7 +40,7 @@ fn writes_packs_repairs_and_moves_stay_in_their_class() {
     shell.store.wait_until_packed();
     assert_eq!((count_chunks(&plain), count_chunks(&fast)), (0, 22));
     shell.run(&format!("object put c plain {file}")).ok();
-    assert_eq!((count_chunks(&plain), count_chunks(&fast)), (3, 22));
+    assert_eq!((count_chunks(&plain), count_chunks(&fast)), (4, 22));
 
     // Existing objects stay in their class when their policy's class changes.
     shell.run("rebalance --wait 50s").ok();
@@ -50,6 +50,6 @@ fn writes_packs_repairs_and_moves_stay_in_their_class() {
     eventually("two disks hold all chunks of the class", Duration::from_secs(60), || {
         (count_chunks(&fast[2..]) == 22).then_some(())
     });
-    assert_eq!(count_chunks(&plain), 3);
+    assert_eq!(count_chunks(&plain), 4);
     assert!(shell.run("object get c fast9 -").ok().stdout == seeded_bytes(1, CHUNKED_BYTES));
 }

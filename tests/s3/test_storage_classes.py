@@ -23,6 +23,7 @@ SETTINGS = """
 [server]
 volumes = ["a", "b", "c", "d", { path = "slow-a", class = "slow" }, { path = "slow-b", class = "slow" }]
 [metadata]
+default_policy = "THREECOPIES"
 delete_grace = "1s"
 pack_after = "100ms"
 """

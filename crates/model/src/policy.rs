@@ -254,6 +254,7 @@ impl Policy {
             copies("THREECOPIES", 3),
             // For three machines with two disks each: writes still succeed with one machine down.
             code("EC22", 2, 2),
+            code("EC32", 3, 2),
             code("EC42", 4, 2),
             code("EC63", 6, 3),
             code("EC84", 8, 4),
@@ -302,7 +303,7 @@ mod tests {
     fn built_in_policies_are_complete() {
         let names: Vec<_> = Policy::built_in().iter().map(|p| p.name.to_string()).collect();
         let copies = ["SINGLE", "TWOCOPIES", "THREECOPIES"];
-        let codes = ["EC22", "EC42", "EC63", "EC84", "EC124"];
+        let codes = ["EC22", "EC32", "EC42", "EC63", "EC84", "EC124"];
         assert_eq!(names, [&copies[..], &codes].concat());
     }
 }

@@ -219,7 +219,8 @@ fn directory() -> Vec<Command> {
     let small = Some(SmallObjects { bytes: 9, policy: "SINGLE".parse().unwrap() });
     let policy = Policy { small, ..Policy::new("EC22", EC22).unwrap() };
     // The bytes of the samples are compared with recorded ones, so no policy may be added.
-    let policies = Policy::built_in().into_iter().filter(|p| p.name != policy.name).collect();
+    let is_recorded = |p: &Policy| p.name != policy.name && p.name.as_str() != "EC32";
+    let policies = Policy::built_in().into_iter().filter(is_recorded).collect();
     vec![
         Command::InitCluster(InitCluster {
             cluster: ClusterId([1; 16]),

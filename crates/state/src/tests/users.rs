@@ -9,7 +9,8 @@ pub(super) fn init_cluster() -> Command {
         cluster: ClusterId([1; 16]),
         nodes: vec![Node { id: NodeId(1), address: "h:1".into() }],
         partitions: 1,
-        policies: Policy::built_in(),
+        // Recorded digests depend on these policies.
+        policies: Policy::built_in().into_iter().filter(|p| p.name.as_str() != "EC32").collect(),
         default_policy: "EC63".parse().unwrap(),
     })
 }
