@@ -96,6 +96,11 @@ fn record_feature_level(node: &Node) {
 }
 
 async fn sync_store(node: &Node, partition: &Partition) {
+    // A store that fails a sync accepts no more writes, even when the space is back. The log has its changes meanwhile.
+    if node.space.measure().await.is_ok() && node.space.is_exhausted() {
+        tracing::info!(partition = %partition.id(), "not syncing the state stores while the metadata disk is full");
+        return;
+    }
     let store = partition.store().clone();
     // Not fatal: the log has everything, and the next start detects a store that is behind.
     let synced = disk::offload(&*node.seams.disk, move || store.sync()).await;
