@@ -26,6 +26,7 @@ pub async fn run(
     output: Output,
 ) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
+    data.exit_if_replaced()?;
     let keys = Secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let metrics = process::record_metrics(MetricsDetail::Totals)?;

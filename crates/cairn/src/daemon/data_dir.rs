@@ -1,14 +1,22 @@
 //! A daemon's exclusively locked data directory.
 
+use super::stop::deadline::exit;
+use crate::failure::Exit;
 use anyhow::Context;
 use disk::{Disk, OsDisk};
 use rustix::io::Errno;
 use std::{
+    fs::File,
     io,
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt},
+    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
+    thread,
+    time::Duration,
 };
 use transport::{Secret, SecretError};
+
+/// How often a daemon checks that its data directory is still at its path.
+const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A directory with its lock, which is held until this is dropped.
 pub struct DataDir {
@@ -43,6 +51,31 @@ impl DataDir {
         // Resolve symlinks and relative paths, so that printed paths work from any directory.
         let path = path.canonicalize().with_context(|| format!("cannot open {name}"))?;
         Ok(Self { path, _lock: lock })
+    }
+
+    /// Ends the process once another directory is at the path, as after a mount. Files are opened by their paths, so
+    /// the daemon would write into that directory, even in a graceful shutdown.
+    pub fn exit_if_replaced(&self) -> anyhow::Result<()> {
+        let path = self.path.clone();
+        let own = File::open(&path).with_context(|| format!("cannot open {}", path.display()))?;
+        let watch = move || {
+            // A union file system may renumber a directory between two calls, so a difference must be seen twice.
+            while !(0..2).all(|_| is_replaced(&own, &path)) {
+                thread::sleep(WATCH_INTERVAL);
+            }
+            exit(Exit::Failure, move || {
+                tracing::error!(
+                    "another directory is now at {}, so the daemon exits: undo the mount or the \
+                     move that hides its data directory, and start it again",
+                    path.display()
+                );
+            })
+        };
+        let builder = thread::Builder::new().name("data-directory".to_owned());
+        builder
+            .spawn::<_, ()>(watch)
+            .context("cannot start the thread that watches the data directory")?;
+        Ok(())
     }
 
     /// The absolute path.
@@ -108,6 +141,12 @@ impl DataDir {
         secret.write(&path)?;
         Ok(secret)
     }
+}
+
+/// Whether a path leads to another directory than `own`. The errors of a disk are left to the code that uses it.
+fn is_replaced(own: &File, path: &Path) -> bool {
+    let (Ok(own), Ok(found)) = (own.metadata(), path.metadata()) else { return false };
+    own.dev() != found.dev() || own.ino() != found.ino()
 }
 
 fn sync_parent(path: &Path) -> io::Result<()> {

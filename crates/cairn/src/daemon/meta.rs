@@ -34,6 +34,7 @@ const FIRST_VOLUMES_TIMEOUT: Duration = Duration::from_secs(7);
 /// Runs the node until it is stopped, then shuts it down gracefully.
 pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
+    data.exit_if_replaced()?;
     let keys = Secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let peers = Box::pin(founding_peers(&mut config, &address, &keys)).await?;

@@ -56,6 +56,7 @@ pub async fn run(
     }
     reject_minio_data(&config.data)?;
     let data = DataDir::open(&config.data)?;
+    data.exit_if_replaced()?;
     data.restore_private_modes(&["secret", Credentials::FILE]);
     let has_started = has_node(&data) || data.path().join(Credentials::FILE).exists();
     if !has_started && config.metadata.join().is_empty() {

@@ -62,7 +62,8 @@ fn end_process(signal: &'static str) -> ! {
     })
 }
 
-fn exit(code: Exit, log: impl FnOnce() + Send + 'static) -> ! {
+/// Ends the process without a shutdown, after a last log line.
+pub fn exit(code: Exit, log: impl FnOnce() + Send + 'static) -> ! {
     let (done, logged) = mpsc::channel();
     let _ = thread::Builder::new().spawn(move || {
         log();
