@@ -43,7 +43,10 @@ const SAVE_ID_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A volume that is served.
 pub struct Volume {
+    /// The settings at the time of opening.
     pub(crate) config: VolumeConfig,
+    /// A reload changes it without closing the volume.
+    pub(crate) location: Mutex<Location>,
     /// The remote engine, if this is a remote volume.
     pub(crate) remote: Option<RemoteEngine>,
     pub(crate) disk: Arc<dyn Disk>,
@@ -91,8 +94,8 @@ impl Volume {
     }
 
     /// The volume's failure domains.
-    pub fn location(&self) -> &Location {
-        &self.config.location
+    pub fn location(&self) -> Location {
+        self.location.lock().clone()
     }
 
     pub fn identity(&self) -> VolumeIdentity {

@@ -157,6 +157,8 @@ struct RegistrationState {
     /// The volume's share of that space.
     space: Option<DiskSpace>,
     registered: bool,
+    /// The location in the last registration that was sent.
+    location: Option<Location>,
     /// Whether the volume has been registered at any time since startup.
     was_registered: bool,
     /// The ID of the pending registration request.
@@ -380,6 +382,11 @@ impl RegistrationState {
 
     /// Registers an unregistered volume, unless it is still backing off.
     async fn register(&mut self, volume: &Volume, context: &HeartbeatContext) {
+        let location = volume.location();
+        if self.location.replace(location.clone()).is_some_and(|sent| sent != location) {
+            self.registered = false;
+            self.request = None;
+        }
         // A failed volume that has no ID yet could not save the ID that it would get.
         let cannot_save_id = volume.health().problem().is_some() && volume.id().is_none();
         let is_backing_off = self.retry_at.is_some_and(|retry_at| Instant::now() < retry_at);
@@ -395,7 +402,7 @@ impl RegistrationState {
             cluster,
             identity,
             address: context.address.clone(),
-            location: volume.location().clone(),
+            location,
             capacity: self.space().total,
             free: self.space().free,
             starts: volume.state.lock().starts.clone(),
@@ -422,6 +429,7 @@ impl RegistrationState {
         match result {
             Ok(RegistrationReply { id, cluster }) => {
                 let before = std::mem::take(self);
+                self.location = before.location;
                 (self.score, self.volumes_on_file_system) =
                     (before.score, before.volumes_on_file_system);
                 (self.file_system_space, self.space) = (before.file_system_space, before.space);

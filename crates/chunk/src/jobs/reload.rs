@@ -75,6 +75,11 @@ impl VolumeSetReloader {
         volumes.change(|opened| {
             opened.unserved.retain(|(path, _)| configured.iter().any(|other| other.path == *path))
         });
+        for volume in volumes.all() {
+            if let Some(config) = configured.iter().find(|other| other.path == volume.path()) {
+                *volume.location.lock() = config.location.clone();
+            }
+        }
         self.open_missing(context, configured, abandoned).await
     }
 
@@ -211,9 +216,8 @@ async fn should_stay_open(
     configured: &[VolumeConfig],
 ) -> bool {
     let is_same = |other: &VolumeConfig| {
-        let VolumeConfig { path, location, class, remote: bucket } = &volume.config;
-        (&other.path, &other.location, &other.class, &other.remote)
-            == (path, location, class, bucket)
+        let VolumeConfig { path, location: _, class, remote } = &volume.config;
+        other.path == *path && other.class == *class && other.remote == *remote
     };
     if !configured.iter().any(is_same) || volume.health().failed().is_some() {
         return false;

@@ -188,6 +188,7 @@ impl OpenContext {
         .await?;
         Ok(Volume {
             config: config.clone(),
+            location: Mutex::new(config.location.clone()),
             remote,
             disk,
             unwatched_disk: self.dependencies.disk.clone(),
