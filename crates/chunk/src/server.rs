@@ -22,7 +22,7 @@ use boxed::boxed;
 use disk::{Disk, offload};
 use futures::{FutureExt, future::join_all};
 use proto::v1::volumes_server::VolumesServer;
-use std::{collections::BTreeSet, future::Future, io, sync::Arc};
+use std::{collections::BTreeSet, future::Future, io, path::Path, sync::Arc};
 use transport::{CapabilityKey, ClusterTime, HttpPool};
 
 /// A running chunk server. Cheap to clone.
@@ -98,6 +98,21 @@ impl ChunkServer {
         abandoned: &BTreeSet<String>,
     ) -> Result<(), VolumeOpenError> {
         self.reloader.lock().await.reload(volumes, abandoned).await
+    }
+
+    /// The settings of the volumes, whether they are served or not.
+    #[boxed]
+    pub async fn configured_volumes(&self) -> Vec<VolumeConfig> {
+        self.reloader.lock().await.configured().to_vec()
+    }
+
+    /// Stops serving a path, and drops it from the server's record of its volumes.
+    ///
+    /// # Errors
+    /// That record cannot be read or written.
+    #[boxed]
+    pub async fn forget_volume(&self, path: &Path) -> Result<(), VolumeOpenError> {
+        self.reloader.lock().await.forget(path).await
     }
 
     /// Whether a volume has a problem or is not served, so that [`Self::open_mounted_disks`] may have work.

@@ -207,7 +207,7 @@ impl Survey {
         let out = volume.administrative == Administrative::Out;
         let is_draining = volume.administrative == Administrative::Draining;
         let is_replaced = successor(&self.map, volume).is_some();
-        if out && is_replaced {
+        if out && is_replaced || self.is_drained_trial(volume) {
             // The operator has nothing left to do. `Kind::VolumeNotEmpty` reports the rebuild until it is done.
             return None;
         }

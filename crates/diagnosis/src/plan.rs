@@ -189,12 +189,16 @@ impl Survey {
         }
     }
 
+    /// The balance of each partition that has a census.
+    pub(crate) fn balances(&self) -> Vec<VolumeBalance> {
+        self.censuses()
+            .map(|census| VolumeBalance::new(&self.map.volumes, &census.volumes))
+            .collect()
+    }
+
     /// The effect of a rebalance.
     pub fn rebalance_plan(&self) -> RebalancePlan {
-        let balances: Vec<_> = self
-            .censuses()
-            .map(|census| VolumeBalance::new(&self.map.volumes, &census.volumes))
-            .collect();
+        let balances = self.balances();
         let surplus = |volume: &Volume| {
             balances.iter().map(|balance| balance.surplus(volume.id)).sum::<u64>()
         };

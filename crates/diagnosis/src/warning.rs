@@ -1,5 +1,7 @@
 //! Weaknesses in a cluster's layout and access control, and conditions of its redundancy goals and replication.
 
+mod moves;
+
 use crate::{Health, PolicyHealth, Survey};
 use model::{
     AccountName, Administrative, ContainerName, Failures, Method, PauseReason, PolicyName,
@@ -25,6 +27,20 @@ pub enum Warning {
     #[non_exhaustive]
     MetadataRolledBack {
         /// The volumes.
+        volumes: Vec<VolumeId>,
+    },
+    /// A server still uses the default volumes in its data directory, although its settings list others.
+    #[non_exhaustive]
+    TrialVolumes {
+        /// The volumes.
+        volumes: Vec<VolumeId>,
+        /// The operator's next step.
+        remedy: String,
+    },
+    /// Volumes are full, and others have space for their chunks.
+    #[non_exhaustive]
+    RebalanceNeeded {
+        /// The full volumes.
         volumes: Vec<VolumeId>,
     },
     /// The hosts have too few volumes to place a policy so that it survives the loss of any one host.
@@ -375,6 +391,8 @@ impl Warning {
         match self {
             Self::SharedDisk { .. } => "shared_disk",
             Self::MetadataRolledBack { .. } => "metadata_rolled_back",
+            Self::TrialVolumes { .. } => "trial_volumes",
+            Self::RebalanceNeeded { .. } => "rebalance_needed",
             Self::HostNeeded { .. } => "host_needed",
             Self::BelowGoal { .. } => "below_goal",
             Self::GoalUnreachable { .. } => "goal_unreachable",
@@ -415,7 +433,8 @@ impl Survey {
         // A goal states whether its objects must survive the loss of a host.
         let rows = rows.filter(|(_, row)| goals.covering(&row.policy).is_none());
         let hosts = rows.filter_map(|(index, row)| self.host_needed(health, index, row));
-        let layout = self.shared_disks().into_iter().chain(hosts);
+        let moves = self.trial_warning().into_iter().chain(self.rebalance_warning());
+        let layout = moves.chain(self.shared_disks()).chain(hosts);
         layout.chain(self.goal_warnings()).chain(self.gateway_pauses()).collect()
     }
 
@@ -442,7 +461,9 @@ impl Survey {
     }
 
     pub(crate) fn shared_disks(&self) -> Vec<Warning> {
-        let serving = self.volumes().filter(|volume| volume.administrative != Administrative::Out);
+        let serving = self.volumes().filter(|volume| {
+            volume.administrative != Administrative::Out && !self.is_drained_trial(volume)
+        });
         let mut disks = BTreeMap::<_, Vec<_>>::new();
         // The device number of a disk that is down may belong to another disk by now.
         for volume in serving.clone().filter(|volume| volume.liveness == model::Liveness::Up) {

@@ -8,5 +8,6 @@ pub(crate) mod map;
 pub(crate) mod members;
 pub(crate) mod redundancy;
 pub(crate) mod sets;
+pub mod trial;
 pub mod volume_start;
 pub(crate) mod volume_status;

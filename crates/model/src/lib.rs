@@ -48,8 +48,8 @@ pub use cluster::sets::{
     Assignment, Holder, MAX_SETS, MoveReport, MoveSettings, MoveStage, PartitionMove, ReplicaSet,
     SetChange, SetLayout, SetReport, SetsReport,
 };
-pub use cluster::volume_start;
 pub use cluster::volume_status::{Drive, SPIN_UP_TIME, ScrubStatus, Standing, Vitals};
+pub use cluster::{trial, volume_start};
 pub use data::bucket::{Claim, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
 pub use data::chunk::{ChunkName, Extent, Metachunk};
 pub use data::description::{

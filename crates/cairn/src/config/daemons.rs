@@ -2,7 +2,7 @@
 
 use super::{
     AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, MINIO_MARKER,
-    MetricsDetail, Peers, SettingsFile, TimeSpan, Volume, VolumeSpec,
+    MetricsDetail, Peers, SettingsFile, TimeSpan, Volume, VolumeSpec, default_volumes,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     policy::{fitting_cluster_policy, fitting_policy},
@@ -26,9 +26,6 @@ pub const DEFAULT_LISTEN: &str = "127.0.0.1:7800";
 /// The default address of a chunk server.
 const DEFAULT_CHUNK_LISTEN: &str = "127.0.0.1:7810";
 
-/// The default number of volumes of `cairn server`: enough for EC42.
-const DEFAULT_VOLUMES: usize = 6;
-
 section! {
     /// `[server]`
     pub struct ServerSection {
@@ -50,9 +47,9 @@ section! {
               help_default = format!("./{DEFAULT_DATA}"))]
         data: Option<PathBuf>,
         /// Directory for chunks, ideally on its own disk; repeat for each volume. A known volume
-        /// that is omitted is marked down
+        /// that is omitted is marked down, but the default ones are served until they are drained
         #[arg(long = "volume", value_name = "PATH[=LOCATION]", variable = "CAIRN_VOLUMES",
-              value_delimiter = ',', help_default = format!("DATA/volumes/1 to {DEFAULT_VOLUMES}"))]
+              value_delimiter = ',', help_default = format!("DATA/volumes/1 to {}", default_volumes::COUNT))]
         volumes: Vec<VolumeSpec>,
         /// Pause the checks of a volume that is unused for this time, so that its disk can spin down;
         /// a disk then counts as hung after 30 seconds, not 5 [default: never]
@@ -106,7 +103,7 @@ impl ServerSettings {
         let policies = file.policies();
         drop_empty_addresses(&mut args.server.join);
         drop_empty_addresses(&mut args.server.peers);
-        let mut section = args.server.over(file.server);
+        let section = args.server.over(file.server);
         let peers = Peers::parse(&section.peers);
         check_peers(&peers, &section)?;
         let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
@@ -132,16 +129,8 @@ impl ServerSettings {
             s3.strip_leading_slashes.get_or_insert(true);
         }
         let data = store;
-        section.volumes = volume_patterns::expand(&section.volumes)?;
-        if section.volumes.is_empty() {
-            let paths = (1..=DEFAULT_VOLUMES).map(|n| data.join(format!("volumes/{n}")));
-            section.volumes.extend(paths.map(|path| VolumeSpec {
-                path,
-                location: None,
-                class: None,
-            }));
-        }
-        let mut volumes = volume::resolve(&section.volumes, &volume::host_name())?;
+        let listed = volume_patterns::expand(&section.volumes)?;
+        let mut volumes = default_volumes::resolve(listed, &data)?;
         remote_volume::add(&mut volumes, section.buckets, &data)?;
         let fitting =
             if section.peers.is_empty() { fitting_policy } else { fitting_cluster_policy };

@@ -7,6 +7,7 @@
 mod audit;
 mod cluster;
 mod daemons;
+mod default_volumes;
 mod file;
 mod gateway;
 mod limits;

@@ -181,6 +181,7 @@ pub async fn run(
             never = reload.serve(&server, &directory) => never,
             never = Box::pin(declared.watch()) => never,
             never = replacement::run(&server, &directory) => never,
+            never = Box::pin(volumes::trial::remove_when_drained(&server, &client)) => never,
             never = process::watch_links(&client, &address) => never,
         }
     };

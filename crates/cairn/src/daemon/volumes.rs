@@ -1,5 +1,7 @@
 //! Opens this machine's chunk server, and keeps its volumes registered with the cluster.
 
+pub mod trial;
+
 use super::{meta::READY_POLL_INTERVAL, stop::StopSignal};
 use crate::config::Volume;
 use anyhow::Context;

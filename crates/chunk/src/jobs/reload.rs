@@ -83,6 +83,25 @@ impl VolumeSetReloader {
         self.open_missing(context, configured, abandoned).await
     }
 
+    pub(crate) fn configured(&self) -> &[VolumeConfig] {
+        &self.configured
+    }
+
+    /// Stops serving a path, and drops it from the server's record of its volumes.
+    pub(crate) async fn forget(&mut self, path: &Path) -> Result<(), VolumeOpenError> {
+        let OpenContext { mut known, dependencies, data_dir, .. } = self.current_context().await?;
+        let identity = known.volumes.remove(path);
+        known.volumes.retain(|_, other| Some(&*other) != identity.as_ref());
+        let disk = dependencies.disk.clone();
+        offload(&*dependencies.disk, move || known.write(&*disk, &data_dir)).await?;
+        self.configured.retain(|config| config.path != path);
+        for volume in self.volumes.all().iter().filter(|volume| volume.path() == path) {
+            self.volumes.release(volume, None, OPEN_TIMEOUT).await;
+        }
+        self.volumes.change(|opened| opened.unserved.retain(|(other, _)| other != path));
+        Ok(())
+    }
+
     /// Opens the volumes whose disks are back, and adds the replacement disks at the paths of `abandoned` volumes.
     /// Touches no other volume.
     pub(crate) async fn open_mounted_disks(

@@ -28,6 +28,25 @@ impl OfflineVolume {
         Ok(Some(Self { identity, paths, _lock: lock }))
     }
 
+    /// Whether the volume at a path has no chunk file: none stored, none in the trash, and none that is being written.
+    /// Unlike the index, the files are also right after a crash.
+    pub fn is_empty(path: &Path) -> bool {
+        let paths = VolumePaths::new(path, VolumePaths::DIGITS);
+        [paths.temporaries(), paths.trash(), paths.chunks()]
+            .iter()
+            .all(|dir| has_files(dir).is_ok_and(|has_files| !has_files))
+    }
+
+    /// Wipes the volume, and removes its directory unless that has other files.
+    pub fn remove(self) -> Result<(), VolumeOpenError> {
+        let paths = self.paths.clone();
+        self.wipe()?;
+        let _ = fs::remove_file(paths.wiped_marker())
+            .and_then(|()| fs::remove_file(paths.lock()))
+            .and_then(|()| fs::remove_dir(paths.root()));
+        Ok(())
+    }
+
     /// Removes the volume's files. The identity is removed last, so an interrupted wipe can be repeated.
     pub fn wipe(self) -> Result<(), VolumeOpenError> {
         let paths = &self.paths;
@@ -45,4 +64,21 @@ impl OfflineVolume {
             source,
         })
     }
+}
+
+/// Whether a directory of a volume, or one below it, has a file of Cairn's.
+fn has_files(dir: &Path) -> io::Result<bool> {
+    if !OsDisk.exists(dir)? {
+        return Ok(false);
+    }
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        if disk::is_foreign(&entry.file_name().to_string_lossy()) {
+            continue;
+        }
+        if !entry.file_type()?.is_dir() || has_files(&entry.path())? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

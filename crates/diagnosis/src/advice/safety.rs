@@ -344,11 +344,25 @@ fn next_step(health: &Health, warnings: &[Warning], down_hosts: &[DownHost<'_>])
         matches!(warning, Warning::BelowGoal { .. } | Warning::GoalUnreachable { .. })
     });
     let lacks_copy = warnings.iter().any(|warning| warning.kind().starts_with("replication_"));
+    let step_of =
+        |is_kind: fn(&Warning) -> bool| warnings.iter().find(|it| is_kind(it))?.note().step;
+    let leave_trial = step_of(|it| matches!(it, Warning::TrialVolumes { .. }));
+    let make_space =
+        leave_trial.clone().or_else(|| step_of(|it| matches!(it, Warning::RebalanceNeeded { .. })));
+    let step = |finding: &Finding| match finding {
+        Finding::Problem { problem: Kind::VolumeFull | Kind::StoreFull, .. }
+            if make_space.is_some() =>
+        {
+            make_space.clone()
+        }
+        _ => short_step(finding),
+    };
     down.chain(findings())
-        .find_map(short_step)
+        .find_map(step)
         .or_else(|| has_stall(health, warnings).then(|| "check the stalled gateway".to_owned()))
         .or_else(|| warnings.iter().find_map(hardware_to_add))
         .or_else(|| repairing.then(|| "wait for the repairs".to_owned()))
+        .or(leave_trial)
         .or_else(|| misses_goal.then(|| "check the goal with `cairn redundancy show`".to_owned()))
         .or_else(|| lacks_copy.then(|| "check `cairn replication status`".to_owned()))
 }

@@ -27,7 +27,18 @@ impl Warning {
                 "disks",
                 "all volumes are on one disk: fine for a trial, but if that disk fails, all data is lost"
                     .to_owned(),
-                "before you store data that matters, give each volume its own disk".to_owned(),
+                "before you store data that matters, give each volume its own disk: list the disks in \
+                 the setting `volumes`, and restart".to_owned(),
+            ),
+            Self::TrialVolumes { volumes, remedy } => note(
+                "disks",
+                format!("the trial volumes in the data directory are still in use: {}", volume_list(volumes)),
+                remedy.clone(),
+            ),
+            Self::RebalanceNeeded { volumes } => note(
+                "disks",
+                format!("other volumes have space for chunks of the full {}", volume_list(volumes)),
+                "move chunks to the volumes with space with `cairn rebalance --wait 1d`".to_owned(),
             ),
             Self::SharedDisk { volumes, .. } => note(
                 "disks",

@@ -42,7 +42,12 @@ pub async fn drain(
         "the drain was cancelled by `cairn volume unlock VOLUME`"
     );
     for id in volumes {
-        output.note(&format!("volume {id} is empty: remove it with `cairn volume remove {id}`"));
+        let step = if survey.map.volume(*id).is_some_and(model::trial::is_trial) {
+            "its server removes it once the old chunks are deleted".to_owned()
+        } else {
+            format!("remove it with `cairn volume remove {id}`")
+        };
+        output.note(&format!("volume {id} is empty: {step}"));
     }
     Ok(Exit::Ok)
 }

@@ -1,0 +1,114 @@
+//! Chunks that an operator should move: off the trial volumes, or onto a new disk.
+
+use crate::{
+    GoalRequest, Obstacle, Survey, Topic, Warning, advice::volume_arguments, goal::goal_flags,
+    words::format_count,
+};
+use model::{Administrative, Liveness, Volume, VolumeId, trial::is_trial};
+
+impl Survey {
+    /// Whether a trial volume has no chunks in use and gets none, so that its server is about to remove it.
+    pub(crate) fn is_drained_trial(&self, volume: &Volume) -> bool {
+        let is_leaving =
+            matches!(volume.administrative, Administrative::Draining | Administrative::Out);
+        is_trial(volume) && is_leaving && self.load(volume.id).chunks == 0
+    }
+
+    pub(super) fn trial_warning(&self) -> Option<Warning> {
+        let is_in_use = |volume: &&Volume| {
+            is_trial(volume)
+                && volume.liveness == Liveness::Up
+                && volume.administrative != Administrative::Out
+                && !self.is_drained_trial(volume)
+        };
+        let in_use = Vec::from_iter(self.volumes().filter(is_in_use));
+        if in_use.is_empty() {
+            return None;
+        }
+        let volumes = Vec::from_iter(in_use.iter().map(|volume| volume.id));
+        let remedy = if in_use.iter().all(|it| it.administrative == Administrative::Draining) {
+            "wait until the trial volumes are drained".to_owned()
+        } else {
+            self.step_to_drain(&volumes)
+        };
+        Some(Warning::TrialVolumes { volumes, remedy })
+    }
+
+    fn step_to_drain(&self, volumes: &[VolumeId]) -> String {
+        let plan = self.drain_plan(volumes);
+        let ids = volume_arguments(volumes);
+        let step = match &plan.obstacle {
+            None => self.step_to_add_redundancy(volumes).or_else(|| Some(format!(
+                "move the objects off the trial volumes with `cairn volume drain {ids} --wait 1d`"
+            ))),
+            Some(Obstacle::Volumes { .. } | Obstacle::Goal { .. }) => {
+                self.step_to_reencode(volumes)
+            }
+            Some(_) => None,
+        };
+        step.unwrap_or_else(|| {
+            let obstacle = crate::advice(Topic::Drain(&plan)).verdict;
+            format!("the trial volumes cannot be drained yet, because {obstacle}")
+        })
+    }
+
+    /// A store that began on one volume has no redundancy, and more disks would only be more ways to lose it.
+    fn step_to_add_redundancy(&self, leaving: &[VolumeId]) -> Option<String> {
+        let default = self.map.policy(&self.map.default_policy).ok()?;
+        let staying = self.pool(None).filter(|it| it.takes_chunks() && !leaving.contains(&it.id));
+        let has_goal = self.goals().covering(&default.name).is_some();
+        if has_goal || default.method.parity() > 0 || staying.count() < 2 {
+            return None;
+        }
+        self.step_to_reencode(leaving)
+    }
+
+    /// The step that makes the objects fit the other volumes, if there is one.
+    fn step_to_reencode(&self, leaving: &[VolumeId]) -> Option<String> {
+        let without = Vec::from_iter(leaving.iter().map(ToString::to_string));
+        let request = GoalRequest { without, force: true, ..GoalRequest::default() };
+        let include = Vec::from_iter(self.goal_plan(&request).ok()?.blocking);
+        let request = GoalRequest { include, ..request };
+        let plan = self.goal_plan(&request).ok()?;
+        let has_code = self.map.policy(&plan.policy).is_ok_and(|it| it.method == plan.method);
+        if plan.previous.is_some() && has_code && request.include.is_empty() {
+            let wait = "wait for the re-encoding with `cairn redundancy show --wait 1d`";
+            return (plan.bytes_to_rewrite > 0).then(|| wait.to_owned());
+        }
+        let mut flags = goal_flags(&plan.policy, plan.failures, plan.shared_disks);
+        flags.extend(request.without.iter().map(|id| format!(" --without {id}")));
+        flags.extend(request.include.iter().map(|name| format!(" --include {name}")));
+        let outcome = match plan.method.parity() {
+            0 => "without redundancy".to_owned(),
+            losses => format!("to survive the loss of {}", format_count(losses as u64, "disk")),
+        };
+        let alternative =
+            if plan.method.parity() < 2 { "list more disks in `volumes`, or " } else { "" };
+        Some(format!(
+            "{alternative}re-encode the objects for the listed disks, {outcome}, \
+             with `cairn redundancy set --yes {flags}`"
+        ))
+    }
+
+    /// Warns of full volumes that a rebalance would relieve.
+    pub(super) fn rebalance_warning(&self) -> Option<Warning> {
+        if !self.volumes().any(Volume::is_full) {
+            return None;
+        }
+        let balances = self.balances();
+        let counts = self.censuses().flat_map(|census| &census.policies);
+        let metachunks: u64 = counts.map(|count| count.metachunks).sum();
+        let has_surplus = |volume: &Volume| balances.iter().any(|it| it.surplus(volume.id) > 0);
+        // No volume may have two chunks of a metachunk, however large it is.
+        let can_take_more = |volume: &Volume| {
+            volume.takes_chunks()
+                && !has_surplus(volume)
+                && self.load(volume.id).chunks < metachunks
+        };
+        let can_be_relieved = |volume: &&Volume| {
+            volume.is_full() && has_surplus(volume) && self.pool(volume.class()).any(can_take_more)
+        };
+        let volumes = Vec::from_iter(self.volumes().filter(can_be_relieved).map(|it| it.id));
+        (!volumes.is_empty()).then_some(Warning::RebalanceNeeded { volumes })
+    }
+}
