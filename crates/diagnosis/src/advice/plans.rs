@@ -124,7 +124,7 @@ pub(super) fn rebuild(plan: &RebuildPlan) -> Advice {
         )),
         _ => None,
     };
-    let step = "mount a new disk, and reload its chunk server".to_owned();
+    let step = "mount a new disk at the old path, or add one".to_owned();
     let lacking = lacking.map(|text| note("warning", text, step));
     Advice { verdict, notes: still_up.into_iter().chain(lacking).collect() }
 }

@@ -1,7 +1,10 @@
 //! The answer to "is my data safe?": the verdict that `cairn cluster health`, `cairn cluster status` and the console
 //! all begin with, and the table of policies below it.
 
-use super::{Advice, DownHost, Note, health_advice, tolerance_text, warnings::hardware_to_add};
+use super::{
+    Advice, DownHost, Note, findings::start_server_step, health_advice, tolerance_text,
+    volume_arguments, volume_list, warnings::hardware_to_add,
+};
 use crate::{
     Finding, Health, Kind, PolicyHealth, Survey, Verdict, Warning,
     rules::stall::STALLED,
@@ -355,6 +358,9 @@ fn next_step(health: &Health, warnings: &[Warning], down_hosts: &[DownHost<'_>])
         {
             make_space.clone()
         }
+        Finding::VolumeDown { out: false, .. } if start_server_step(finding).is_none() => {
+            Some(step_for_down_volumes(health))
+        }
         _ => short_step(finding),
     };
     down.chain(findings())
@@ -367,15 +373,34 @@ fn next_step(health: &Health, warnings: &[Warning], down_hosts: &[DownHost<'_>])
         .or_else(|| lacks_copy.then(|| "check `cairn replication status`".to_owned()))
 }
 
+/// One command covers all volumes that are down, because the rebuild of one may need the replacement of another.
+fn step_for_down_volumes(health: &Health) -> String {
+    let down = health.findings.iter().filter(|finding| {
+        matches!(finding, Finding::VolumeDown { out: false, .. })
+            && start_server_step(finding).is_none()
+    });
+    let ids = Vec::from_iter(down.filter_map(Finding::volume));
+    let step = format!("bring back or replace {}", volume_list(&ids));
+    // After a restore, working volumes are down too.
+    if has_problem(health, Kind::Recovering) {
+        return step;
+    }
+    let replace = match ids.len() {
+        1 => "if its disk is dead, mount a new one at its path",
+        _ => "if all their disks are dead, mount new ones at their paths",
+    };
+    format!("{step}; {replace} and run `cairn volume rebuild {}`", volume_arguments(&ids))
+}
+
 /// The next step for a finding. `None` if the finding needs no action, or an operator caused it on purpose.
 fn short_step(finding: &Finding) -> Option<String> {
     Some(match finding {
         // The volume was probably drained and pulled, which the next census confirms.
         Finding::VolumeDown { out: true, chunks: 0, .. } => return None,
         Finding::VolumeDown { volume, out: true, .. } => {
-            format!("replace the disk of volume {}", volume.id)
+            format!("replace the disk of volume {}: mount a new one at its path", volume.id)
         }
-        Finding::VolumeDown { volume, .. } => super::findings::start_server_step(finding)
+        Finding::VolumeDown { volume, .. } => start_server_step(finding)
             .unwrap_or_else(|| format!("bring back or replace volume {}", volume.id)),
         Finding::NamedInTrash { volume } => format!("check the trash of volume {}", volume.id),
         Finding::WorkerFailing { worker, .. } => format!("check why the {worker} worker fails"),
@@ -385,7 +410,10 @@ fn short_step(finding: &Finding) -> Option<String> {
         Finding::Problem { problem, .. } => problem_step(*problem)?.to_owned(),
         Finding::WorkerLate { worker, .. } => format!("check why the {worker} worker is late"),
         Finding::GarbageHeld { volume, .. } => {
-            format!("review the orphan chunks on volume {}", volume.id)
+            format!(
+                "review the orphan chunks on volume {0}; `cairn garbage allow {0}` deletes them",
+                volume.id
+            )
         }
         Finding::SlowVolume { volume, .. } => format!("check the slow volume {}", volume.id),
         Finding::ClockOff { .. } => "synchronize the clocks".to_owned(),
@@ -412,7 +440,9 @@ fn problem_step(kind: Kind) -> Option<&'static str> {
         Kind::VolumeDown | Kind::RepairsPaused | Kind::ObjectsLost => {
             "bring back the volumes that are down"
         }
-        Kind::VolumeLeftOut => "check the volume that a chunk server cannot open",
+        Kind::VolumeLeftOut => {
+            "check the volume that a chunk server cannot open: mount its disk, or delete its path from `volumes` and reload"
+        }
         Kind::BucketTrouble => "check the provider of the remote volume",
         Kind::PackingStalled => "check why small objects are not being packed",
         Kind::Recovering => "finish the recovery, starting with `cairn recovery show`",

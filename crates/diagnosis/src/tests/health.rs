@@ -350,7 +350,10 @@ fn verdict_states_readability_tolerance_and_next_step() {
         "All objects are readable, but some lack chunks. The weakest would not survive the loss of another \
          volume. Next: bring back host host1; if it is lost, run `cairn host rebuild host1`."
     );
-    assert!(verdict(&with_down(0b101)).ends_with("Next: bring back or replace volume 1."));
+    assert!(verdict(&with_down(0b101)).ends_with(
+        "Next: bring back or replace volumes 1, 3; if all their disks are dead, mount new ones at \
+         their paths and run `cairn volume rebuild 1 3`."
+    ));
     let lost = verdict(&with_down(0b1111));
     assert!(
         lost.starts_with("Some objects cannot be read") && lost.contains("cluster lost"),
