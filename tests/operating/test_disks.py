@@ -1,0 +1,241 @@
+"""One server's disks come, go and fill up. The operator does only what status prints."""
+
+import contextlib
+import itertools
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+from botocore.exceptions import ClientError
+
+from support.store import Store, raises_s3_error
+from support.waiting import TIMEOUT_SECONDS, eventually, wait_until
+
+
+def new_store(disks, *options):
+    store = Store("--delete-grace", "1s", "--partitions", "2", "--volume-silence", "2s", *options)
+    list_disks(store, disks)
+    return store
+
+
+def list_disks(store, disks):
+    Path(store.directory, "cairn.toml").write_text(f"[server]\nvolumes = {json.dumps(list(map(str, disks)))}\n")
+
+
+def reload(store, disks):
+    list_disks(store, disks)
+    reloads = store.log().count("reloaded the volumes")
+    store.process.send_signal(signal.SIGUSR1)
+    wait_until("the reload", lambda: store.log().count("reloaded the volumes") > reloads)
+
+
+def put_objects(store, bucket, names, size=300_000):
+    bodies = {name: os.urandom(size) for name in names}
+    s3 = store.user().client()
+    for name, body in bodies.items():
+        s3.put_object(Bucket=bucket, Key=name, Body=body)
+    return bodies
+
+
+def assert_readable(store, bucket, bodies):
+    s3 = store.user().client()
+    for name, body in bodies.items():
+        assert s3.get_object(Bucket=bucket, Key=name)["Body"].read() == body
+
+
+def next_step(store):
+    return store.cairn("cluster", "status").decode().splitlines()[0].partition(" Next: ")[2]
+
+
+def advised_command(store, start):
+    """Waits until the next step has a command that begins with these words, and returns its arguments."""
+    def find():
+        step = next_step(store)
+        command = re.search(f"`cairn ({start}[^`]*)`", step)
+        assert command, step
+        return command[1].split()
+
+    return eventually(find, TIMEOUT_SECONDS)
+
+
+def wait_for_volumes(store, up):
+    def check():
+        assert store.json("cluster", "status")["volumes"]["up"] == up
+
+    eventually(check, TIMEOUT_SECONDS)
+
+
+def chunk_files(disks, folder="chunks"):
+    return sorted(path for disk in disks for path in (disk / folder).rglob("*") if path.is_file())
+
+
+@contextlib.contextmanager
+def tmpfs(path, options):
+    path.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", path], check=True)
+    try:
+        yield path
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=True)
+
+
+@pytest.mark.parametrize(("policy", "count"), [("EC42", 6), ("EC42", 2), ("SINGLE", 3)])
+def test_status_leads_a_trial_store_to_real_disks(tmp_path, policy, count):
+    with new_store([], "--pack-after", "100ms", "--pack-grace", "1s", "--default-policy", policy) as store:
+        bucket = store.user().bucket()
+        bodies = put_objects(store, bucket, "abc") | put_objects(store, bucket, ["small"], 1000)
+        reload(store, [tmp_path / f"disk{number}" for number in range(count)])
+        assert_readable(store, bucket, bodies)
+        store.stop()
+        store.start()
+        assert_readable(store, bucket, bodies)
+
+        if count < 6:
+            store.cairn(*advised_command(store, "redundancy set"))
+        store.cairn(*advised_command(store, "volume drain"))
+        wait_until("the trial volumes are gone", lambda: not os.listdir(f"{store.data}/volumes"))
+        store.stop()
+        store.start()
+        store.cairn("cluster", "status", "--wait", "60s")
+        wait_for_volumes(store, count)
+        assert next_step(store) == ""
+        assert_readable(store, bucket, bodies)
+
+
+def test_disks_that_return_are_served_and_uploads_do_not_wait_for_them(tmp_path):
+    disks = [tmp_path / name for name in "abcd"]
+    with new_store(disks) as store:
+        assert store.ready["default_policy"] == "EC22"
+        bucket = store.user().bucket()
+        bodies = put_objects(store, bucket, "a")
+        store.stop()
+        disks[0].rename(tmp_path / "late")
+        store.start()
+        bodies |= put_objects(store, bucket, "b")
+        disks[1].rename(tmp_path / "unmounted")
+        wait_for_volumes(store, 2)
+        assert advised_command(store, "volume rebuild") == ["volume", "rebuild", "1", "2"]
+        assert_readable(store, bucket, bodies)
+        with raises_s3_error(503):
+            put_objects(store, bucket, "c")
+        assert "too many volumes are down for uploads" in store.log()
+        assert "gave up after" not in store.log()
+
+        # The disks come back at each other's paths.
+        (tmp_path / "late").rename(disks[1])
+        (tmp_path / "unmounted").rename(disks[0])
+        store.cairn("cluster", "status", "--wait", "60s")
+        assert_readable(store, bucket, bodies | put_objects(store, bucket, "c"))
+
+
+@contextlib.contextmanager
+def rolled_back_store(disks):
+    """A store whose metadata lacks the object `later`, with its bucket and that object's bytes."""
+    with new_store(disks, "--upload-limit", "2s") as store:
+        bucket = store.user().bucket()
+        store.stop()
+        snapshot = shutil.copytree(store.data, f"{store.directory}/snapshot", ignore=shutil.ignore_patterns("ballast"))
+        store.start()
+        assert "metadata_rolled_back" not in store.json("cluster", "status")["problem_kinds"]
+        body = put_objects(store, bucket, ["later"])["later"]
+        store.daemon.kill()
+        shutil.rmtree(store.data)
+        shutil.move(snapshot, store.data)
+        store.start()
+        assert "metadata_rolled_back" in store.json("cluster", "status")["problem_kinds"]
+        yield store, bucket, body
+
+
+def test_orphans_are_kept_after_a_rollback_of_the_metadata_until_they_are_given_up(tmp_path):
+    disks = [tmp_path / name for name in "abc"]
+    with rolled_back_store(disks) as (store, _, _):
+        written = chunk_files(disks)
+
+        def assert_held():
+            store.cairn("worker", "run", "comparison", "--wait", "60s")
+            assert "garbage_held" in [finding["kind"] for finding in store.json("cluster", "health")["findings"]]
+
+        eventually(assert_held, TIMEOUT_SECONDS)
+        store.stop()
+        store.start()
+        assert_held()
+        assert set(written) <= set(chunk_files(disks))
+
+        store.cairn(*advised_command(store, "garbage allow"))
+        store.cairn("cluster", "status", "--wait", "60s")
+        wait_until("the orphans are collected", lambda: not set(written) & set(chunk_files(disks)))
+
+
+def test_later_objects_are_salvaged_after_a_rollback_of_the_metadata(tmp_path):
+    with rolled_back_store([tmp_path / name for name in "abc"]) as (store, bucket, body):
+        address = store.ready["address"]
+        store.cairn("backup", "--out", tmp_path / "backup")
+        store.stop()
+        shutil.move(f"{store.data}/meta", tmp_path / "meta-old")
+        store.cairn("restore", tmp_path / "backup", "--data", f"{store.data}/meta", "--address", address)
+        store.options += ["--listen", address, "--takeover-after", "5s"]
+        store.start()
+        store.cairn("recovery", "show", "--wait", "100s")
+        store.cairn("recovery", "claim", "found", "--secret-file", f"{store.data}/secret")
+        store.cairn("recovery", "finish")
+        store.cairn("cluster", "status", "--wait", "60s")
+        assert store.cairn("object", "get", "found", f"main/{bucket}/later", "-", "-a", "main") == body
+
+
+@pytest.mark.needs("mounts")
+@pytest.mark.parametrize("is_full", [False, True])
+def test_uploads_work_with_a_new_disk_and_only_a_full_store_needs_the_rebalance(tmp_path, is_full):
+    with contextlib.ExitStack() as stack:
+        disks = [stack.enter_context(tmpfs(tmp_path / name, "size=40m")) for name in "abc"]
+        store = stack.enter_context(new_store(disks[:2], "--reserve", "4MiB", "--repair-room", "25"))
+        bucket = store.user().bucket()
+        names = map(str, itertools.count())
+        bodies = {}
+        while shutil.disk_usage(disks[0]).free > 9 << 20:
+            bodies |= put_objects(store, bucket, [next(names)], 1 << 20)
+        if is_full:
+            with pytest.raises(ClientError, match="full|reserve"):
+                for name in names:
+                    bodies |= put_objects(store, bucket, [name], 200_000)
+        reload(store, disks)
+        wait_for_volumes(store, 3)
+        if is_full:
+            store.cairn(*advised_command(store, "rebalance"))
+        store.cairn("cluster", "status", "--wait", "60s")
+        assert_readable(store, bucket, bodies | put_objects(store, bucket, ["after"]))
+
+
+@pytest.mark.needs("mounts")
+def test_a_server_outlasts_another_program_that_uses_up_the_inodes(tmp_path):
+    with tmpfs(tmp_path / "system", "size=1g,nr_inodes=4000") as system:
+        store = new_store([tmp_path / "disk"], "--reserve", "16MiB")
+        store.command = ["server", "--data", str(system / "data")]
+        with store:
+            bucket = store.user().bucket()
+            others = system / "others"
+            others.mkdir()
+            names = map(str, itertools.count())
+
+            def use_up_inodes():
+                with contextlib.suppress(OSError):
+                    for name in names:
+                        (others / name).touch()
+                return "cannot sync a state store" in store.log() or "not syncing the state stores" in store.log()
+
+            wait_until("a sync of the state stores is due", use_up_inodes, pause=0.01)
+            shutil.rmtree(others)
+            store.cairn("cluster", "status", "--wait", "60s")
+            assert_readable(store, bucket, put_objects(store, bucket, "a"))
+
+
+def test_a_server_exits_when_another_directory_takes_the_place_of_its_data_directory(tmp_path):
+    with new_store([tmp_path / "disk"]) as store:
+        os.rename(store.data, f"{store.directory}/hidden")
+        os.makedirs(store.data, exist_ok=True)
+        assert store.process.wait(TIMEOUT_SECONDS) == 1
+        assert "another directory is now at" in store.log()
