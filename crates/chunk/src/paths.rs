@@ -78,9 +78,21 @@ impl VolumePaths {
         self.root.join("index")
     }
 
+    /// The directory in which a single server keeps a copy of its metadata.
+    pub fn metadata_copy(&self) -> PathBuf {
+        self.root.join("metadata")
+    }
+
     /// Everything that a volume stores, except its identity and its lock.
-    pub fn contents(&self) -> [PathBuf; 5] {
-        [self.chunks(), self.trash(), self.temporaries(), self.index(), self.state_file()]
+    pub fn contents(&self) -> [PathBuf; 6] {
+        [
+            self.metadata_copy(),
+            self.chunks(),
+            self.trash(),
+            self.temporaries(),
+            self.index(),
+            self.state_file(),
+        ]
     }
 
     /// The number of chunk directories.

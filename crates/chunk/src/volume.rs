@@ -77,6 +77,11 @@ impl Volume {
         &self.config.path
     }
 
+    /// The volume's disk, unless the volume is remote. A call that hangs there takes the volume down.
+    pub fn local_disk(&self) -> Option<&Arc<dyn Disk>> {
+        self.remote.is_none().then_some(&self.disk)
+    }
+
     /// The problem of a remote volume, if any.
     pub(crate) fn remote_problem(&self) -> Option<String> {
         self.remote.as_ref()?.problem()

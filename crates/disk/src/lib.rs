@@ -144,6 +144,10 @@ pub trait Disk: Send + Sync + 'static {
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         self.create_dir_all(path)
     }
+    /// Like [`Disk::create_dir`], but only the process's user may enter a new directory.
+    fn create_private_dir(&self, path: &Path) -> io::Result<()> {
+        self.create_dir(path)
+    }
     /// Creates a directory and its missing parents, each made durable in its parent.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Makes the names in a directory survive a power loss.

@@ -57,7 +57,7 @@ impl FileStore {
         for path in [paths.chunks(), paths.identity(), paths.state_file(), paths.lock()] {
             bytes += self.allocated(&path)?;
         }
-        for dir in [paths.temporaries(), paths.index()] {
+        for dir in [paths.temporaries(), paths.index(), paths.metadata_copy()] {
             bytes += self.allocated_in_tree(&dir, MAX_DEPTH)?;
         }
         Ok(bytes)

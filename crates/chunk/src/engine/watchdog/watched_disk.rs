@@ -69,6 +69,9 @@ impl Disk for WatchedDisk {
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         self.change(|disk| disk.create_dir(path))
     }
+    fn create_private_dir(&self, path: &Path) -> io::Result<()> {
+        self.change(|disk| disk.create_private_dir(path))
+    }
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         self.change(|disk| disk.create_dir_all(path))
     }
