@@ -36,6 +36,8 @@ mod writer;
 
 pub use config::Config;
 pub use error::Error;
+pub use recover::last_sequence;
+pub use segment::{SyncedLog, SyncedSegment};
 pub use shared::CompletionCallback;
 pub use wal::{
     LogEntry, LogSpace, LogStats, MAX_APPEND_BYTES, MAX_ENTRY_BYTES, MAX_VALUE_BYTES, Wal,

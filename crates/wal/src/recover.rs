@@ -41,6 +41,18 @@ pub(crate) struct RecoveredLog {
     required_segments: BTreeSet<u64>,
 }
 
+/// What [`Wal::recovered_sequence`](crate::Wal::recovered_sequence) would be for the log in `dir`. Blocks, and changes
+/// nothing.
+///
+/// # Errors
+/// As [`Wal::open`](crate::Wal::open).
+pub fn last_sequence(disk: &dyn Disk, dir: &Path) -> Result<u64, Error> {
+    if !disk.exists(dir).map_err(Error::io("look for", dir))? {
+        return Ok(0);
+    }
+    Ok(recover(disk, dir)?.sequence)
+}
+
 /// Reads the log in `dir`.
 pub(crate) fn recover(disk: &dyn Disk, dir: &Path) -> Result<RecoveredLog, Error> {
     let mut recovery = RecoveredLog::default();

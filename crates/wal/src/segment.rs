@@ -21,6 +21,26 @@ pub(crate) struct SegmentFile {
     pub file: Arc<dyn disk::File>,
 }
 
+/// The synced part of the log at one moment. A directory with these bytes is a log that opens.
+#[derive(Clone)]
+pub struct SyncedLog {
+    /// The sequence of its last frame.
+    pub sequence: u64,
+    /// The segments, oldest first.
+    pub segments: Vec<SyncedSegment>,
+}
+
+/// The synced part of a segment. Those bytes never change, and stay readable after the segment is deleted.
+#[derive(Clone)]
+pub struct SyncedSegment {
+    /// The segment's path.
+    pub path: PathBuf,
+    /// The open segment, for reading.
+    pub file: Arc<dyn disk::File>,
+    /// The number of synced bytes.
+    pub length: u64,
+}
+
 /// The tag that identifies a segment's frames. It cannot be guessed without the salt.
 pub(crate) fn tag(id: u64, salt: u64) -> u64 {
     id ^ salt

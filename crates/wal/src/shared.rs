@@ -2,6 +2,7 @@
 
 use crate::error::Error;
 use crate::record::LogRecord;
+use crate::segment::SyncedLog;
 use crate::view::LogView;
 use parking_lot::{Mutex, MutexGuard};
 use std::sync::{
@@ -28,6 +29,8 @@ pub(crate) struct LogState {
     pub files: (usize, u64),
     /// The sequence number of the last synced frame. Only batches with a [`SyncUrgency::Now`] call update it.
     pub synced: u64,
+    /// The log's bytes after the last batch.
+    pub synced_log: SyncedLog,
     /// The error for new calls, once the log is closed or has failed.
     pub stop_error: Option<Error>,
 }
@@ -36,11 +39,13 @@ impl SharedLog {
     pub(crate) fn new(
         view: LogView,
         files: (usize, u64),
-        synced: u64,
+        synced_log: SyncedLog,
         queue_bytes: usize,
     ) -> SharedLog {
+        let synced = synced_log.sequence;
+        let state = LogState { view, last_call: 0, files, synced, synced_log, stop_error: None };
         SharedLog {
-            inner: Mutex::new(LogState { view, last_call: 0, files, synced, stop_error: None }),
+            inner: Mutex::new(state),
             queue_space: Arc::new(Semaphore::new(queue_bytes)),
             failure: watch::Sender::new(None),
             disk_operations: AtomicU64::new(0),

@@ -6,7 +6,7 @@ use crate::frame::{self, FrameHeader};
 use crate::image::{FrameLocation, LogImage};
 use crate::record::{FrameKind, LogRecord, SegmentManifest};
 use crate::recover::{RecoveredLog, RecoveredSegment, recover};
-use crate::segment::{SegmentFile, file_name};
+use crate::segment::{SegmentFile, SyncedLog, SyncedSegment, file_name};
 use bytes::Bytes;
 use disk::{Disk, OpenMode, is_full};
 use parking_lot::Mutex;
@@ -202,6 +202,17 @@ impl SegmentStore {
     /// The number of segment files, and their total bytes.
     pub(crate) fn files(&self) -> (usize, u64) {
         (self.segments.len(), self.segments.values().map(|open| open.bytes).sum())
+    }
+
+    /// The synced bytes of the segments that are still needed.
+    pub(crate) fn synced_log(&self) -> SyncedLog {
+        let needed = self.segments.iter().filter(|(_, open)| !open.freed);
+        let segments = needed.map(|(id, open)| SyncedSegment {
+            path: open.segment.path.clone(),
+            file: open.segment.file.clone(),
+            length: if *id == self.active { self.offset } else { open.bytes },
+        });
+        SyncedLog { sequence: self.durable, segments: segments.collect() }
     }
 
     /// Whether a segment can be deleted.

@@ -4,6 +4,7 @@ use crate::config::Config;
 use crate::error::Error;
 use crate::frame::MAX_PAYLOAD_BYTES;
 use crate::record::LogRecord;
+use crate::segment::SyncedLog;
 use crate::shared::{CompletionCallback, CompletionGuard, SharedLog, SyncUrgency, WriteRequest};
 use crate::storage::{FastestSync, LastShortage, SegmentStore};
 use crate::view::{LogView, ReadItem};
@@ -93,8 +94,9 @@ impl Wal {
         let (recovered_sequence, last_shortage) =
             (storage.recovered_sequence, storage.last_shortage.clone());
         let fastest_sync = storage.fastest_sync.clone();
-        let (files, synced) = (storage.files(), storage.synced());
-        let shared = Arc::new(SharedLog::new(view, files, synced, config.queue_bytes));
+        let shared =
+            SharedLog::new(view, storage.files(), storage.synced_log(), config.queue_bytes);
+        let shared = Arc::new(shared);
         let (queue, requests) = mpsc::unbounded_channel();
         let writer = LogWriter::new(disk.clone(), shared.clone(), requests, config.queue_bytes);
         tokio::spawn(writer.run(storage));
@@ -244,6 +246,11 @@ impl Wal {
     /// whole life, and does not advance for `put_later` alone.
     pub fn synced(&self) -> u64 {
         self.shared.lock().synced
+    }
+
+    /// The synced part of the log, to copy it. It includes every call that has succeeded.
+    pub fn synced_log(&self) -> SyncedLog {
+        self.shared.lock().synced_log.clone()
     }
 
     /// The number of the writer's current disk operation; `None` while it is idle. The number stays the same

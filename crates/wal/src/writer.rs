@@ -171,8 +171,10 @@ impl LogWriter {
         committed: CommittedBatch,
         storage: &SegmentStore,
     ) -> Option<WriteRequest> {
+        let synced_log = storage.synced_log();
         let mut inner = self.shared.lock();
         inner.files = storage.files();
+        inner.synced_log = synced_log;
         if self.batch.iter().any(|request| request.urgency == SyncUrgency::Now) {
             inner.synced = storage.synced();
         }
