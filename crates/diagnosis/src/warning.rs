@@ -1,5 +1,6 @@
 //! Weaknesses in a cluster's layout and access control, and conditions of its redundancy goals and replication.
 
+pub(crate) mod copies;
 mod moves;
 
 use crate::{Health, PolicyHealth, Survey};
@@ -120,6 +121,24 @@ pub enum Warning {
         policy: PolicyName,
         /// The recommended minimum: the default policy's parity.
         parity: usize,
+    },
+    /// How a single server's metadata is copied to its data disks. This is no fault.
+    #[non_exhaustive]
+    MetadataCopies {
+        /// Whether the operator has switched the copies off.
+        off: bool,
+        /// The number of copies that are kept up to date.
+        current: u32,
+        /// The number of copies that a start needs after the loss of the system disk; 0 without copies.
+        needed: u32,
+        /// The time for which an acknowledged change may be missing from the copies.
+        lag_millis: u64,
+    },
+    /// A single server's metadata is not copied to enough of its data disks.
+    #[non_exhaustive]
+    MetadataNotCopied {
+        /// The cause.
+        reason: String,
     },
     /// A metadata node cannot write or upload its audit log.
     AuditLogFailing {
@@ -324,6 +343,7 @@ impl Warning {
         "stronger_goal",
         "log_time_ahead",
         "clock_unconfirmed",
+        "metadata_not_copied",
         "audit_log_failing",
         "vault_failing",
         "vault_token_expiring",
@@ -377,7 +397,10 @@ impl Warning {
     pub fn is_problem(&self) -> bool {
         matches!(
             self,
-            Self::LinkBroken { .. } | Self::GatewayStalled { .. } | Self::MetadataRolledBack { .. }
+            Self::LinkBroken { .. }
+                | Self::MetadataNotCopied { .. }
+                | Self::GatewayStalled { .. }
+                | Self::MetadataRolledBack { .. }
         )
     }
 
@@ -403,6 +426,8 @@ impl Warning {
             Self::ClockUnconfirmed { .. } => "clock_unconfirmed",
             Self::PoliciesBindS3 => "policies_bind_s3",
             Self::NoMinParity { .. } => "no_min_parity",
+            Self::MetadataCopies { .. } => "metadata_copies",
+            Self::MetadataNotCopied { .. } => "metadata_not_copied",
             Self::AuditLogFailing { .. } => "audit_log_failing",
             Self::DeclarationsUnapplied { .. } => "declarations_unapplied",
             Self::GatewayWorkerPaused { .. } => "worker_paused",

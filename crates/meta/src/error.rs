@@ -85,6 +85,26 @@ pub enum Error {
         /// The addresses of the restored nodes.
         nodes: String,
     },
+    /// The data directory and copies of it have each changed without the other.
+    #[error(
+        "the metadata in {} and that in {} each have changes that the other lacks. Move all \
+         directories of one side away, and start again; that side's changes are lost. If the \
+         system disk was rolled back, the side with `meta` usually knows less",
+        path_list(one_side),
+        path_list(other_side)
+    )]
+    Forked {
+        /// The data directory or its newest copy, and the copies that agree with it.
+        one_side: Vec<PathBuf>,
+        /// The directories of the other copies.
+        other_side: Vec<PathBuf>,
+    },
+    /// A takeover could lose changes that were copied.
+    #[error("too few intact copies of {path} are on the data disks to be sure of the newest")]
+    TooFewCopies {
+        /// The data directory.
+        path: PathBuf,
+    },
     /// The data directories of an offline backup lack a partition.
     #[error("the backup would be incomplete: {why}")]
     IncompleteBackup {
@@ -130,6 +150,10 @@ pub enum Error {
         /// The reason that openraft gave.
         why: String,
     },
+}
+
+fn path_list(paths: &[PathBuf]) -> String {
+    Vec::from_iter(paths.iter().map(|path| path.to_string_lossy())).join(", ")
 }
 
 impl Error {

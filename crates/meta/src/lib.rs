@@ -13,7 +13,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `config`, `error`, `seams` | settings, fatal errors, and injected dependencies |
-//! | `storage` | the data directory: identity, boot records, state stores, free space |
+//! | `storage` | the data directory: identity, boot records, state stores, copies, free space |
 //! | `peers` | the other metadata nodes: connections, peer set, clock skew, admission state |
 //! | `consensus` | partitions as Raft groups: proposing commands and reading state |
 //! | `node` | a node's replicas and shared state, the cluster map, and calls to chunk servers |
@@ -38,6 +38,17 @@ mod storage;
 #[cfg(test)]
 mod tests;
 mod worker;
+
+/// Copies of a single server's metadata on its data disks.
+pub mod copies {
+    pub use crate::{
+        node::copies::RunningCopies,
+        storage::copies::{
+            CopySettings, CopyTarget, DIRECTORY, FoundCopy, Lag, Start, Takeover, VolumeDir,
+            find_copies, plan_start,
+        },
+    };
+}
 
 pub use config::{Config, LogEvent, PlantedFault, TestHooks};
 pub use error::Error;

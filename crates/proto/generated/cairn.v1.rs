@@ -4789,6 +4789,9 @@ pub struct NodeStatus {
     /// The volumes that show that the metadata was rolled back.
     #[prost(uint32, repeated, tag = "22")]
     pub newer_volumes: ::prost::alloc::vec::Vec<u32>,
+    /// Absent in a cluster, and if no volume is on another disk than the metadata.
+    #[prost(message, optional, tag = "24")]
+    pub copies: ::core::option::Option<node_status::Copies>,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {
@@ -4839,6 +4842,25 @@ pub mod node_status {
         /// Whether work waits for the replica, and none of it completes.
         #[prost(bool, tag = "15")]
         pub stalled: bool,
+    }
+    /// The copies of a single server's metadata on its volumes.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Copies {
+        /// Whether the operator has switched the copies off.
+        #[prost(bool, tag = "1")]
+        pub off: bool,
+        /// The number of copies that are kept up to date.
+        #[prost(uint32, tag = "2")]
+        pub current: u32,
+        /// The number of copies that a start needs to take the metadata over; 0 before the first copy is complete.
+        #[prost(uint32, tag = "3")]
+        pub needed: u32,
+        /// The time for which an acknowledged change may be missing from the copies.
+        #[prost(uint64, tag = "4")]
+        pub lag_millis: u64,
+        /// Why changes are not copied to enough disks; otherwise empty.
+        #[prost(string, tag = "5")]
+        pub trouble: ::prost::alloc::string::String,
     }
     /// Small objects whose data is inline in the metadata and not packed yet.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

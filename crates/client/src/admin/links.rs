@@ -177,6 +177,19 @@ impl Cluster {
     }
 }
 
+/// What a single server reports about the copies of its metadata.
+pub(super) fn copies_warning(status: &v1::NodeStatus) -> Option<Warning> {
+    let copies = status.copies.as_ref()?;
+    let status = diagnosis::CopyStatus {
+        is_off: copies.off,
+        current: copies.current,
+        needed: copies.needed,
+        lag: Duration::from_millis(copies.lag_millis),
+        trouble: Some(copies.trouble.clone()).filter(|trouble| !trouble.is_empty()),
+    };
+    Some(status.warning())
+}
+
 /// The warnings about links, slow hosts, gateways and a rollback that follow from the statuses of the nodes.
 fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
@@ -201,6 +214,7 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
     let stalled =
         BTreeSet::from_iter(gateways.filter(|it| it.stalled).map(|it| it.gateway.clone()));
     warnings.extend(stalled.into_iter().map(Warning::of_stalled_gateway));
+    warnings.extend(statuses.iter().filter_map(copies_warning).filter(Warning::is_problem));
     let newer = statuses.iter().flat_map(|status| &status.newer_volumes);
     warnings.extend(Warning::of_newer_volumes(newer.copied().map(VolumeId).collect()));
     warnings

@@ -249,6 +249,7 @@ fn omits_note(omits: &BTreeMap<PolicyName, u64>, action: &str) -> Option<Note> {
 }
 
 fn metadata_note(voters: usize) -> Option<Note> {
-    let text = "one node holds it, so only a backup protects it against the loss of that disk";
+    let text =
+        "one node holds it; `cairn cluster health` says what the loss of that disk would cost";
     (voters < 2).then(|| note("metadata", text.to_owned(), None))
 }

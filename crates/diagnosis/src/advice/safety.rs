@@ -119,6 +119,7 @@ impl SafetyReport {
                     | Warning::StrongerGoal { .. }
                     | Warning::ClockUnconfirmed { .. }
                     | Warning::DisksAsleep { .. }
+                    | Warning::MetadataCopies { .. }
                     | Warning::PoliciesBindS3
                     | Warning::NoMinParity { .. }
                     | Warning::LogTimeAhead { dates_follow_clock: true, .. }

@@ -4,6 +4,7 @@ use super::{Note, goals::goal_text, note, replication::Route, volume_arguments, 
 use crate::{
     STALL_SECONDS, Warning,
     goal::goal_flags,
+    warning::copies::cost_of_loss,
     words::{format_bytes, format_count, format_duration, format_method},
 };
 
@@ -119,6 +120,17 @@ impl Warning {
                 "access",
                 format!("any writer can choose less redundancy than the default, and policy {policy} is in use"),
                 format!("to forbid that, run `cairn cluster set --min-parity {parity}`"),
+            ),
+            Self::MetadataCopies { off, current, needed, lag_millis } => {
+                note("metadata", cost_of_loss(*off, *current, *needed, *lag_millis), None)
+            }
+            Self::MetadataNotCopied { reason } => note(
+                "metadata",
+                format!(
+                    "the metadata is not copied to the data disks, so losing the system disk would cost \
+                     recent changes, and deletions may free no space: {reason}"
+                ),
+                "bring back those disks or free space on them; give up a dead one with `cairn volume rebuild VOLUME`".to_owned(),
             ),
             Self::AuditLogFailing { node, reason } => note(
                 "audit",

@@ -9,6 +9,7 @@ use crate::{
     consensus::raft::{self, LogStore, MAX_BATCH, SnapshotDir},
     node::open_log,
     storage::{
+        copies::CopyRecord,
         grant_scan::{self, Accounts, GrantScan},
         identity::NodeIdentity,
     },
@@ -119,6 +120,7 @@ pub async fn restore(
     wal.close()
         .await
         .map_err(|source| Error::Log { path: dir.join("log"), source: source.into() })?;
+    CopyRecord::restored(editor.generation).save(disk, dir)?;
     let mut identity = NodeIdentity::new(node.id, partitions);
     identity.cluster = Some(cluster);
     identity.save(disk, dir)?;

@@ -13,6 +13,7 @@ use crate::{
     peers::{admission_state::AdmissionState, connections::PeerConnections, peer_set::PeerSet},
     storage::{
         applied_state::AppliedState,
+        copies::CopyGate,
         fence::{self, StorageFence},
         free_space::SpaceMonitor,
         goal_watch::GoalWatch,
@@ -108,6 +109,7 @@ pub struct ReplicaParts {
     pub snapshots: SnapshotDir,
     /// Guards `store` and the log.
     pub fence: Arc<StorageFence>,
+    pub copies: Arc<CopyGate>,
 }
 
 /// A replica of a partition. Cheap to clone.

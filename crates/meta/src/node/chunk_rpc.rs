@@ -187,6 +187,7 @@ impl Node {
         volume: &Volume,
         chunks: &[ChunkName],
     ) -> Result<Vec<(ChunkName, String)>, Error> {
+        self.copies.wait_before_deletion().await?;
         let request = v1::DeleteChunksRequest {
             volume: volume.id.0,
             chunks: chunks.iter().map(ToString::to_string).collect(),

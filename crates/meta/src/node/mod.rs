@@ -7,6 +7,7 @@
 mod activity;
 pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
+pub(crate) mod copies;
 pub(crate) mod downloads;
 pub(crate) mod foreign;
 mod gateways;
@@ -47,7 +48,7 @@ use crate::{
     },
     peers::{admission_state::AdmissionState, connections::PeerConnections, peer_set::PeerSet},
     seams::{PartitionStores, Seams},
-    storage::{free_space::SpaceMonitor, identity::NodeIdentity},
+    storage::{copies::CopyGate, free_space::SpaceMonitor, identity::NodeIdentity},
 };
 use model::{AccountName, ContainerId, NodeId, PartitionId, SetId, Slot, level};
 use parking_lot::Mutex;
@@ -128,6 +129,7 @@ pub struct NodeState {
     pub(crate) grant_scan: tokio::sync::Mutex<Option<JoinHandle<Result<(), RequestError>>>>,
     pub(crate) wal: Wal,
     pub(crate) space: Arc<SpaceMonitor>,
+    pub(crate) copies: Arc<CopyGate>,
     pub(crate) fatal: mpsc::UnboundedSender<Error>,
 }
 

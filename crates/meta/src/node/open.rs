@@ -18,6 +18,7 @@ use crate::{
     seams::{PartitionStores, Seams},
     storage::{
         boot_records::Boot,
+        copies::CopyGate,
         free_space::{Ballast, SpaceMonitor},
         identity::NodeIdentity,
         replica_record::snapshot_dir,
@@ -76,6 +77,7 @@ impl Node {
             admission.map_err(|why| Error::Identity { path: config.data_dir.clone(), why })?,
         );
         let space = Arc::new(SpaceMonitor::new(identity.id, &config, wal.clone(), ballast));
+        let copies = Arc::new(CopyGate::new(wal.clone()));
         let stores = open_stores(&seams, &config)?;
         let peers = Arc::new(PeerConnections::new(seams.connector.clone(), keys.daemon.clone()));
 
@@ -86,6 +88,7 @@ impl Node {
             peers: &peers,
             admission: &admission,
             space: &space,
+            copies: &copies,
             id: identity.id,
             set,
             stores: &*stores,
@@ -141,6 +144,7 @@ impl Node {
                 registry,
                 wal,
                 space,
+                copies,
                 fatal,
             }),
         };

@@ -12,8 +12,8 @@ use crate::{
     peers::{admission_state::AdmissionState, connections::PeerConnections},
     seams::{PartitionStores, Seams},
     storage::{
-        applied_state::AppliedState, fence::FencedStore, free_space::SpaceMonitor,
-        replica_record::snapshot_dir,
+        applied_state::AppliedState, copies::CopyGate, fence::FencedStore,
+        free_space::SpaceMonitor, replica_record::snapshot_dir,
     },
 };
 use boxed::boxed;
@@ -34,6 +34,7 @@ pub(super) struct ReplicaOpener<'a> {
     pub(super) peers: &'a Arc<PeerConnections>,
     pub(super) admission: &'a Arc<AdmissionState>,
     pub(super) space: &'a Arc<SpaceMonitor>,
+    pub(super) copies: &'a Arc<CopyGate>,
     pub(super) id: NodeId,
     pub(super) set: SetId,
     pub(super) stores: &'a dyn PartitionStores,
@@ -48,6 +49,7 @@ impl Node {
             peers: &self.peers,
             admission: &self.admission,
             space: &self.space,
+            copies: &self.copies,
             id: self.id,
             set: self.set,
             stores: &*self.stores,
@@ -118,6 +120,7 @@ impl ReplicaOpener<'_> {
             incarnation,
             snapshots,
             fence,
+            copies: self.copies.clone(),
         };
         let (admission, space) = (self.admission.clone(), self.space.clone());
         let partition =

@@ -7,7 +7,7 @@ use model::{ClusterId, NodeId, SetId, level};
 use serde::{Deserialize, Serialize};
 use std::{io, path::Path};
 
-const FILE: &str = "node.json";
+const FILE: &str = NodeIdentity::FILE;
 
 /// Maximum size of the identity file.
 const MAX_BYTES: u64 = 64 * 1024;
@@ -84,6 +84,14 @@ pub struct BootRecord {
 }
 
 impl NodeIdentity {
+    pub const FILE: &str = "node.json";
+
+    /// Whether the file in `dir` can be read, and is not even JSON.
+    pub fn is_garbled(disk: &dyn Disk, dir: &Path) -> bool {
+        disk::read_file(disk, &dir.join(FILE), MAX_BYTES)
+            .is_ok_and(|bytes| serde_json::from_slice::<serde_json::Value>(&bytes).is_err())
+    }
+
     /// The identity of a new node. It is saved only together with a boot, or a node could begin its first boot twice.
     pub fn new(id: NodeId, partitions: u32) -> Self {
         Self {

@@ -1,9 +1,10 @@
-//! The node's data directory: its identity, boot records, state stores and free space, and the health of its disk.
+//! The node's data directory: its identity, boot records, state stores, copies and free space, and the health of its disk.
 //!
 //! The Raft log and the snapshots are in [`crate::consensus`].
 
 pub(crate) mod applied_state;
 pub(crate) mod boot_records;
+pub(crate) mod copies;
 pub(crate) mod fence;
 pub(crate) mod free_space;
 pub(crate) mod goal_watch;

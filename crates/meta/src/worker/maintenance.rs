@@ -162,6 +162,7 @@ pub(super) async fn purge_log(node: &Node, partition: &Partition) {
     let purged = node.wal.purged(id.0).map_or(0, |(index, _)| index);
     if purge_limit > purged
         && !follower_needs_log(node, partition, purge_limit)
+        && node.copies.may_purge(id, purge_limit)
         && let Err(error) = partition.raft().trigger().purge_log(purge_limit).await
     {
         tracing::warn!(partition = %id, %error, "cannot purge the log");

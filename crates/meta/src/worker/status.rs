@@ -2,7 +2,7 @@
 
 mod message;
 
-pub(crate) use message::status_to_proto;
+pub(crate) use message::{copies_to_proto, status_to_proto};
 
 use super::PartitionLeader;
 use crate::{

@@ -1,12 +1,15 @@
 //! Proposes a command to a replica, and waits for its result.
 
 use super::{DEADLINE, Partition, RequestError, stopping_error, unknown_outcome};
-use crate::consensus::{
-    proposals::{LaneSender, PendingCommand},
-    raft::EncodedEntry,
+use crate::{
+    consensus::{
+        proposals::{LaneSender, PendingCommand},
+        raft::EncodedEntry,
+    },
+    storage::copies::Urgency,
 };
 use bytes::Bytes;
-use model::{ErrorKind, RequestId, level};
+use model::{ErrorKind, PartitionId, RequestId, level};
 use tokio::{
     sync::{mpsc::error::SendTimeoutError, oneshot},
     time::{Instant, timeout_at},
@@ -35,9 +38,27 @@ impl Partition {
     ) -> Result<state::CommandResponse, RequestError> {
         self.check_is_leader()?;
         self.inner.admission.check_log()?;
-        let _waiting = self.inner.progress.commands.clone();
-        self.await_unless_disk_hangs(true, self.append(clock, lifetime, writer, request, command))
-            .await
+        let copies = &self.inner.replica.copies;
+        let urgency = self.urgency_of_copy(&command);
+        copies.note_proposal(urgency);
+        let waiting = self.inner.progress.commands.clone();
+        let appending = self.append(clock, lifetime, writer, request, command);
+        let response = self.await_unless_disk_hangs(true, appending).await?;
+        // A disk that spins up for the copy does not stall the partition.
+        drop(waiting);
+        copies.wait_before_reply(urgency).await;
+        Ok(response)
+    }
+
+    fn urgency_of_copy(&self, command: &state::Command) -> Urgency {
+        match command {
+            // An idle store records the date, and one that is only read records the use of keys.
+            state::Command::OutboxDelivered { indexes } if indexes.is_empty() => Urgency::Idle,
+            state::Command::RecordKeyUses(_) => Urgency::Idle,
+            // A takeover must bring back no deleted user or key, and reuse no volume's number.
+            _ if self.id() == PartitionId::DIRECTORY => Urgency::BeforeReply,
+            _ => Urgency::WithinLag,
+        }
     }
 
     /// Appends a command to the log, and waits for its result.

@@ -1,5 +1,6 @@
 //! A partition's snapshot files. Each is read back and verified before anything depends on it.
 
+use crate::storage::copies::{SourceFile, SourceSnapshot};
 use bytes::Bytes;
 use disk::{Disk, File, OpenMode};
 use format::{EachChange, damaged};
@@ -8,7 +9,7 @@ use kvstore::{Change, Pairs, Store};
 use parking_lot::Mutex;
 use std::{
     io::{self, IoSlice},
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -75,7 +76,7 @@ impl std::fmt::Debug for SnapshotFile {
 impl SnapshotFile {
     /// The file's path.
     #[cfg(test)]
-    pub fn path(&self) -> &std::path::Path {
+    pub fn path(&self) -> &Path {
         &self.path
     }
 
@@ -167,7 +168,7 @@ impl SnapshotDir {
     }
 
     /// Removes the snapshot directory of a discarded replica.
-    pub fn remove(disk: &dyn Disk, dir: &std::path::Path) -> io::Result<()> {
+    pub fn remove(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         for entry in own_files(disk, dir)? {
             // A task of the replica may just have removed its temporary file.
             if let Err(error) = disk.remove_file(&dir.join(entry.name))
@@ -232,6 +233,31 @@ impl SnapshotDir {
     pub fn newest_index(&self) -> io::Result<Option<u64>> {
         let names = self.names()?;
         Ok(names.last().and_then(|name| index_in(name)))
+    }
+
+    /// Opens the newest snapshot without verifying it, to copy it. Also returns the base files of all snapshots. `root`
+    /// is the node's directory.
+    pub fn open_newest(&self, root: &Path) -> io::Result<(Option<SourceSnapshot>, Vec<String>)> {
+        let _guard = self.rename_lock.lock();
+        let names = self.names()?;
+        let bases = names.iter().filter_map(|name| base_number(name));
+        let bases = bases.map(|number| SourceFile::name(root, &self.base_path(number))).collect();
+        let Some((name, index)) = names.last().and_then(|name| Some((name, index_in(name)?)))
+        else {
+            return Ok((None, bases));
+        };
+        let path = self.dir.join(name);
+        let file = self.disk.open(&path, OpenMode::Read)?;
+        let mut files = vec![SourceFile::new(root, &path, file.clone(), file.len()?)];
+        if let Some(number) = base_number(name) {
+            let header = format::read_header(&|buf, offset| file.read_at(buf, offset))?;
+            let (_, info): (Meta, format::BaseInfo) =
+                postcard::from_bytes(&header).map_err(|_| damaged("its header is unreadable"))?;
+            let path = self.base_path(number);
+            let base = self.disk.open(&path, OpenMode::Read)?;
+            files.push(SourceFile::new(root, &path, base, info.bytes));
+        }
+        Ok((Some(SourceSnapshot { index, files }), bases))
     }
 
     /// Writes a snapshot of `pairs`, verifies it by reading it back, and retains it.
@@ -396,7 +422,7 @@ fn index_in(name: &str) -> Option<u64> {
 }
 
 /// The files of a snapshot directory, without those of other programs: macOS puts `._NAME` beside each.
-fn own_files(disk: &dyn Disk, dir: &std::path::Path) -> io::Result<Vec<disk::DirEntry>> {
+fn own_files(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<disk::DirEntry>> {
     let is_own = |name: &str| {
         let is_temporary = name.ends_with(".tmp") && name.starts_with(char::is_lowercase);
         index_in(name).is_some() || is_temporary

@@ -401,6 +401,7 @@ impl Services {
         message.newer_volumes = self.node.registry.newer_volumes()?.iter().map(|id| id.0).collect();
         message.unresponsive_log = self.node.admission.hang_detector().is_unresponsive();
         message.slow_syncs = self.node.admission.loads.slow_syncs();
+        message.copies = self.node.copies.status().map(crate::worker::status::copies_to_proto);
         message.offers_to_lead = self.node.offers_to_lead();
         Ok(message)
     }

@@ -86,6 +86,8 @@ impl Services {
             );
             return Err(Error::unavailable(why).into());
         }
+        // A takeover from a copy would forget this node's votes.
+        let _without_copies = self.node.copies.pause().await?;
         self.update_members(set, |layout, members| match layout.set_of(NodeId(id)) {
             Some(known) if known == set => Ok(()),
             Some(known) => Err(Error::invalid(format!(

@@ -35,6 +35,7 @@ impl Services {
             view = partition.linearizable_view().await?;
         }
         if read::is_abandoned(&*view, chunk, VolumeId(message.volume)).map_err(read_failed)? {
+            self.node.copies.wait_before_deletion().await?;
             return Ok(v1::Empty {});
         }
         let why = format!("chunk {chunk} is committed: delete its object instead");

@@ -97,6 +97,9 @@ pub(super) async fn send_trash_requests(
     pass: &mut WorkerPass,
 ) -> u64 {
     let send = async |id: VolumeId, chunks: Vec<ChunkName>| {
+        if !matches!(order, TrashAction::Return) {
+            leader.node.copies.wait_before_deletion().await?;
+        }
         let mut done = 0;
         for chunks in chunks.chunks(REQUEST_CHUNKS) {
             let chunks = chunks.iter().map(ToString::to_string).collect();

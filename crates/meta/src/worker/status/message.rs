@@ -36,11 +36,22 @@ pub(crate) fn status_to_proto(
         slow_syncs: None,
         unresponsive_volumes: Vec::new(),
         unresponsive_log: false,
+        copies: None,
         newer_volumes: Vec::new(),
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
         vaults: vaults.into_iter().map(vault_to_proto).collect(),
         gateway_workers: gateway_workers.into_iter().map(worker_to_proto).collect(),
+    }
+}
+
+pub(crate) fn copies_to_proto(status: diagnosis::CopyStatus) -> node_status::Copies {
+    node_status::Copies {
+        off: status.is_off,
+        current: status.current,
+        needed: status.needed,
+        lag_millis: status.lag.as_millis() as u64,
+        trouble: status.trouble.unwrap_or_default(),
     }
 }
 

@@ -1,0 +1,66 @@
+//! A state of the node's directory, with open files that keep it readable.
+
+use super::head::CutLabel;
+use disk::File;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::Arc,
+};
+
+/// The first bytes of a file, which are synced and never change.
+#[derive(Clone)]
+pub struct SourceFile {
+    /// The path in the node's directory.
+    pub(super) path: String,
+    pub(super) file: Arc<dyn File>,
+    pub(super) length: u64,
+}
+
+impl SourceFile {
+    /// `path` is below the node's directory `dir`.
+    pub fn new(dir: &Path, path: &Path, file: Arc<dyn File>, length: u64) -> Self {
+        Self { path: Self::name(dir, path), file, length }
+    }
+
+    pub fn name(dir: &Path, path: &Path) -> String {
+        path.strip_prefix(dir).unwrap_or(path).to_string_lossy().into_owned()
+    }
+}
+
+/// The newest snapshot of a partition.
+pub struct SourceSnapshot {
+    pub index: u64,
+    pub files: Vec<SourceFile>,
+}
+
+/// Everything of a cut but the log. It may be older than the log.
+#[derive(Default)]
+pub struct SourceFiles {
+    /// By partition.
+    pub snapshots: BTreeMap<u32, SourceSnapshot>,
+    /// The base files that later snapshots will extend.
+    pub bases: BTreeSet<String>,
+    /// The bytes of `node.json`.
+    pub identity: Vec<u8>,
+    pub server_files: BTreeMap<String, Vec<u8>>,
+}
+
+impl SourceFiles {
+    pub(super) fn differs_from(&self, other: &Self) -> bool {
+        let indexes = |files: &Self| {
+            Vec::from_iter(files.snapshots.iter().map(|(id, snapshot)| (*id, snapshot.index)))
+        };
+        self.identity != other.identity
+            || self.server_files != other.server_files
+            || indexes(self) != indexes(other)
+    }
+}
+
+pub struct Cut {
+    pub label: CutLabel,
+    pub log: Vec<SourceFile>,
+    pub files: Arc<SourceFiles>,
+    /// For each partition, an index that a snapshot must reach because the log may be purged up to it.
+    pub purged: BTreeMap<u32, u64>,
+}

@@ -1,0 +1,171 @@
+//! Decides which of two states of a node's directory knows more.
+
+use model::NodeId;
+use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
+
+/// A state whose last boot is longer ago counts as older.
+const KEPT_BOOTS: usize = 64;
+
+/// A start after which the node served. Two directories that start from the same state get different nonces.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct ServedBoot {
+    number: u64,
+    nonce: u64,
+    /// The log sequence that the previous boot had reached.
+    after: u64,
+}
+
+/// How a directory came to its state.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct History {
+    /// The cluster's generation. Unknown for a directory of a release without copies.
+    pub generation: Option<u64>,
+    /// A takeover gives up the last uncopied changes on purpose, so its result wins over a copy that has them.
+    pub takeovers: u64,
+    /// The last boots, oldest first.
+    boots: Vec<ServedBoot>,
+}
+
+impl History {
+    pub fn has_boots(&self) -> bool {
+        !self.boots.is_empty()
+    }
+
+    pub fn add_boot(&mut self, nonce: u64, after: u64) {
+        self.boots.push(ServedBoot { number: self.boot_number().saturating_add(1), nonce, after });
+        if self.boots.len() > KEPT_BOOTS {
+            self.boots.remove(0);
+        }
+    }
+
+    fn boot_number(&self) -> u64 {
+        self.boots.last().map_or(0, |boot| boot.number)
+    }
+}
+
+/// A state of a node's directory.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    pub node: NodeId,
+    pub history: History,
+    /// The sequence of the log's last frame.
+    pub sequence: u64,
+}
+
+impl Position {
+    /// Which state is newer. `None` if they have forked: each may have acknowledged changes that the other lacks.
+    pub fn compare(&self, other: &Self) -> Option<Ordering> {
+        if self.node != other.node {
+            // Only a restore gives the metadata another node.
+            let order = self.history.generation?.cmp(&other.history.generation?);
+            return Some(order).filter(|order| order.is_ne());
+        }
+        let takeovers = self.history.takeovers.cmp(&other.history.takeovers);
+        if takeovers.is_ne() && self.history.has_boots() && other.history.has_boots() {
+            return Some(takeovers);
+        }
+        match (self.leads_to(other), other.leads_to(self)) {
+            (true, true) => Some(Ordering::Equal),
+            (true, false) => Some(Ordering::Less),
+            (false, true) => Some(Ordering::Greater),
+            (false, false) => None,
+        }
+    }
+
+    /// Whether `later` has passed through this state, or is this state.
+    pub fn is_ancestor_of(&self, later: &Self) -> bool {
+        self.node == later.node && self.has_boot_in(later).unwrap_or(false)
+    }
+
+    /// Like [`Self::is_ancestor_of`], but a state beyond the memory of `later` gets the benefit of the doubt.
+    fn leads_to(&self, later: &Self) -> bool {
+        let Some(first) = later.history.boots.first() else {
+            return !self.history.has_boots() && self.sequence <= later.sequence;
+        };
+        if !self.history.has_boots() {
+            // An older release may have run on this directory for any length of time.
+            return first.number == 1 && self.sequence <= first.after;
+        }
+        self.has_boot_in(later).unwrap_or(self.history.boot_number() < first.number)
+    }
+
+    /// Whether `later` has all that this state's last boot wrote; `None` if it does not list that boot.
+    fn has_boot_in(&self, later: &Self) -> Option<bool> {
+        let last = self.history.boots.last()?;
+        let boots = &later.history.boots;
+        let index = boots.iter().position(|boot| boot == last)?;
+        let end = boots.get(index + 1).map_or(later.sequence, |next| next.after);
+        Some(self.sequence <= end)
+    }
+
+    /// A total order that agrees with [`Self::compare`] for the positions of copies.
+    pub fn rank(&self) -> impl Ord + use<> {
+        let history = &self.history;
+        (history.generation, history.takeovers, history.boot_number(), self.sequence)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Ordering::{Equal, Greater, Less};
+
+    /// A state whose boots have these nonces and began after these sequences.
+    fn state(boots: &[(u64, u64)], sequence: u64) -> Position {
+        let mut history = History { generation: Some(0), ..History::default() };
+        boots.iter().for_each(|(nonce, after)| history.add_boot(*nonce, *after));
+        Position { node: NodeId(1), history, sequence }
+    }
+
+    fn assert_order(first: &Position, second: &Position, expected: Option<Ordering>) {
+        assert_eq!(first.compare(second), expected, "{first:?} against {second:?}");
+        assert_eq!(second.compare(first), expected.map(Ordering::reverse));
+    }
+
+    #[test]
+    fn a_rolled_back_directory_is_older_until_it_serves_again() {
+        let copy = state(&[(1, 10), (2, 50)], 90);
+        assert_order(&state(&[(1, 10), (2, 50)], 90), &copy, Some(Equal));
+        assert_order(&state(&[(1, 10), (2, 50)], 95), &copy, Some(Greater));
+        assert_order(&state(&[(1, 10), (2, 50)], 70), &copy, Some(Less));
+        assert_order(&state(&[(1, 10)], 50), &copy, Some(Less));
+        // The longer log of another boot does not make it newer.
+        assert_order(&state(&[(1, 10), (3, 50)], 500), &copy, None);
+        assert_order(&state(&[(1, 10), (2, 50), (3, 70)], 500), &copy, None);
+    }
+
+    #[test]
+    fn a_takeover_wins_over_the_second_that_it_gave_up() {
+        let late_disk = state(&[(1, 10)], 60);
+        let mut taken_over = state(&[(1, 10), (2, 50)], 55);
+        assert_order(&late_disk, &taken_over, None);
+        taken_over.history.takeovers = 1;
+        assert_order(&late_disk, &taken_over, Some(Less));
+        assert!(!late_disk.is_ancestor_of(&taken_over));
+    }
+
+    #[test]
+    fn a_directory_of_an_older_release_is_older_only_if_it_has_not_run_since() {
+        let mut copy = state(&[(1, 10)], 60);
+        copy.history.takeovers = 1;
+        let unrecorded =
+            |sequence| Position { history: History::default(), ..state(&[], sequence) };
+        assert_order(&unrecorded(10), &copy, Some(Less));
+        assert_order(&unrecorded(11), &copy, None);
+        assert_order(&Position { node: NodeId(2), ..unrecorded(1) }, &copy, None);
+    }
+
+    #[test]
+    fn a_restore_wins_by_its_generation() {
+        let mut restored = Position { node: NodeId(2), ..state(&[], 3) };
+        restored.history.generation = Some(7);
+        assert_order(&restored, &state(&[(1, 10)], 60), Some(Greater));
+    }
+
+    #[test]
+    fn a_state_from_before_all_remembered_boots_is_older() {
+        let boots = Vec::from_iter((1..200).map(|boot| (boot, boot * 10)));
+        assert_order(&state(&boots[..3], 35), &state(&boots, 3000), Some(Less));
+    }
+}

@@ -1,0 +1,51 @@
+//! `copies.json`: what a node's own directory knows of its history and its copies.
+
+use super::{history::History, members::MemberLists};
+use crate::Error;
+use disk::Disk;
+use serde::{Deserialize, Serialize};
+use std::{io, path::Path};
+
+const MAX_BYTES: u64 = 1 << 20;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CopyRecord {
+    pub(super) history: History,
+    /// The log sequence at which the last boot that served ended. A start that fails writes to the log too, and must
+    /// not make a rolled-back directory look newer than its copies.
+    pub(super) ended_at: Option<u64>,
+    pub(super) members: MemberLists,
+}
+
+impl CopyRecord {
+    pub(super) const FILE: &str = "copies.json";
+
+    /// The record of a directory that a restore has created.
+    pub fn restored(generation: u64) -> Self {
+        let mut record = Self::default();
+        record.history.generation = Some(generation);
+        record
+    }
+
+    pub(super) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, Error> {
+        let path = dir.join(Self::FILE);
+        let bytes = match disk::read_file(disk, &path, MAX_BYTES) {
+            Ok(bytes) => bytes,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(source) => return Err(Error::Io { action: "read", path, source }),
+        };
+        serde_json::from_slice(&bytes).map(Some).map_err(|error| Error::Identity {
+            path: dir.into(),
+            why: format!("{} is damaged ({error}): move that file away", Self::FILE),
+        })
+    }
+
+    /// Writes the record, durably.
+    pub fn save(&self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
+        let path = dir.join(Self::FILE);
+        let encoded = serde_json::to_vec_pretty(self).map_err(io::Error::other);
+        encoded
+            .and_then(|bytes| disk::replace_file(disk, &path, &bytes))
+            .map_err(|source| Error::Io { action: "write", path, source })
+    }
+}

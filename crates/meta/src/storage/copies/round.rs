@@ -1,0 +1,376 @@
+//! The copy on one volume, and the rounds that bring it up to a cut. All functions block.
+
+use super::{
+    CopyFault, DIRECTORY, VolumeDir,
+    cut::{Cut, SourceFile},
+    head::{Head, StoredFile, StoredSnapshot},
+    history::Position,
+};
+use disk::{Disk, File, OpenMode};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::{self, ErrorKind, IoSlice},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+/// A round copies this much of new snapshots, plus twice its bytes of log. Snapshots are no larger than the log between
+/// them, so the rounds keep up.
+const PIECE_BYTES: u64 = if cfg!(test) { 2 << 10 } else { 8 << 20 };
+
+const BUFFER_BYTES: u64 = 1 << 20;
+
+/// Snapshot files, and each section of a base file, end with a hash and less than 4 KiB of padding. So two files that
+/// share this many bytes up to the end of a section are equal up to there.
+const TAIL_BYTES: u64 = 8 << 10;
+
+/// Nothing else reads a copy, so nothing else would find damage.
+const VERIFY_AFTER_MICROS: u64 = 30 * 24 * 3600 * 1_000_000;
+
+/// What a round has achieved.
+pub struct RoundResult {
+    /// The index of each snapshot that the new head names; `None` if the copy is not complete enough for a head.
+    pub snapshots: Option<BTreeMap<u32, u64>>,
+    /// Whether another round with the same cut would do more.
+    pub has_more: bool,
+}
+
+pub struct VolumeCopy {
+    disk: Arc<dyn Disk>,
+    volume: PathBuf,
+    identity: String,
+    dir: PathBuf,
+    /// The newest head on the disk. Its files stay until another head is durable.
+    head: Option<Head>,
+    /// The bytes of the last head that this value wrote.
+    written: Option<Vec<u8>>,
+    /// The synced bytes of each file, by its path in the node's directory.
+    files: BTreeMap<String, StoredFile>,
+    snapshots: BTreeMap<u32, StoredSnapshot>,
+    /// The numbers of all files in the directory.
+    numbers: BTreeSet<u64>,
+    next_number: u64,
+    /// Whether the directory's entries are known to be durable.
+    is_dir_synced: bool,
+    verified_at: Option<u64>,
+    /// The files that a running verification has left, with the part that it has read.
+    unverified: Vec<(StoredFile, StoredFile)>,
+}
+
+impl VolumeCopy {
+    /// Reads a volume's copy, if it has one. Keeps the files that are of use to a node at `own`.
+    pub fn open(volume: &VolumeDir, identity: &str, own: &Position) -> io::Result<Self> {
+        let disk = &*volume.disk;
+        let dir = volume.path.join(DIRECTORY);
+        let entries = if disk.exists(&dir)? { disk.read_dir(&dir)? } else { Vec::new() };
+        let numbers = BTreeSet::from_iter(entries.iter().filter_map(|it| it.name.parse().ok()));
+        let head = Head::read_newest(disk, &dir)?;
+        let listed = head.iter().flat_map(Head::all_files).map(|file| file.number);
+        let last_number = listed.chain(numbers.last().copied()).max().unwrap_or(0);
+        let mut copy = Self {
+            disk: volume.disk.clone(),
+            volume: volume.path.clone(),
+            identity: identity.to_owned(),
+            dir,
+            head,
+            written: None,
+            files: BTreeMap::new(),
+            snapshots: BTreeMap::new(),
+            numbers,
+            next_number: last_number.saturating_add(1),
+            is_dir_synced: false,
+            verified_at: None,
+            unverified: Vec::new(),
+        };
+        if let Some(head) = &copy.head
+            && head.label.position.is_ancestor_of(own)
+            && head.all_files().all(|file| copy.has_length(file))
+        {
+            let files = head.log.iter().chain(&head.kept);
+            copy.files = files.map(|file| (file.path.clone(), file.clone())).collect();
+            copy.snapshots = head.snapshots.clone();
+            copy.verified_at = Some(head.verified_at);
+        }
+        Ok(copy)
+    }
+
+    pub fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.head.is_none() && self.numbers.is_empty()
+    }
+
+    fn has_length(&self, stored: &StoredFile) -> bool {
+        let file = self.disk.open(&stored.path_in(&self.dir), OpenMode::Read);
+        file.and_then(|file| file.len()).is_ok_and(|length| length >= stored.length)
+    }
+
+    /// Fails if the disk was unmounted or exchanged, or if somebody else has changed the head.
+    fn check_disk(&self) -> io::Result<()> {
+        let identity = disk::read_file(&*self.disk, &self.volume.join("volume.json"), 1 << 20)?;
+        if !String::from_utf8_lossy(&identity).contains(&self.identity) {
+            return Err(io::Error::other("another volume is there now"));
+        }
+        let Some((head, written)) = self.head.as_ref().zip(self.written.as_ref()) else {
+            return Ok(());
+        };
+        let file = self.disk.open(&Head::path(&self.dir, head.number), OpenMode::Read)?;
+        if read(&*file, 0, written.len() as u64)? != *written {
+            return Err(io::Error::other("another program has changed the copy"));
+        }
+        Ok(())
+    }
+
+    /// Creates the directory, and syncs what a killed process may have left in the page cache.
+    fn prepare_dir(&mut self) -> io::Result<()> {
+        self.disk.create_private_dir(&self.dir)?;
+        self.disk.sync_dir(&self.volume)?;
+        if let Some(head) = &self.head {
+            self.disk
+                .open(&Head::path(&self.dir, head.number), OpenMode::ReadWrite)?
+                .sync_data()?;
+        }
+        self.disk.sync_dir(&self.dir)?;
+        self.is_dir_synced = true;
+        Ok(())
+    }
+
+    /// After an error this value must be dropped.
+    pub fn round(&mut self, cut: &Cut) -> io::Result<RoundResult> {
+        self.check_disk()?;
+        if self.written.is_none() && !self.is_dir_synced {
+            self.prepare_dir()?;
+        }
+        self.verify_some(cut.label.time)?;
+        self.forget_files_outside(cut);
+        let sources = cut.files.snapshots.values().flat_map(|snapshot| &snapshot.files);
+        let log_bytes: u64 = cut.log.iter().map(|file| self.missing_bytes(file)).sum();
+        let snapshot_bytes: u64 = sources.map(|file| self.missing_bytes(file)).sum();
+        if self.head.is_none() && self.disk.space(&self.dir)?.free < log_bytes + snapshot_bytes {
+            return Err(ErrorKind::StorageFull.into());
+        }
+        let has_snapshots = self.copy_snapshots(cut, PIECE_BYTES + 2 * log_bytes)?;
+        let covers_purge = |(partition, purged): (&u32, &u64)| {
+            self.snapshots.get(partition).is_some_and(|snapshot| snapshot.index >= *purged)
+        };
+        let can_start = cut.purged.iter().all(covers_purge);
+        let mut snapshots = None;
+        if can_start || CopyFault::HeadWithoutSnapshot.is_planted() {
+            self.copy_log_and_write_head(cut)?;
+            snapshots = Some(self.snapshots.iter().map(|(id, it)| (*id, it.index)).collect());
+        }
+        self.remove_unused_files()?;
+        Ok(RoundResult { snapshots, has_more: !has_snapshots || !self.unverified.is_empty() })
+    }
+
+    fn missing_bytes(&self, source: &SourceFile) -> u64 {
+        source.length.saturating_sub(self.files.get(&source.path).map_or(0, |file| file.length))
+    }
+
+    fn forget_files_outside(&mut self, cut: &Cut) {
+        let snapshots = cut.files.snapshots.values().flat_map(|snapshot| &snapshot.files);
+        let paths = cut.log.iter().chain(snapshots).map(|file| &file.path);
+        let paths = BTreeSet::from_iter(paths.chain(&cut.files.bases));
+        self.files.retain(|path, _| paths.contains(path));
+    }
+
+    /// Copies up to `budget` bytes of the snapshots that are missing. Returns whether all are complete.
+    fn copy_snapshots(&mut self, cut: &Cut, mut budget: u64) -> io::Result<bool> {
+        for (partition, source) in &cut.files.snapshots {
+            if self.snapshots.get(partition).is_some_and(|stored| stored.index >= source.index) {
+                continue;
+            }
+            let mut files = Vec::new();
+            for file in &source.files {
+                self.forget_unless_start_of(file)?;
+                let bytes = self.missing_bytes(file).min(budget);
+                budget -= bytes;
+                let stored = self.append(file, bytes)?;
+                if stored.length < file.length {
+                    return Ok(false);
+                }
+                files.push(stored);
+            }
+            self.snapshots.insert(*partition, StoredSnapshot { index: source.index, files });
+        }
+        Ok(true)
+    }
+
+    /// Snapshots reuse the names of their files.
+    fn forget_unless_start_of(&mut self, source: &SourceFile) -> io::Result<()> {
+        let Some(stored) = self.files.get(&source.path) else { return Ok(()) };
+        let bytes = stored.length.min(TAIL_BYTES);
+        let offset = stored.length - bytes;
+        let file = self.disk.open(&stored.path_in(&self.dir), OpenMode::Read)?;
+        let is_start = stored.length <= source.length
+            && read(&*file, offset, bytes)? == read(&*source.file, offset, bytes)?;
+        if !is_start {
+            self.files.remove(&source.path);
+        }
+        Ok(())
+    }
+
+    /// Appends the next bytes of a file, and syncs them.
+    fn append(&mut self, source: &SourceFile, bytes: u64) -> io::Result<StoredFile> {
+        let (mut stored, mode) = match self.files.get(&source.path) {
+            Some(stored) if bytes == 0 => return Ok(stored.clone()),
+            Some(stored) => (stored.clone(), OpenMode::ReadWrite),
+            None => (self.new_file(source), OpenMode::CreateNew),
+        };
+        let file = self.disk.open(&stored.path_in(&self.dir), mode)?;
+        if file.len()? < stored.length {
+            return Err(io::Error::other("a file of the copy was truncated"));
+        }
+        let end = stored.length + bytes;
+        while stored.length < end {
+            // Other syncs on the disk would wait for a large one.
+            let piece_end = end.min(stored.length + (8 << 20));
+            read_on(&*source.file, &mut stored, piece_end, &mut |bytes, offset| {
+                file.write_all_at(&[IoSlice::new(bytes)], offset)
+            })?;
+            if !CopyFault::UnsyncedFile.is_planted() {
+                file.sync_data()?;
+            }
+        }
+        self.files.insert(source.path.clone(), stored.clone());
+        Ok(stored)
+    }
+
+    fn new_file(&mut self, source: &SourceFile) -> StoredFile {
+        let number = self.next_number;
+        self.next_number = number.saturating_add(1);
+        self.numbers.insert(number);
+        self.is_dir_synced = false;
+        StoredFile { path: source.path.clone(), number, length: 0, crc: 0 }
+    }
+
+    fn copy_log_and_write_head(&mut self, cut: &Cut) -> io::Result<()> {
+        let mut log = Vec::new();
+        for segment in &cut.log {
+            log.push(self.append(segment, self.missing_bytes(segment))?);
+        }
+        if !self.is_dir_synced {
+            self.disk.sync_dir(&self.dir)?;
+            self.is_dir_synced = true;
+        }
+        let kept = self.files.values().filter(|file| !log.contains(file)).cloned().collect();
+        let head = Head {
+            number: self.head.as_ref().map_or(0, |head| head.number + 1),
+            volume: self.identity.clone(),
+            label: cut.label.clone(),
+            log,
+            snapshots: self.snapshots.clone(),
+            kept,
+            verified_at: *self.verified_at.get_or_insert(cut.label.time),
+        };
+        self.written = Some(head.write(&*self.disk, &self.dir)?);
+        self.head = Some(head);
+        Ok(())
+    }
+
+    fn files_in_use(&self) -> impl Iterator<Item = &StoredFile> {
+        self.files.values().chain(self.snapshots.values().flat_map(|snapshot| &snapshot.files))
+    }
+
+    fn remove_unused_files(&mut self) -> io::Result<()> {
+        let used = self.files_in_use().chain(self.head.iter().flat_map(Head::all_files));
+        let used = BTreeSet::from_iter(used.map(|file| file.number));
+        for number in self.numbers.extract_if(.., |number| !used.contains(number)) {
+            remove_if_present(&*self.disk, &self.dir.join(number.to_string()))?;
+        }
+        Ok(())
+    }
+
+    /// Continues the monthly verification. After damage, the next rounds copy everything again.
+    fn verify_some(&mut self, now: u64) -> io::Result<()> {
+        let is_due = self.verified_at.is_some_and(|at| at.abs_diff(now) > VERIFY_AFTER_MICROS);
+        if !is_due {
+            return Ok(());
+        }
+        if self.unverified.is_empty() {
+            let unread = |file: &StoredFile| StoredFile { length: 0, crc: 0, ..file.clone() };
+            let files =
+                BTreeMap::from_iter(self.files_in_use().map(|it| ((it.number, it.length), it)));
+            self.unverified =
+                files.into_values().map(|file| (file.clone(), unread(file))).collect();
+        }
+        let mut budget = PIECE_BYTES;
+        while budget > 0
+            && let Some((stored, mut verified)) = self.unverified.pop()
+        {
+            if !self.numbers.contains(&stored.number) {
+                continue;
+            }
+            let bytes = budget.min(stored.length - verified.length);
+            let end = verified.length + bytes;
+            budget -= bytes;
+            let file = self.disk.open(&stored.path_in(&self.dir), OpenMode::Read);
+            let outcome =
+                file.and_then(|file| read_on(&*file, &mut verified, end, &mut |_, _| Ok(())));
+            if outcome.is_ok() && end < stored.length {
+                self.unverified.push((stored, verified));
+            } else if verified != stored {
+                tracing::warn!(path = %self.dir.display(), "a copy of the metadata is damaged: writing it again");
+                self.files.clear();
+                self.snapshots.clear();
+                self.unverified.clear();
+            }
+        }
+        if self.unverified.is_empty() {
+            self.verified_at = Some(now);
+        }
+        Ok(())
+    }
+
+    /// Removes the copy.
+    pub fn erase(&mut self) -> io::Result<()> {
+        self.check_disk()?;
+        if !self.disk.exists(&self.dir)? {
+            return Ok(());
+        }
+        // The older head goes first, or a crash could leave it as the newest.
+        let newest = self.head.take().map_or(0, |head| head.number);
+        for number in [newest + 1, newest] {
+            remove_if_present(&*self.disk, &Head::path(&self.dir, number))?;
+            self.disk.sync_dir(&self.dir)?;
+        }
+        self.files.clear();
+        self.snapshots.clear();
+        self.remove_unused_files()
+    }
+}
+
+fn remove_if_present(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+    match disk.remove_file(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+fn read(file: &dyn File, offset: u64, bytes: u64) -> io::Result<Vec<u8>> {
+    let mut buffer = vec![0; bytes as usize];
+    if file.read_at(&mut buffer, offset)? < buffer.len() {
+        return Err(io::Error::new(ErrorKind::UnexpectedEof, "a file is shorter than recorded"));
+    }
+    Ok(buffer)
+}
+
+/// Reads a file from the end of `part` up to `end`, and extends `part`. `each` gets the bytes with their offsets.
+pub(super) fn read_on(
+    file: &dyn File,
+    part: &mut StoredFile,
+    end: u64,
+    each: &mut dyn FnMut(&[u8], u64) -> io::Result<()>,
+) -> io::Result<()> {
+    while part.length < end {
+        let bytes = read(file, part.length, BUFFER_BYTES.min(end - part.length))?;
+        each(&bytes, part.length)?;
+        let mut hasher = crc32fast::Hasher::new_with_initial(part.crc);
+        hasher.update(&bytes);
+        part.crc = hasher.finalize();
+        part.length += bytes.len() as u64;
+    }
+    Ok(())
+}

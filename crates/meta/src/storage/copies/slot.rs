@@ -1,0 +1,240 @@
+//! The copier's state for one volume, and the jobs that it runs there.
+
+use super::{
+    CopyTarget,
+    cut::Cut,
+    head::Head,
+    history::Position,
+    round::{RoundResult, VolumeCopy},
+};
+use disk::{Disk, OpenMode};
+use std::{
+    collections::BTreeMap,
+    io::{self, IoSlice},
+    path::Path,
+    sync::Arc,
+    time::Duration,
+};
+use tokio::time::Instant;
+
+/// A member whose round takes longer than a disk's spin-up no longer holds up replies.
+const MAX_ROUND_TIME: Duration = Duration::from_secs(35);
+
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// Each attempt on a full disk may write a part of a copy, and erase it.
+const FULL_RETRY_DELAY: Duration = Duration::from_secs(30);
+
+/// A hard disk needs a rotation to rewrite a block: 4 ms at 15,000 rpm.
+const FLASH_SYNC_TIME: Duration = Duration::from_millis(3);
+
+/// The last head that this process wrote to a volume.
+pub struct Held {
+    pub sequence: u64,
+    pub version: u64,
+    /// The index of each partition's snapshot.
+    pub snapshots: BTreeMap<u32, u64>,
+}
+
+/// Work that blocks a thread.
+pub type Job = Box<dyn FnOnce() -> io::Result<Outcome> + Send>;
+
+pub enum Outcome {
+    Opened { copy: Box<VolumeCopy>, file_system: Option<u64> },
+    Copied { copy: Box<VolumeCopy>, cut: Arc<Cut>, result: RoundResult, is_flash: Option<bool> },
+    Erased,
+}
+
+pub struct Slot {
+    pub target: CopyTarget,
+    /// `None` before the copy is opened, during a job, and after an error or an erasure.
+    copy: Option<Box<VolumeCopy>>,
+    busy_since: Option<Instant>,
+    retry_at: Option<Instant>,
+    /// Whether the volume was examined, so that `file_system` is known.
+    pub is_examined: bool,
+    pub file_system: Option<u64>,
+    /// Whether the volume is to have a copy.
+    pub is_wanted: bool,
+    /// Whether the volume is known to have no head.
+    pub is_erased: bool,
+    /// Whether the copy is too far behind for replies to wait for it.
+    is_behind: bool,
+    has_more: bool,
+    pub held: Option<Held>,
+    pub is_flash: Option<bool>,
+    /// The error of the last job, until a round succeeds.
+    pub error: Option<io::Error>,
+}
+
+impl Slot {
+    /// A volume that is there at the start is expected to be current.
+    pub fn new(target: CopyTarget, is_late: bool) -> Self {
+        Self {
+            target,
+            copy: None,
+            busy_since: None,
+            retry_at: None,
+            is_examined: false,
+            file_system: None,
+            is_wanted: false,
+            is_erased: false,
+            is_behind: is_late,
+            has_more: false,
+            held: None,
+            is_flash: None,
+            error: None,
+        }
+    }
+
+    pub fn is_busy(&self) -> bool {
+        self.busy_since.is_some()
+    }
+
+    /// Whether the copy follows the log.
+    pub fn is_following(&self) -> bool {
+        self.target.is_working
+            && !self.is_behind
+            && self.busy_since.is_none_or(|since| since.elapsed() < MAX_ROUND_TIME)
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.error.as_ref().is_some_and(disk::is_full)
+    }
+
+    /// Whether the copy has a head that this process wrote, and follows the log.
+    pub fn is_current(&self) -> bool {
+        self.is_following() && self.held.is_some()
+    }
+
+    pub fn has_reached(&self, sequence: u64, version: u64) -> bool {
+        self.held.as_ref().is_some_and(|held| held.sequence >= sequence && held.version >= version)
+    }
+
+    /// The head that the volume had when it was opened, until this process has written one.
+    pub fn found_head(&self) -> Option<&Head> {
+        self.copy.as_ref()?.head().filter(|_| self.held.is_none())
+    }
+
+    fn is_ready(&self) -> bool {
+        self.target.is_working && !self.is_busy()
+    }
+
+    fn may_retry(&self) -> bool {
+        self.retry_at.is_none_or(|at| at <= Instant::now())
+    }
+
+    /// Whether a round is due. The pieces of a snapshot wait for the next review, so that the disk has time for chunks.
+    pub fn needs_round(&self, sequence: u64, version: u64, is_review: bool) -> bool {
+        let is_due = match self.is_behind {
+            true => self.has_more || is_review,
+            false => !self.has_reached(sequence, version) || (self.has_more && is_review),
+        };
+        self.is_ready() && self.is_wanted && self.copy.is_some() && self.may_retry() && is_due
+    }
+
+    pub fn has_work(&self) -> bool {
+        self.is_busy() || (self.is_wanted && self.target.is_working && self.has_more)
+    }
+
+    pub fn open_job(&mut self, own: impl FnOnce() -> Position) -> Option<Job> {
+        let is_done = self.is_erased && !self.is_wanted && self.is_examined;
+        if !self.is_ready() || self.copy.is_some() || is_done || !self.may_retry() {
+            return None;
+        }
+        self.busy_since = Some(Instant::now());
+        let target = self.target.clone();
+        let own = own();
+        Some(Box::new(move || {
+            let file_system = target.dir.disk.file_system(&target.dir.path)?;
+            let copy = VolumeCopy::open(&target.dir, &target.identity, &own)?;
+            Ok(Outcome::Opened { copy: Box::new(copy), file_system })
+        }))
+    }
+
+    /// The caller has checked [`Self::needs_round`].
+    pub fn round_job(&mut self, cut: Arc<Cut>, needs_hardware: bool) -> Option<Job> {
+        let mut copy = self.copy.take()?;
+        self.busy_since = Some(Instant::now());
+        self.is_erased = false;
+        let volume = (needs_hardware && self.is_flash.is_none()).then(|| self.target.dir.clone());
+        Some(Box::new(move || {
+            let result = copy.round(&cut)?;
+            let is_flash = volume.map(|volume| {
+                is_flash(&*volume.disk, &volume.path.join(super::DIRECTORY)).unwrap_or(false)
+            });
+            Ok(Outcome::Copied { copy, cut, result, is_flash })
+        }))
+    }
+
+    pub fn erase_job(&mut self) -> Option<Job> {
+        if !self.is_ready() || self.is_erased {
+            return None;
+        }
+        let mut copy = self.copy.take()?;
+        self.busy_since = Some(Instant::now());
+        self.is_behind = true;
+        self.held = None;
+        Some(Box::new(move || copy.erase().map(|()| Outcome::Erased)))
+    }
+
+    pub fn finish(&mut self, outcome: io::Result<Outcome>) {
+        self.busy_since = None;
+        match outcome {
+            Ok(Outcome::Opened { copy, file_system }) => {
+                self.is_erased = copy.is_empty();
+                self.is_behind |= copy.head().is_none();
+                self.has_more = true;
+                self.copy = Some(copy);
+                self.file_system = file_system;
+                self.is_examined = true;
+            }
+            Ok(Outcome::Copied { copy, cut, result, is_flash }) => {
+                self.copy = Some(copy);
+                self.error = None;
+                self.is_flash = self.is_flash.or(is_flash);
+                self.has_more = result.has_more;
+                self.is_behind = result.snapshots.is_none();
+                if let Some(snapshots) = result.snapshots {
+                    let sequence = cut.label.position.sequence;
+                    self.held = Some(Held { sequence, version: cut.label.version, snapshots });
+                }
+            }
+            Ok(Outcome::Erased) => {
+                self.is_erased = true;
+                self.retry_at = self.is_full().then(|| Instant::now() + FULL_RETRY_DELAY);
+            }
+            Err(error) => {
+                if self.error.is_none() {
+                    let path = self.target.dir.path.display();
+                    tracing::warn!(%path, %error, "cannot copy the metadata to a volume");
+                }
+                self.retry_at = Some(Instant::now() + RETRY_DELAY);
+                self.error = Some(error);
+                self.is_behind = true;
+                self.has_more = false;
+                self.held = None;
+            }
+        }
+    }
+}
+
+/// Virtual disks often deny that they rotate, so the time of a sync decides.
+fn is_flash(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
+    if disk.hardware(dir).spins == Some(true) {
+        return Ok(false);
+    }
+    let path = dir.join("probe");
+    let mode = if disk.exists(&path)? { OpenMode::ReadWrite } else { OpenMode::CreateNew };
+    let file = disk.open(&path, mode)?;
+    let mut times = [Duration::ZERO; 5];
+    for time in &mut times {
+        let began = std::time::Instant::now();
+        file.write_all_at(&[IoSlice::new(&[1; 4096])], 0)?;
+        file.sync_data()?;
+        *time = began.elapsed();
+    }
+    disk.remove_file(&path)?;
+    times.sort();
+    Ok(times[times.len() / 2] < FLASH_SYNC_TIME)
+}

@@ -1,0 +1,372 @@
+//! Compares a node's directory with its copies before the node opens it, and replaces a directory that knows less.
+
+use super::{
+    CopyFault, DIRECTORY, beside_queue,
+    head::{Head, StoredFile},
+    history::Position,
+    record::CopyRecord,
+    round::read_on,
+};
+use crate::{Error, storage::identity::NodeIdentity};
+use disk::{Disk, OpenMode};
+use futures::future::join_all;
+use model::ClusterId;
+use std::{
+    cmp::{Ordering, Reverse},
+    collections::BTreeSet,
+    io::{self, IoSlice},
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+/// How long a start waits for a disk. A slower disk is compared once the server has opened it.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The directory, inside the node's own, in which a takeover builds the new state. The node's directory may be a mount
+/// point, so it cannot be renamed.
+const BUILDING: &str = "takeover";
+
+/// What a takeover replaces. Without the first entry a directory is damaged, so that entry leaves first and comes last.
+const PARTS: [&str; 5] = [NodeIdentity::FILE, CopyRecord::FILE, "state", "log", "snapshots"];
+
+/// A volume's directory.
+#[derive(Clone)]
+pub struct VolumeDir {
+    pub disk: Arc<dyn Disk>,
+    pub path: PathBuf,
+}
+
+/// A copy with an intact head.
+#[derive(Clone)]
+pub struct FoundCopy {
+    volume: VolumeDir,
+    head: Head,
+}
+
+/// The copies on some volumes, newest first. A volume that cannot be read has none.
+pub async fn find_copies(volumes: Vec<VolumeDir>) -> Vec<FoundCopy> {
+    let find = async |volume: VolumeDir| {
+        let dir = volume.path.join(DIRECTORY);
+        let disk = volume.disk.clone();
+        let reading = beside_queue(disk.clone(), move || Head::read_newest(&*disk, &dir));
+        let head = tokio::time::timeout(READ_TIMEOUT, reading).await.ok()?;
+        let path = volume.path.display();
+        let head = head.inspect_err(
+            |error| tracing::warn!(%path, %error, "cannot read a copy of the metadata"),
+        );
+        Some(FoundCopy { head: head.ok()??, volume })
+    };
+    let mut copies =
+        Vec::from_iter(join_all(volumes.into_iter().map(find)).await.into_iter().flatten());
+    copies.sort_by_key(|copy| Reverse((copy.position().rank(), copy.head.label.version)));
+    copies
+}
+
+impl FoundCopy {
+    /// The volume's directory.
+    pub fn volume(&self) -> &Path {
+        &self.volume.path
+    }
+
+    pub fn cluster(&self) -> ClusterId {
+        self.head.label.cluster
+    }
+
+    /// The time of the copy's state, in microseconds since 1970.
+    pub fn time(&self) -> u64 {
+        self.head.label.time
+    }
+
+    /// The fingerprints of the secret with which the server ran.
+    pub fn fingerprints(&self) -> &[String] {
+        &self.head.label.fingerprints
+    }
+
+    /// Writes those of the named files that the copy has, beside the node's directory `dir`. Blocks.
+    pub fn write_server_files(
+        &self,
+        disk: &dyn Disk,
+        dir: &Path,
+        names: &[&str],
+    ) -> io::Result<()> {
+        for name in names {
+            if let Some(bytes) = self.head.label.server_files.get(*name) {
+                disk::replace_file(disk, &dir.with_file_name(name), bytes)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn position(&self) -> &Position {
+        &self.head.label.position
+    }
+
+    /// Writes the node's directory of this copy into the empty directory `to`, durably. Returns false, and logs why,
+    /// if the copy is damaged. Blocks.
+    ///
+    /// # Errors
+    /// `to` cannot be written.
+    pub fn extract(&self, disk: &dyn Disk, to: &Path) -> Result<bool, Error> {
+        let failed = |source| Error::Io { action: "write", path: to.into(), source };
+        let mut dirs = BTreeSet::from([to.join("log"), to.join("snapshots")]);
+        dirs.extend(
+            self.head.named_files().filter_map(|file| Some(to.join(&file.path).parent()?.into())),
+        );
+        dirs.iter().try_for_each(|dir| disk.create_dir_all(dir)).map_err(failed)?;
+        for file in self.head.named_files() {
+            if let Err(error) = self.extract_file(file, disk, to).map_err(failed)? {
+                let path = file.path_in(&self.volume.path.join(DIRECTORY));
+                tracing::warn!(path = %path.display(), %error, "a copy of the metadata is damaged");
+                return Ok(false);
+            }
+        }
+        dirs.iter().try_for_each(|dir| disk.sync_dir(dir)).map_err(failed)?;
+        let label = &self.head.label;
+        let mut history = label.position.history.clone();
+        history.takeovers += 1;
+        let ended_at = Some(label.position.sequence);
+        CopyRecord { history, ended_at, members: label.members.clone() }.save(disk, to)?;
+        disk::replace_file(disk, &to.join(NodeIdentity::FILE), &label.identity).map_err(failed)?;
+        Ok(true)
+    }
+
+    /// The outer error is one of writing, and the inner one says what is wrong with the copy.
+    fn extract_file(
+        &self,
+        stored: &StoredFile,
+        disk: &dyn Disk,
+        to: &Path,
+    ) -> io::Result<io::Result<()>> {
+        let target = disk.open(&to.join(&stored.path), OpenMode::CreateNew)?;
+        let mut extracted = StoredFile { length: 0, crc: 0, ..stored.clone() };
+        let mut written = Ok(());
+        let path = stored.path_in(&self.volume.path.join(DIRECTORY));
+        let read = self.volume.disk.open(&path, OpenMode::Read).and_then(|source| {
+            read_on(&*source, &mut extracted, stored.length, &mut |bytes, offset| {
+                written = target.write_all_at(&[IoSlice::new(bytes)], offset);
+                written.as_ref().map(|_| ()).map_err(|error| error.kind().into())
+            })
+        });
+        written?;
+        target.sync_data()?;
+        let mismatch = || io::Error::other("it does not match its checksum");
+        Ok(read.and_then(|()| (extracted == *stored).then_some(()).ok_or_else(mismatch)))
+    }
+}
+
+/// What a server must do before it opens its metadata.
+pub enum Start {
+    /// Nothing: no copy knows more than the directory.
+    Ordinary,
+    Takeover(Takeover),
+}
+
+/// The replacement of a node's directory by its newest copy.
+pub struct Takeover {
+    /// What is wrong with the directory, such as `is missing`.
+    pub reason: String,
+    /// Never empty; newest first.
+    copies: Vec<FoundCopy>,
+}
+
+/// Compares the directory `dir` with the result of [`find_copies`]. Blocks, and changes neither log nor state.
+///
+/// # Errors
+/// The directory and a copy, or two copies, have forked. Or the directory cannot be read.
+pub fn plan_start(disk: &dyn Disk, dir: &Path, mut copies: Vec<FoundCopy>) -> Result<Start, Error> {
+    if copies.is_empty() && CopyRecord::read(disk, dir)?.is_none() {
+        return check_no_takeover_began(disk, dir).map(|()| Start::Ordinary);
+    }
+    let own = OwnDirectory::read(disk, dir)?;
+    let count = |cluster| copies.iter().filter(|copy| copy.cluster() == cluster).count();
+    let cluster = match &own {
+        Ok(own) => own.identity.cluster,
+        Err(_) => copies.iter().map(FoundCopy::cluster).max_by_key(|cluster| count(*cluster)),
+    };
+    copies.retain(|copy| Some(copy.cluster()) == cluster);
+    if let Ok(OwnDirectory { identity, .. }) = &own
+        && (identity.has_peers || identity.joining)
+    {
+        // A cluster has replaced the node that made these.
+        copies.retain(|copy| copy.position().node == identity.id);
+    }
+    let reason = match own {
+        Err(reason) => reason,
+        Ok(own) => {
+            let is_older = |newest: &FoundCopy| {
+                own.position.compare(newest.position()) == Some(Ordering::Less)
+            };
+            if !copies.first().is_some_and(is_older) || CopyFault::OlderWins.is_planted() {
+                check_no_fork(dir, &own.position, &copies)?;
+                return own.record_end(disk, dir).map(|()| Start::Ordinary);
+            }
+            own.damage.unwrap_or_else(|| "is older than its copies".to_owned())
+        }
+    };
+    let Some(newest) = copies.first() else {
+        return check_no_takeover_began(disk, dir).map(|()| Start::Ordinary);
+    };
+    check_no_fork(&newest.volume().join(DIRECTORY), newest.position(), &copies)?;
+    Ok(Start::Takeover(Takeover { reason, copies }))
+}
+
+fn check_no_fork(path: &Path, newest: &Position, copies: &[FoundCopy]) -> Result<(), Error> {
+    let has_forked = |copy: &&FoundCopy| copy.position().compare(newest).is_none();
+    let forked = Vec::from_iter(copies.iter().filter(has_forked));
+    if forked.is_empty() || CopyFault::OlderWins.is_planted() {
+        return Ok(());
+    }
+    // A copy from before the fork belongs to both sides.
+    let is_on_own_side = |copy: &&FoundCopy| {
+        !has_forked(copy)
+            && forked.iter().any(|other| other.position().compare(copy.position()).is_none())
+    };
+    let dir_of = |copy: &FoundCopy| copy.volume().join(DIRECTORY);
+    let mut one_side = vec![path.to_owned()];
+    one_side.extend(copies.iter().filter(is_on_own_side).map(dir_of).filter(|dir| dir != path));
+    Err(Error::Forked { one_side, other_side: forked.into_iter().map(dir_of).collect() })
+}
+
+/// The node would take the remains of an interrupted takeover for a new directory.
+fn check_no_takeover_began(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
+    let exists = |name| disk.exists(&dir.join(name)).unwrap_or(false);
+    if exists(BUILDING) && !exists(NodeIdentity::FILE) {
+        let why = "the last start began to fill it from the copies on the data disks, and none of \
+                   those is there now: mount the data disks, and start again";
+        return Err(Error::Identity { path: dir.into(), why: why.to_owned() });
+    }
+    Ok(())
+}
+
+struct OwnDirectory {
+    identity: NodeIdentity,
+    record: CopyRecord,
+    position: Position,
+    /// What is wrong with the log, which then counts as empty.
+    damage: Option<String>,
+}
+
+impl OwnDirectory {
+    /// The inner error says why the directory has no position.
+    fn read(disk: &dyn Disk, dir: &Path) -> Result<Result<Self, String>, Error> {
+        if NodeIdentity::is_garbled(disk, dir) {
+            return Ok(Err(format!("has a damaged {}", NodeIdentity::FILE)));
+        }
+        let Some(identity) = NodeIdentity::read(disk, dir)? else {
+            return Ok(Err("is missing".to_owned()));
+        };
+        let record = CopyRecord::read(disk, dir)?.unwrap_or_default();
+        let path = dir.join("log");
+        let (sequence, damage) = match wal::last_sequence(disk, &path) {
+            Ok(sequence) => (sequence, None),
+            Err(error @ wal::Error::Damaged { .. }) => {
+                (0, Some(format!("cannot be used ({error})")))
+            }
+            Err(error) => return Err(Error::Log { path, source: error.into() }),
+        };
+        let sequence = record.ended_at.map_or(sequence, |ended_at| ended_at.min(sequence));
+        let position = Position { node: identity.id, history: record.history.clone(), sequence };
+        Ok(Ok(Self { identity, record, position, damage }))
+    }
+
+    fn record_end(self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
+        if !self.record.history.has_boots()
+            || self.record.ended_at.is_some()
+            || self.damage.is_some()
+        {
+            return Ok(());
+        }
+        let record = CopyRecord { ended_at: Some(self.position.sequence), ..self.record };
+        match record.save(disk, dir) {
+            // The node frees its ballast only when it opens.
+            Err(Error::Io { source, .. }) if disk::is_full(&source) => Ok(()),
+            saved => saved,
+        }
+    }
+}
+
+impl Takeover {
+    /// The copies, newest first.
+    pub fn copies(&self) -> &[FoundCopy] {
+        &self.copies
+    }
+
+    /// Whether the newest copy is known to have every copied change.
+    pub fn has_quorum(&self) -> bool {
+        has_quorum(&self.copies)
+    }
+
+    /// Fills `dir` from the newest intact copy, and returns that copy. What `dir` had moves into its subdirectory
+    /// `aside`. `server_files` may be written beside `dir`. An interrupted call can be repeated. Blocks.
+    ///
+    /// # Errors
+    /// Too few copies are intact, or `dir` cannot be written.
+    pub fn run(
+        &self,
+        disk: &dyn Disk,
+        dir: &Path,
+        aside: &str,
+        server_files: &[&str],
+    ) -> Result<&FoundCopy, Error> {
+        let failed =
+            |source| Error::Io { action: "replace the metadata in", path: dir.into(), source };
+        let building = dir.join(BUILDING);
+        for copy in &self.copies {
+            // A newer copy that is damaged may be the only one here with a copied change.
+            let is_no_newer =
+                |other: &&FoundCopy| other.position().rank() <= copy.position().rank();
+            let mut witnesses = vec![copy.clone()];
+            witnesses.extend(self.copies.iter().filter(is_no_newer).cloned());
+            if !has_quorum(&witnesses) {
+                break;
+            }
+            remove_files(disk, &building).map_err(failed)?;
+            if copy.extract(disk, &building)? {
+                copy.write_server_files(disk, dir, server_files).map_err(failed)?;
+                exchange_parts(disk, dir, &dir.join(aside)).map_err(failed)?;
+                return Ok(copy);
+            }
+        }
+        Err(Error::TooFewCopies { path: dir.into() })
+    }
+}
+
+/// Whether enough members of the first copy's list are among the copies.
+fn has_quorum(copies: &[FoundCopy]) -> bool {
+    let Some(first) = copies.first() else { return false };
+    let members = &first.head.label.members;
+    let volumes = BTreeSet::from_iter(copies.iter().map(|copy| copy.head.volume.as_str()));
+    volumes.into_iter().filter(|volume| members.contains(volume)).count() >= members.heads_needed()
+        || CopyFault::TakeoverWithoutQuorum.is_planted()
+}
+
+fn exchange_parts(disk: &dyn Disk, dir: &Path, aside: &Path) -> io::Result<()> {
+    let building = dir.join(BUILDING);
+    let move_part = |name: &str, from: &Path, to: &Path| {
+        if !disk.exists(&from.join(name))? {
+            return Ok(());
+        }
+        disk.create_dir_all(to)?;
+        disk.rename(&from.join(name), &to.join(name))?;
+        disk.sync_dir(to)?;
+        disk.sync_dir(from)
+    };
+    PARTS.iter().try_for_each(|name| move_part(name, dir, aside))?;
+    PARTS.iter().rev().try_for_each(|name| move_part(name, &building, dir))?;
+    // An empty directory that stays does no harm.
+    let _ = disk.remove_dir(&building);
+    Ok(())
+}
+
+/// Removes the files below a directory, if it exists.
+fn remove_files(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    if !disk.exists(dir)? {
+        return Ok(());
+    }
+    for entry in disk.read_dir(dir)? {
+        let path = dir.join(entry.name);
+        if entry.is_dir { remove_files(disk, &path)? } else { disk.remove_file(&path)? }
+    }
+    disk.sync_dir(dir)
+}
