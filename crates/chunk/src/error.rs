@@ -245,8 +245,9 @@ pub enum VolumeOpenError {
     },
     /// The volume belongs to another cluster.
     #[error(
-        "the volume {path} belongs to cluster {theirs}, but this is cluster {ours}; return \
-         it to its cluster, or empty its directory to make it a volume of this cluster"
+        "the volume {path} belongs to cluster {theirs}, but this is cluster {ours}; if \
+         disks are missing, mount them. Otherwise return the volume to its cluster, or empty its \
+         directory, which erases that cluster's data, to make it a volume of this cluster"
     )]
     OtherCluster {
         path: PathBuf,

@@ -313,7 +313,8 @@ Example: cairn secret next /etc/cairn/secret --gateway gateway1:7820")]
     /// Replace a master key whose secret is lost
     #[command(after_help = "Example: cairn secret reset /etc/cairn/secret --lose-keys")]
     Reset {
-        /// File with the secret that the daemons currently use
+        /// File with the secret that the daemons currently use; if it is missing, it is created, and
+        /// `cairn server` replaces the master key at its next start
         file: PathBuf,
         /// Confirm the permanent loss of all access keys and all objects that the cluster encrypted
         #[arg(long, required = true)]

@@ -75,7 +75,7 @@ pub struct RestoreCommand {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 A cluster stores a metadata backup on its own volumes every day. This command finds the newest one
-and restores it.
+and restores it, or the newer copy of the metadata that a single server keeps on its data disks.
 
 Examples:
   cairn rescue /disks/a /disks/b /disks/c --data /var/lib/cairn/meta --address meta1:7800

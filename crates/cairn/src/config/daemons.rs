@@ -5,6 +5,7 @@ use super::{
     MetricsDetail, Peers, SettingsFile, TimeSpan, Volume, VolumeSpec, default_volumes,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
+    metadata_lag::MetadataLag,
     policy::{fitting_cluster_policy, fitting_policy},
     remote_volume::{self, RemoteVolumeSpec},
     section::{ArgExt, section},
@@ -55,6 +56,10 @@ section! {
         /// a disk then counts as hung after 30 seconds, not 5 [default: never]
         #[arg(long, value_name = "TIME", variable = "CAIRN_DISK_SLEEP_AFTER")]
         disk_sleep_after: Option<TimeSpan>,
+        /// How far the copies of a single server's metadata on its data disks may be behind, up to
+        /// 1m; `off` erases them [default: 0s if all those disks are flash, else 1s]
+        #[arg(long, value_name = "TIME", variable = "CAIRN_METADATA_LAG")]
+        metadata_lag: Option<MetadataLag>,
         /// Address of the Swift API; port 0 picks a free port, `none` disables it
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_SWIFT_LISTEN",
               help_default = DEFAULT_SWIFT_LISTEN)]
@@ -93,6 +98,7 @@ pub struct ServerSettings {
     pub apply: Option<PathBuf>,
     pub chunk: chunk::Config,
     pub metadata: MetadataSettings,
+    pub metadata_lag: meta::copies::Lag,
     pub listeners: ListenAddresses,
     pub gateway: gateway::Config,
 }
@@ -149,6 +155,7 @@ impl ServerSettings {
             apply: section.apply,
             chunk: chunk_config(volumes, metadata.reserve, section.disk_sleep_after)?,
             metadata: MetadataSettings::new(metadata, policies?, policy, section.join, tls)?,
+            metadata_lag: section.metadata_lag.unwrap_or_default().0,
             listeners: ListenAddresses::new(swift, &gateway, &s3)?.with_console(),
             gateway: gateway.config(&s3, &limits, file.oidc, file.vault)?,
         })

@@ -14,6 +14,7 @@ mod limits;
 mod listeners;
 mod log;
 mod metadata;
+mod metadata_lag;
 mod metrics;
 mod oidc;
 mod peers;

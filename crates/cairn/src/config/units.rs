@@ -66,7 +66,7 @@ fn write_exact(
 }
 
 /// Reads either form of a value in a file: a bare number, or text with a unit.
-fn number_or_text<'de, D: Deserializer<'de>, T: FromStr<Err = anyhow::Error>>(
+pub(super) fn number_or_text<'de, D: Deserializer<'de>, T: FromStr<Err = anyhow::Error>>(
     d: D,
     expected: &'static str,
 ) -> Result<T, D::Error> {

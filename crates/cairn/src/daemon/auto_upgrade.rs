@@ -4,7 +4,10 @@ use crate::output::level_number;
 use anyhow::Context;
 use client::{Client, Error, Levels};
 use meta::Config;
-use std::{path::Path, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 use tokio::time::Instant;
 
 /// How long startup waits for all metadata nodes and leaders to respond.
@@ -38,15 +41,19 @@ pub async fn upgrade(client: &Client) -> Result<(), Error> {
 }
 
 /// Copies a single server's metadata if this release will upgrade its feature level, and logs how to roll back.
-pub async fn copy_before_upgrade(config: &Config) -> anyhow::Result<()> {
+pub async fn copy_before_upgrade(config: &Config, volumes: &[PathBuf]) -> anyhow::Result<()> {
     let (settings, meta) = (config.clone(), shell_quote(&config.data_dir));
     let copied = tokio::task::spawn_blocking(move || meta::copy_before_upgrade(&settings)).await;
     if let Some(copy) = copied.context("the copy of the metadata was interrupted")?? {
         let copy = shell_quote(&copy);
+        // The older release would not update the volumes' copies, which a later start would take for the newest.
+        let copies =
+            volumes.iter().map(|volume| shell_quote(&volume.join(meta::copies::DIRECTORY)));
+        let copies = Vec::from_iter(copies).join(" ");
         tracing::warn!(
             "{copy} has the metadata from before the upgrade to this release's feature \
              level. To roll back to the older release, stop the server and run `mv {meta} \
-             {meta}-newer && mv {copy} {meta}`. A rollback loses everything written since the \
+             {meta}-newer && mv {copy} {meta} && rm -rf {copies}`. A rollback loses everything written since the \
              upgrade, and may damage objects that were deleted, replaced or moved since. If \
              you will not roll back, delete the copy: until then, older packs are not compacted"
         );

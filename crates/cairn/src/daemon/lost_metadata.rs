@@ -51,14 +51,26 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
         config.metadata.rejoin(others.collect(), map.partitions.len() as u32);
         return Ok(());
     }
+    let rescue = rescue_command(config, &meta);
     let meta = shell_quote(&meta);
     anyhow::bail!(
         "the metadata in {meta} is missing, but the volumes belong to cluster {cluster}. If \
          other metadata nodes are running, add --join HOST:PORT. Otherwise run `cairn restore \
-         FILE --data {meta} --address {address}`, or without a backup file `cairn rescue \
-         VOLUME... --data {meta} --address {address}`. A new store needs an empty data \
-         directory and empty volumes"
+         FILE --data {meta} --address {address}`, or without a backup file `{rescue}`. A new store \
+         needs an empty data directory and empty volumes"
     )
+}
+
+/// The command that restores the metadata from the volumes that are there.
+pub fn rescue_command(config: &ServerSettings, meta: &Path) -> String {
+    let address = config.address.advertise.as_ref().unwrap_or(&config.address.listen);
+    let volumes = config.chunk.volumes.iter().filter(|volume| volume.remote.is_none());
+    let present = volumes.filter(|volume| volume.path.join("volume.json").exists());
+    let mut sources = Vec::from_iter(present.map(|volume| shell_quote(&volume.path))).join(" ");
+    if sources.is_empty() {
+        sources = "VOLUME...".to_owned();
+    }
+    format!("cairn rescue {sources} --data {} --address {address}", shell_quote(meta))
 }
 
 /// Whether a directory has entries other than the lock file that a failed restore leaves, and those of other
@@ -79,12 +91,15 @@ async fn cluster_of_volumes(config: &ServerSettings, data: &Path) -> Option<Clus
     timeout(TIMEOUT, spawn_blocking(read)).await.ok()?.ok()?
 }
 
-/// The cluster that a volume belongs to. Ignores a volume that another process serves: it was configured by mistake,
-/// and its metadata is not lost.
+/// The cluster that a volume belongs to.
 fn cluster_of_volume(path: &Path) -> Option<ClusterId> {
     let cluster = VolumeIdentity::read(&OsDisk, &path.join("volume.json")).ok()??.cluster?;
-    let is_served = OsDisk.lock(&path.join("lock")).is_err_and(|error| error.kind() == WouldBlock);
-    (!is_served).then_some(cluster)
+    (!is_served_elsewhere(path)).then_some(cluster)
+}
+
+/// Whether another process serves a volume. Such a volume was configured by mistake, and its metadata is not lost.
+pub fn is_served_elsewhere(path: &Path) -> bool {
+    OsDisk.lock(&path.join("lock")).is_err_and(|error| error.kind() == WouldBlock)
 }
 
 /// The replica set of the member at `address`, or set 0 if there is no such member.

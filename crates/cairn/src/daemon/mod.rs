@@ -6,6 +6,7 @@ mod auto_upgrade;
 mod backups;
 mod certificate;
 mod chunk;
+mod copies;
 mod data_dir;
 mod declared;
 mod exporter;
@@ -34,6 +35,7 @@ pub use listen::hidden_loopback;
 pub use logging::start as start_logging;
 pub use meta::seams;
 pub use process::SECRET_GAUGE;
+pub use server_files::replace_lost_secret;
 pub use stop::unless_interrupted;
 
 use crate::{

@@ -70,8 +70,8 @@ pub async fn ensure_exists(
     Ok(true)
 }
 
-/// Ensures that a server with peers has credentials. Each such server has an operator of its own, because any one of
-/// them may lose its disks. If the file is lost or a restore has outdated it, that operator gets a new key.
+/// Ensures that a server has credentials, with peers or after a takeover. Such a server has an operator of its own,
+/// because it may lose its disks. If the file is lost or a restore has outdated it, that operator gets a new key.
 pub async fn ensure_own(
     client: &Client,
     address: &str,

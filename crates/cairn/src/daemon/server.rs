@@ -2,7 +2,7 @@
 
 use super::{
     audit_log::DaemonAudit,
-    auto_upgrade,
+    auto_upgrade, copies,
     data_dir::DataDir,
     declared::Declared,
     exporter,
@@ -14,7 +14,7 @@ use super::{
     process::{self, DaemonProcess},
     reload::VolumeReloader,
     replacement,
-    server_files::{apply_declarations, cluster_secret, has_node},
+    server_files::{apply_declarations, cluster_secret, has_node, reset_master_key_if_ordered},
     stop::StopSignal,
     volumes,
     welcome::ReadyReport,
@@ -24,7 +24,7 @@ use crate::{
     config::{ServerSettings, reject_minio_data},
     output::Output,
 };
-use ::meta::{Node, Services};
+use ::meta::{Node, Services, copies::RunningCopies};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use client::{Client, Credentials};
@@ -58,6 +58,7 @@ pub async fn run(
     let data = DataDir::open(&config.data)?;
     data.exit_if_replaced()?;
     data.restore_private_modes(&["secret", Credentials::FILE]);
+    Box::pin(copies::take_over_if_needed(&mut config, &data)).await?;
     let has_started = has_node(&data) || data.path().join(Credentials::FILE).exists();
     if !has_started && config.metadata.join().is_empty() {
         data.check_private_files()?;
@@ -96,7 +97,7 @@ pub async fn run(
     let (node, failures) = if has_node {
         let settings = config.metadata.config(meta_dir, address.clone(), vec![address.clone()]);
         let settings = ::meta::Config { audit: audit.log.clone(), ..settings };
-        auto_upgrade::copy_before_upgrade(&settings).await?;
+        auto_upgrade::copy_before_upgrade(&settings, &copies::local_volumes(&config)).await?;
         let seams = meta::seams(shared_connector.clone(), settings.cache_bytes);
         let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
         node.set_awaits_upgrade(node.is_bootstrapping() || node.is_single());
@@ -109,6 +110,8 @@ pub async fn run(
     // Other members need this metadata node, even if all disks of its volumes are dead.
     let needs_volume = node.is_none_or(Node::is_single);
     let server = volumes::open(data.path(), &address, &config.chunk, needs_volume).await?;
+    let copier =
+        node.map(|node| node.start_copies(copies::settings(&config, &server))).transpose()?;
 
     let pool = HttpPool::new(shared_connector.clone(), &key);
     let routes = node.cloned().map_or_else(Routes::default, Services::routes);
@@ -216,7 +219,15 @@ pub async fn run(
         if tokio::time::timeout(VOLUMES_TIMEOUT, registered).await.is_err() {
             tracing::warn!("some volumes have not registered yet: starting without them");
         }
+        Box::pin(reset_master_key_if_ordered(&config, &data, &keys.secret, &client)).await?;
         let public_key = config.tls.public_key(&keys.secret);
+        let taken_over = data.path().join(copies::TAKEN_OVER);
+        if taken_over.exists() {
+            let own = std::slice::from_ref(&address);
+            Box::pin(operator::ensure_own(&client, &address, own, public_key, &file)).await?;
+            std::fs::remove_file(&taken_over)
+                .with_context(|| format!("cannot remove {}", taken_over.display()))?;
+        }
         let has_file = if has_peers {
             let create = async || {
                 operator::ensure_own(&client, &address, &all_peers, public_key, &file).await
@@ -278,7 +289,11 @@ pub async fn run(
     let fatal_error = async { Some(meta::wait_for_fatal_error(failures?).await) };
     let outcome = tokio::select! {
         outcome = process.run(Box::pin(start), failure) => outcome,
-        Some(error) = fatal_error => return Err(error),
+        Some(error) = fatal_error => {
+            // If the system disk has just died, the page cache may still have its last changes.
+            OptionFuture::from(copier.map(RunningCopies::finish)).await;
+            return Err(error);
+        }
     };
     if let Some(serving) = gateway_handle.lock().take() {
         process.add_listeners(serving);
@@ -295,6 +310,7 @@ pub async fn run(
             OptionFuture::from(packing.map(PackerTask::shutdown)).await;
             volumes::join_heartbeats(heartbeats).await;
             OptionFuture::from(workers).await;
+            OptionFuture::from(copier.map(RunningCopies::finish)).await;
             server.close().await;
             OptionFuture::from(node.map(Node::close)).await;
         })

@@ -1,9 +1,16 @@
 //! What the data directory of `cairn server` says about earlier starts.
 
-use super::data_dir::DataDir;
-use crate::{config::ServerSettings, failure::usage};
+use super::{auto_upgrade::shell_quote, data_dir::DataDir};
+use crate::{
+    config::{MINIO_MARKER, ServerSettings},
+    failure::usage,
+};
 use anyhow::Context;
-use std::path::Path;
+use client::Client;
+use std::{
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
 use transport::Secret;
 
 /// An empty file that says that the cluster secret is outside the data directory.
@@ -11,6 +18,9 @@ const EXTERNAL_SECRET: &str = "secret.external";
 
 /// An empty file that says that a new store's declarations could not be applied.
 const APPLY_FAILED: &str = "apply.failed";
+
+/// The files of the data directory that the copies of the metadata include.
+pub const SERVER_FILES: [&str; 4] = ["volumes.json", MINIO_MARKER, EXTERNAL_SECRET, APPLY_FAILED];
 
 pub fn has_node(data: &DataDir) -> bool {
     data.path().join("meta/node.json").exists()
@@ -50,14 +60,104 @@ pub fn cluster_secret(config: &ServerSettings, data: &DataDir) -> anyhow::Result
         return Secret::read(&own).context("a server that joins needs the cluster's secret");
     }
     if has_node(data) && !own.exists() {
-        tracing::warn!(
-            "{} is missing, so a new secret is created. Existing access keys, encrypted \
-             objects and other servers need the old secret: if you have a copy, stop this \
-             server and put the copy there",
-            own.display()
-        );
+        return Err(missing_secret(&own));
     }
     data.secret()
+}
+
+fn secret_path(config: &ServerSettings, data: &DataDir) -> PathBuf {
+    config.secret.clone().unwrap_or_else(|| data.path().join("secret"))
+}
+
+fn missing_secret(path: &Path) -> anyhow::Error {
+    usage!(
+        "this store's secret is missing: copy it to {path}, with mode 600, and start again. If it \
+         is lost for good, `cairn secret reset {path} --lose-keys` lets the next start bring back \
+         everything but the access keys and the objects that the server encrypted",
+        path = shell_quote(path)
+    )
+}
+
+/// Fails unless the server has the secret with which a copy of the metadata was made, or that secret was given up.
+pub fn check_secret_of_copy(
+    config: &ServerSettings,
+    data: &DataDir,
+    fingerprints: &[String],
+) -> anyhow::Result<()> {
+    let path = secret_path(config, data);
+    if !path.try_exists().unwrap_or(true) {
+        return Err(missing_secret(&path));
+    }
+    let secret = Secret::read(&path)?;
+    let is_known = secret.fingerprints().iter().any(|own| fingerprints.contains(own));
+    if is_known || replaces_lost_secret(&path, &secret) {
+        return Ok(());
+    }
+    Err(usage!(
+        "{path} is not the secret of the store on the data disks: put that secret there, and start \
+         again. If it is lost for good, `rm {path} && cairn secret reset {path} --lose-keys` lets \
+         the next start bring back everything but the access keys and the objects that the server \
+         encrypted",
+        path = shell_quote(&path)
+    ))
+}
+
+/// The file beside a new secret that orders the next start to replace the master key. It has the secret's fingerprint.
+fn reset_order(secret: &Path) -> PathBuf {
+    let mut path = secret.as_os_str().to_owned();
+    path.push(".reset");
+    path.into()
+}
+
+fn replaces_lost_secret(path: &Path, secret: &Secret) -> bool {
+    std::fs::read_to_string(reset_order(path))
+        .is_ok_and(|order| order == secret.fingerprints().concat())
+}
+
+/// Writes a new secret where a server's own is missing, and orders the server to give up the old one.
+pub fn replace_lost_secret(path: &Path) -> anyhow::Result<()> {
+    let secret = Secret::new(rand::random());
+    let path = std::path::absolute(path)?;
+    let order = reset_order(&path);
+    disk::replace_file(&disk::OsDisk, &order, secret.fingerprints().concat().as_bytes())
+        .with_context(|| format!("cannot write {}", order.display()))?;
+    secret.write(&path)?;
+    // Root may run this command for the server's user.
+    if let Ok(dir) = path.with_file_name("").metadata() {
+        for file in [&path, &order] {
+            let _ = std::os::unix::fs::chown(file, Some(dir.uid()), None);
+        }
+    }
+    Ok(())
+}
+
+/// Carries out the order of [`replace_lost_secret`], if there is one.
+pub async fn reset_master_key_if_ordered(
+    config: &ServerSettings,
+    data: &DataDir,
+    secret: &Secret,
+    client: &Client,
+) -> anyhow::Result<()> {
+    let path = secret_path(config, data);
+    if !replaces_lost_secret(&path, secret) {
+        return Ok(());
+    }
+    let keys = client.access_keys();
+    match keys.master_key(&secret.sealing_key()).await {
+        Ok(_) => {}
+        Err(client::Error::Conflict(_)) => {
+            keys.reset_master_key(&secret.sealing_key())
+                .await
+                .context("cannot replace the master key")?;
+            tracing::warn!(
+                "the lost secret is given up: replace every access key with `cairn key create USER`"
+            );
+        }
+        Err(error) => return Err(error).context("cannot read the master key"),
+    }
+    // An order that stays, as on a read-only mount, changes nothing any more.
+    let _ = std::fs::remove_file(reset_order(&path));
+    Ok(())
 }
 
 /// Calls `apply` with whether the store is new. The store stays new while that fails, or an automatic restart would

@@ -1,4 +1,4 @@
-//! `cairn rescue`: finds the newest stored backup on volumes, without any metadata.
+//! `cairn rescue`: finds the newest stored backup on volumes, or a single server's newer copy of its metadata.
 //!
 //! The container of backups has a fixed name, so the first two bytes of its chunks' names are known. A source is a
 //! directory or a chunk server's address. A chunk server in this process serves the directories, so both kinds of
@@ -13,13 +13,16 @@ use crate::{
     config::fitting_policy,
     daemon::backups_place,
     failure::{chain, usage},
-    output::{Output, words},
+    output::{Output, time, words},
 };
 use anyhow::Context;
 use chunk::{ChunkServer, VolumeConfig};
 use client::Client;
 use futures::TryStreamExt;
-use meta::backup::RestoreSource;
+use meta::{
+    backup::RestoreSource,
+    copies::{VolumeDir, find_copies},
+};
 use model::{
     BlobId, ChunkName, ClusterId, ContainerId, Error, ErrorKind, Label, Remains, Slot, VolumeId,
 };
@@ -81,7 +84,7 @@ pub async fn run(command: RescueCommand, output: Output) -> anyhow::Result<()> {
     let cluster = scanner.discover(&addresses).await?;
     let file = match command.without_backup {
         true => Ok(None),
-        false => Box::pin(scanner.newest_backup(scratch.path())).await.map(Some),
+        false => Box::pin(newest_source(&scanner, &dirs, cluster, scratch.path())).await.map(Some),
     };
     if let Some(server) = local {
         server.close().await;
@@ -97,6 +100,37 @@ pub async fn run(command: RescueCommand, output: Output) -> anyhow::Result<()> {
         output,
     )
     .await
+}
+
+/// A backup file with the newest state that the volumes have.
+async fn newest_source(
+    scanner: &VolumeScanner,
+    dirs: &[PathBuf],
+    cluster: ClusterId,
+    scratch: &Path,
+) -> anyhow::Result<NamedTempFile> {
+    let stored = scanner.newest_backup(scratch).await;
+    let stored_at = match &stored {
+        Ok(file) => backup::check(file.path()).await?.header.time,
+        Err(_) => 0,
+    };
+    let volume = |path: &PathBuf| VolumeDir { disk: Arc::new(disk::OsDisk), path: path.clone() };
+    let mut copies = find_copies(dirs.iter().map(volume).collect()).await;
+    copies.retain(|copy| copy.cluster() == cluster && copy.time() >= stored_at);
+    for copy in copies {
+        let volume = copy.volume().display().to_string();
+        let time = time::rfc3339(copy.time());
+        if let Some(file) = backup::of_copy(copy, scratch).await? {
+            scanner.output.note(&format!(
+                "using the copy of the metadata on {volume}, with the changes until {time}"
+            ));
+            return Ok(file);
+        }
+        scanner
+            .output
+            .note(&format!("skipping the copy of the metadata on {volume}: it is damaged"));
+    }
+    stored
 }
 
 async fn serve(

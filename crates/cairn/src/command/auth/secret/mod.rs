@@ -48,6 +48,10 @@ pub async fn run(command: SecretCommand, output: Output) -> anyhow::Result<()> {
                 None => (1, finish(&keys).await?),
             }
         }
+        SecretAction::Reset { file, .. } if !file.try_exists().unwrap_or(true) => {
+            crate::daemon::replace_lost_secret(&file)?;
+            (1, "wrote a new secret: a `cairn server` that starts with it replaces the master key")
+        }
         SecretAction::Reset { connection, file, lose_keys: _ } => {
             let keys = session::open_for_users(&connection)?.client.access_keys();
             keys.reset_master_key(&Secret::read(&file)?.sealing_key()).await?;
