@@ -6,6 +6,7 @@ mod admission;
 mod backups;
 mod clocks;
 mod cluster_time;
+mod copies;
 mod disk;
 mod expiry;
 mod foreign;
