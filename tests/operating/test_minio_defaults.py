@@ -21,7 +21,8 @@ ORIGIN = {"origin": "https://app.test"}
 PREFLIGHT = ORIGIN | {"access-control-request-method": "PUT", "access-control-request-headers": "x-amz-acl"}
 ALLOWED = "access-control-allow-origin"
 SETTINGS = {"CAIRN_S3_CORS_ORIGINS": "https://*.test", "CAIRN_IGNORE_PUBLIC_ACLS": "on",
-            "CAIRN_FILTER_BUCKET_LIST": "on", "CAIRN_IGNORE_UNKNOWN_ROLES": "on", "CAIRN_CONSOLE_KEY_IS_OPERATOR": "on"}
+            "CAIRN_FILTER_BUCKET_LIST": "on", "CAIRN_IGNORE_UNKNOWN_ROLES": "on", "CAIRN_CONSOLE_KEY_IS_OPERATOR": "on",
+            "CAIRN_DENY_ANONYMOUS_BUCKET_LIST": "on", "CAIRN_ACCEPT_EMPTY_POLICY": "on"}
 
 
 @pytest.fixture(scope="module", params=[True, False], ids=["on", "off"])
@@ -37,6 +38,34 @@ def store(is_on: bool) -> Iterator[Store]:
     with store:
         yield store
     assert not store.faults()
+
+
+def test_an_unsigned_list_of_buckets_is_denied(store: Store, is_on: bool) -> None:
+    response = store.anonymous.send("GET", "/")
+    assert (response.status, b"AccessDenied" in response.body) == ((403, True) if is_on else (200, False))
+    assert store.anonymous.send("GET", "/health/ready").status == 200
+
+
+@pytest.mark.parametrize(("text", "is_empty"), [
+    ('{"Version": "2012-10-17", "Statement": []}', True),
+    ('{"ID": "", "Statement": null}', True),
+    ('{"Version": "2012-10-17"}', False),
+    ('{"Statement": [{}]}', False),
+    ('{"Statement": [{}], "Statement": []}', False),
+    ('{"Statement": [], "Statements": [{}]}', False),
+])
+def test_an_empty_policy_makes_a_bucket_private(store: Store, main: User, bucket: str, is_on: bool, text: str,
+                                                is_empty: bool) -> None:
+    public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+    main.s3.put_object(Bucket=bucket, Key="k")
+    main.s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [public]}))
+    if is_on and is_empty:
+        main.s3.put_bucket_policy(Bucket=bucket, Policy=text)
+        assert store.anonymous.send("GET", f"/{bucket}/k").status == 403
+    else:
+        with raises_s3_error(400, "MalformedPolicy"):
+            main.s3.put_bucket_policy(Bucket=bucket, Policy=text)
+        assert store.anonymous.send("GET", f"/{bucket}/k").status == 200
 
 
 def test_default_origins_apply_where_no_bucket_has_rules(store: Store, main: User, bucket: str, is_on: bool) -> None:

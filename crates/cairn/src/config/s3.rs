@@ -84,6 +84,18 @@ section! {
         #[arg(long, value_name = "BOOL", variable = "CAIRN_STRIP_LEADING_SLASHES", switch(),
               help_default = S3Config::default().strip_leading_slashes)]
         strip_leading_slashes: Option<bool>,
+        /// Answer an unsigned GET / with AccessDenied, instead of an empty list of buckets
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_DENY_ANONYMOUS_BUCKET_LIST", switch(),
+              help_default = S3Config::default().deny_anonymous_bucket_list)]
+        deny_anonymous_bucket_list: Option<bool>,
+        /// Let PutBucketPolicy with an empty list of statements delete the bucket's policy
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_ACCEPT_EMPTY_POLICY", switch(),
+              help_default = S3Config::default().accept_empty_policy)]
+        accept_empty_policy: Option<bool>,
+        /// Abort a multipart upload that gets no part for this time, unless a lifecycle rule covers
+        /// it; 0 means never [default: 0]
+        #[arg(long, value_name = "TIME", variable = "CAIRN_ABORT_UPLOADS_AFTER")]
+        abort_uploads_after: Option<TimeSpan>,
         /// Length of a day in lifecycle rules. For testing only: a shorter day deletes objects
         /// early
         #[arg(long, value_name = "TIME", variable = "CAIRN_LIFECYCLE_DAY",
@@ -129,6 +141,14 @@ impl S3Section {
             strip_leading_slashes: self
                 .strip_leading_slashes
                 .unwrap_or(default.strip_leading_slashes),
+            deny_anonymous_bucket_list: self
+                .deny_anonymous_bucket_list
+                .unwrap_or(default.deny_anonymous_bucket_list),
+            accept_empty_policy: self.accept_empty_policy.unwrap_or(default.accept_empty_policy),
+            abort_uploads_after: self
+                .abort_uploads_after
+                .map(|span| span.0)
+                .filter(|time| !time.is_zero()),
             default_cors: self.default_cors()?,
             webhooks: self.webhooks()?,
             remotes: remote::resolve(&self.remote)?,

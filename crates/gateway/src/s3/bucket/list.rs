@@ -30,7 +30,7 @@ const MAX_UNPAGED: usize = 100_000;
 /// A list up to this length reserves no memory, like a small download.
 const UNRESERVED_BUCKETS: usize = 512;
 
-/// ListBuckets. Anonymous callers get an empty list.
+/// ListBuckets. By default, anonymous callers get an empty list.
 pub async fn list(call: &mut S3Call) -> S3Result {
     let (page, region) = (page_size(&call.query)?, &call.gateway.config.s3.region);
     let limit = page.unwrap_or(MAX_UNPAGED);
@@ -42,6 +42,11 @@ pub async fn list(call: &mut S3Call) -> S3Result {
     } else {
         // Load balancers use this request as a health check.
         health::check(&call.gateway, HealthProbe::Ready).await?;
+        // After the check, because scripts for MinIO take this error for a sign that the server is ready.
+        if call.gateway.config.s3.deny_anonymous_bucket_list {
+            let message = "Access Denied: listing the buckets requires a signed request.";
+            return Err(Code::AccessDenied.because(message).into());
+        }
     }
     if call.query.get("bucket-region").is_some_and(|requested| requested != region) {
         buckets.clear();

@@ -26,6 +26,7 @@ use s3::{
     settings::{S3BucketConfig, kind_of, lock, unsupported, versioning},
     xml::XmlWriter,
 };
+use serde::{Deserialize, de::IgnoredAny};
 
 const MINIMUM_SIZE: &str = "x-amz-transition-default-minimum-object-size";
 
@@ -95,10 +96,7 @@ pub async fn put(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -
 pub async fn delete(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -> S3Result {
     let (access, bucket) = authorize(call, bucket).await?;
     let outcome = match kind_of(setting) {
-        Some(kind) => {
-            call.gateway.note_change(&describe::configuration(kind, None));
-            access.client().put_document(&bucket.container, kind, None).await.map_err(Into::into)
-        }
+        Some(kind) => delete_config(call, &access, &bucket, kind).await,
         None if setting == BucketSetting::Replication => {
             call.gateway.note_change("stop");
             replication::delete(&access, &bucket).await
@@ -108,6 +106,32 @@ pub async fn delete(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting
     call.gateway.invalidate_container(bucket.account(), bucket.name());
     outcome?;
     Ok(response::empty(StatusCode::NO_CONTENT))
+}
+
+async fn delete_config(
+    call: &S3Call,
+    access: &ClusterAccess,
+    bucket: &S3Bucket,
+    kind: DocumentKind,
+) -> Result<()> {
+    call.gateway.note_change(&describe::configuration(kind, None));
+    Ok(access.client().put_document(&bucket.container, kind, None).await?)
+}
+
+/// Whether a policy has an empty list of statements, by which MinIO's applications make a bucket private.
+fn is_empty_policy(body: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct EmptyPolicy {
+        #[serde(rename = "Version")]
+        _version: Option<String>,
+        #[serde(rename = "Id", alias = "ID")]
+        _id: Option<String>,
+        /// Go writes an empty list as `null`. The element itself must be there.
+        #[serde(rename = "Statement", deserialize_with = "Option::deserialize")]
+        _statements: Option<[IgnoredAny; 0]>,
+    }
+    serde_json::from_slice::<EmptyPolicy>(body).is_ok()
 }
 
 async fn put_config(
@@ -120,11 +144,15 @@ async fn put_config(
     let owner = bucket.account();
     let mut config = match kind {
         DocumentKind::Acl => S3BucketConfig::Acl(call.new_acl(bucket, owner).await?),
-        _ => S3BucketConfig::parse(
-            kind,
-            &call.body.collect(&call.headers, call.route.operation).await?,
-            owner,
-        )?,
+        _ => {
+            let body = call.body.collect(&call.headers, call.route.operation).await?;
+            let may_be_empty =
+                kind == DocumentKind::Policy && call.gateway.config.s3.accept_empty_policy;
+            if may_be_empty && is_empty_policy(&body) {
+                return delete_config(call, access, bucket, kind).await;
+            }
+            S3BucketConfig::parse(kind, &body, owner)?
+        }
     };
     if let S3BucketConfig::Lifecycle(rules) = &mut config {
         if let Some(value) = call.header(MINIMUM_SIZE)?.filter(|value| !value.is_empty()) {

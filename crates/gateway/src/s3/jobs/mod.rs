@@ -3,6 +3,7 @@
 //! Jobs are stored in the metadata. A gateway finds a due job (`schedule`) and leases it for a turn of some
 //! seconds (`lease`). Any gateway can run the next turn.
 
+mod abandoned_uploads;
 mod account;
 mod bucket_jobs;
 mod circuit_breaker;

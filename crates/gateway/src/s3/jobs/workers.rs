@@ -2,7 +2,9 @@
 
 use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway, shared::workers::GatewayWorkers},
-    s3::jobs::{account, bucket_jobs::BucketJobs, replicate::ReplicationJobs, schedule},
+    s3::jobs::{
+        abandoned_uploads, account, bucket_jobs::BucketJobs, replicate::ReplicationJobs, schedule,
+    },
 };
 use boxed::boxed;
 use client::JobKind;
@@ -37,7 +39,7 @@ pub async fn run(gateway: Gateway, name: String) {
         schedule::run(lifecycle.clone(), || BucketJobs::new(&gateway, JobKind::Lifecycle)),
         schedule::run(notifications.clone(), || BucketJobs::new(&gateway, JobKind::Notifications)),
         schedule::run(replication.clone(), || ReplicationJobs::new(&gateway)),
-        account::run(&gateway),
+        join(account::run(&gateway), abandoned_uploads::run(&gateway)),
     )
     .await;
 }
