@@ -3,12 +3,12 @@
 use super::common::waiting;
 use crate::{
     arguments::ReadyCommand,
-    config::DEFAULT_LISTEN,
+    config::{DEFAULT_DATA, DEFAULT_LISTEN, moved_address, store_directory},
     failure::usage,
     output::{Output, printable},
 };
 use serde::Serialize;
-use std::{io, time::Duration};
+use std::{io, path::PathBuf, time::Duration};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -32,13 +32,34 @@ pub async fn run(command: ReadyCommand, output: Output) -> anyhow::Result<()> {
         (!value.is_empty()).then_some(value)
     };
     let given = command.address.or(variable("CAIRN_ADMIN_LISTEN")).or(variable("CAIRN_LISTEN"));
-    let address = &parse_address(given.as_deref().unwrap_or(DEFAULT_LISTEN))?;
+    let given = given.as_deref().map(parse_address).transpose()?;
+    // A server that is starting may not have moved its port yet.
+    let current_address = || given.clone().unwrap_or_else(default_address);
     let wait = command.wait.map(|span| span.0).unwrap_or_default();
-    let request = async || Ok(check(address).await.err());
-    if let Some(reason) = waiting::poll(wait, output, request, Clone::clone).await? {
+    let request = async || Ok(check(&current_address()).await.err());
+    let failure = waiting::poll(wait, output, request, Clone::clone).await?;
+    let address = &current_address();
+    if let Some(reason) = failure {
         anyhow::bail!("{address} is not ready: {reason}");
     }
     Ok(output.show(&ReadyView { ready: true, address }, |_| format!("{address} is ready"))?)
+}
+
+/// The address of the store that other commands would find. If its server has moved, the default is another program's.
+fn default_address() -> String {
+    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+    let mut directories = Vec::new();
+    if let Some(file) = variable("CAIRN_CREDENTIALS") {
+        directories.push(PathBuf::from(file).with_file_name(""));
+    } else {
+        directories.push(PathBuf::from(DEFAULT_DATA));
+        directories.extend(variable("CAIRN_DATA").map(PathBuf::from));
+        directories
+            .extend(variable("CAIRN_CREDENTIALS_DIRS").iter().flat_map(std::env::split_paths));
+    }
+    let mut stores = directories.iter().filter_map(|directory| store_directory(directory).ok());
+    let store = stores.find(|store| store.join("lock").exists());
+    store.and_then(|store| moved_address(&store)).unwrap_or_else(|| DEFAULT_LISTEN.to_owned())
 }
 
 /// The `HOST:PORT` to connect to. A wildcard address means this machine.

@@ -90,6 +90,8 @@ pub struct ServerSettings {
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
     pub address: ListenAddress,
+    /// Whether the server takes a free port if that of `address` is in use.
+    pub may_move_port: bool,
     /// Whether `minio server` has created the store, or is about to.
     pub is_minio_store: bool,
     /// Empty unless the servers form their cluster by themselves.
@@ -141,8 +143,10 @@ impl ServerSettings {
         let fitting =
             if section.peers.is_empty() { fitting_policy } else { fitting_cluster_policy };
         let policy = fitting(volumes.iter().filter(|volume| volume.class.is_none()).count());
+        let is_swift_optional = section.swift_listen.is_none();
         let swift = ListenAddress::new(section.swift_listen, None, DEFAULT_SWIFT_LISTEN);
         Ok(Self {
+            may_move_port: section.listen.is_none() && section.advertise.is_none(),
             is_minio_store,
             tls,
             shutdown_timeout: limits.shutdown_timeout(),
@@ -156,7 +160,11 @@ impl ServerSettings {
             chunk: chunk_config(volumes, metadata.reserve, section.disk_sleep_after)?,
             metadata: MetadataSettings::new(metadata, policies?, policy, section.join, tls)?,
             metadata_lag: section.metadata_lag.unwrap_or_default().0,
-            listeners: ListenAddresses::new(swift, &gateway, &s3)?.with_console(),
+            listeners: ListenAddresses {
+                is_swift_optional,
+                is_cdn_optional: gateway.cdn_listen.is_none(),
+                ..ListenAddresses::new(swift, &gateway, &s3)?.with_console()
+            },
             gateway: gateway.config(&s3, &limits, file.oidc, file.vault)?,
         })
     }

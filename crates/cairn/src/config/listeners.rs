@@ -26,16 +26,27 @@ impl ListenAddress {
         let is_port = listen.strip_prefix(':').is_some_and(|port| port.parse::<u16>().is_ok());
         Self { listen: if is_port { format!("0.0.0.0{listen}") } else { listen }, advertise }
     }
+
+    /// The same host with port 0.
+    pub fn with_free_port(&self) -> Self {
+        let free = |address: &str| {
+            format!("{}:0", address.rsplit_once(':').map_or(address, |(host, _)| host))
+        };
+        Self { listen: free(&self.listen), advertise: self.advertise.as_deref().map(free) }
+    }
 }
 
 /// An address for each API that is served.
 #[derive(Debug, Clone)]
 pub struct ListenAddresses {
     pub swift: Option<ListenAddress>,
+    /// Whether the daemon can start without Swift.
+    pub is_swift_optional: bool,
     /// The listener that serves public Swift containers.
     pub cdn: Option<ListenAddress>,
+    pub is_cdn_optional: bool,
     pub s3: Option<ListenAddress>,
-    /// Whether the S3 address was set explicitly. If not, the daemon can start without it.
+    /// Whether an address or a key asks for S3. If not, the daemon can start without it.
     pub is_s3_explicit: bool,
     pub website: Option<ListenAddress>,
     pub console: Option<ListenAddress>,
@@ -45,6 +56,8 @@ pub struct ListenAddresses {
     pub console_url: Option<String>,
     /// Whether the key pair of the variables logs in to the console as the operator.
     pub console_key_is_operator: bool,
+    /// Whether the daemon runs under the name `minio`, whose flags and habits differ.
+    pub is_minio: bool,
 }
 
 impl ListenAddresses {
@@ -74,6 +87,9 @@ impl ListenAddresses {
             console_url: gateway.console_url.as_deref().map(base_url).transpose()?,
             console_key_is_operator: gateway.console_key_is_operator.unwrap_or(false),
             swift,
+            is_swift_optional: false,
+            is_cdn_optional: false,
+            is_minio: false,
         })
     }
 
@@ -84,6 +100,15 @@ impl ListenAddresses {
             self.console = Some(ListenAddress { listen: listen.to_owned(), advertise: None });
         }
         self
+    }
+
+    /// Makes the daemon serve S3 or fail, unless S3's own address turns it off.
+    pub fn require_s3(&mut self) {
+        if !self.is_s3_explicit {
+            let listen = format!("127.0.0.1:{DEFAULT_S3_PORT}");
+            self.s3.get_or_insert(ListenAddress { listen, advertise: None });
+            self.is_s3_explicit = true;
+        }
     }
 }
 

@@ -49,7 +49,10 @@ pub use policy::fitting_policy;
 pub use remote_volume::read_key;
 pub use s3::S3Flags;
 pub use section::ArgExt;
-pub use store_path::{MINIO_MARKER, has_minio_data, is_store, reject_minio_data, store_directory};
+pub use store_path::{
+    MINIO_MARKER, MOVED_PORT_FILE, has_minio_data, is_store, moved_address, reject_minio_data,
+    store_directory,
+};
 pub use units::{ByteSize, RateSetting, TimeSpan};
 pub use validate::{base_url, check_tilde};
 pub use variables::{VariableUse, Variables, cleaned, unquoted};

@@ -36,7 +36,7 @@ section! {
         #[arg(id = "s3_listen", long = "s3-listen", value_name = "HOST:PORT",
               variable = "CAIRN_S3_LISTEN",
               help_default = format!(
-                  "port {DEFAULT_S3_PORT} on the host of the Swift API, if that port is free"))]
+                  "port {DEFAULT_S3_PORT} on the host of the Swift API; with a declared key, also without Swift"))]
         listen: Option<String>,
         /// Address for static website hosting [default: none]
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_WEBSITE_LISTEN")]

@@ -10,6 +10,16 @@ use std::{
 /// The empty file that marks a store which `minio server` has created.
 pub const MINIO_MARKER: &str = "created-as-minio";
 
+/// The file with the port that a server has taken because its default was in use.
+pub const MOVED_PORT_FILE: &str = "port";
+
+/// The loopback address that the server of a store has taken in place of the default.
+pub fn moved_address(store: &Path) -> Option<String> {
+    let port: u16 =
+        std::fs::read_to_string(store.join(MOVED_PORT_FILE)).ok()?.trim().parse().ok()?;
+    Some(format!("127.0.0.1:{port}"))
+}
+
 /// The subdirectory in which `minio server` has created a store, or else `data` itself.
 pub fn store_directory(data: &Path) -> anyhow::Result<PathBuf> {
     let hidden = data.join(Credentials::HIDDEN_DATA);

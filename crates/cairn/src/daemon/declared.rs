@@ -50,6 +50,8 @@ pub struct Declared {
     /// The run of the start, once that has ended.
     started: OnceLock<StartRun>,
     pub key_variables: KeyVariables,
+    /// Whether an access key is declared, which is of no use without S3.
+    pub has_s3_key: bool,
     /// The run that left declarations unapplied.
     unfinished: Mutex<Option<(StartRun, Outcome)>>,
     is_unfinished: Notify,
@@ -77,6 +79,7 @@ impl Declared {
             role,
             file: file.map(|file| file.display().to_string()).unwrap_or_default(),
             key_pair: all.key_pair(),
+            has_s3_key: all.users.iter().flat_map(|user| &user.keys).any(|key| !key.is_absent),
             all: all.into(),
             files,
             operator_pair: OnceLock::new(),

@@ -18,6 +18,73 @@ use transport::Keys;
 /// How long the last report of used access keys may delay a shutdown.
 const KEY_USES_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The first of these that is served gives the gateway its name.
+const APIS: [ListenerKind; 5] = [
+    ListenerKind::Swift,
+    ListenerKind::Cdn,
+    ListenerKind::Website,
+    ListenerKind::S3,
+    ListenerKind::Console,
+];
+
+/// What a daemon does if it cannot listen on an API's address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IfBusy {
+    Fail,
+    StartWithout,
+    TakeFreePort,
+}
+
+/// An API to listen for.
+struct WantedListener<'a> {
+    api: ListenerKind,
+    address: &'a Option<ListenAddress>,
+    /// The API and its flag in messages.
+    name: &'a str,
+    flag: &'a str,
+    if_busy: IfBusy,
+}
+
+impl<'a> WantedListener<'a> {
+    fn of(api: ListenerKind, all: &'a ListenAddresses, swift_flag: &'a str) -> Self {
+        let flag = |own, minio| if all.is_minio { minio } else { own };
+        let (address, name, flag, is_optional) = match api {
+            ListenerKind::Swift => (
+                &all.swift,
+                "the Swift API",
+                flag(swift_flag, "CAIRN_SWIFT_LISTEN"),
+                all.is_swift_optional,
+            ),
+            ListenerKind::Cdn => (
+                &all.cdn,
+                "Swift's CDN API (disable it with --cdn-listen none)",
+                flag("--cdn-listen", "CAIRN_CDN_LISTEN"),
+                all.is_cdn_optional,
+            ),
+            ListenerKind::Website => {
+                (&all.website, "websites", flag("--website-listen", "CAIRN_WEBSITE_LISTEN"), false)
+            }
+            ListenerKind::S3 => {
+                (&all.s3, "the S3 API", flag("--s3-listen", "--address"), !all.is_s3_explicit)
+            }
+            ListenerKind::Console => (
+                &all.console,
+                "the console",
+                flag("--console-listen", "--console-address"),
+                !all.is_console_explicit,
+            ),
+        };
+        let if_busy = if !is_optional {
+            IfBusy::Fail
+        } else if all.is_minio && api == ListenerKind::Console {
+            IfBusy::TakeFreePort
+        } else {
+            IfBusy::StartWithout
+        };
+        Self { api, address, name, flag, if_busy }
+    }
+}
+
 /// A gateway's bound listeners and settings, before it serves.
 pub struct GatewayTasks {
     settings: Config,
@@ -45,33 +112,47 @@ impl GatewayTasks {
             console_url: addresses.console_url.clone(),
             endpoints,
         };
-        let swift = tasks.listen(ListenerKind::Swift, &addresses.swift, swift_flag).await;
-        let swift = swift.context("cannot serve the Swift API")?;
-        let cdn = tasks.listen(ListenerKind::Cdn, &addresses.cdn, "--cdn-listen").await;
-        let cdn =
-            cdn.context("cannot serve Swift's CDN API (disable it with --cdn-listen none)")?;
-        let website =
-            tasks.listen(ListenerKind::Website, &addresses.website, "--website-listen").await;
-        let website = website.context("cannot serve websites")?;
-        let s3 = match tasks.listen(ListenerKind::S3, &addresses.s3, "--s3-listen").await {
-            Err(error) if !addresses.is_s3_explicit => {
-                tracing::warn!("starting without the S3 API: {}", chain(&error));
-                None
+        let mut wanted = APIS.map(|api| WantedListener::of(api, addresses, swift_flag));
+        // A default must not take a port that the operator has chosen for another API.
+        wanted.sort_by_key(|listener| listener.if_busy != IfBusy::Fail);
+        for listener in &wanted {
+            let url = tasks.listen_or_give_way(listener).await?;
+            let endpoints = &mut tasks.endpoints;
+            match listener.api {
+                ListenerKind::Swift => endpoints.swift = url,
+                ListenerKind::Cdn => endpoints.cdn = url,
+                ListenerKind::Website => endpoints.website = url,
+                ListenerKind::S3 => endpoints.s3 = url,
+                ListenerKind::Console => endpoints.console = url,
             }
-            s3 => s3.context("cannot serve the S3 API")?,
-        };
-        let console =
-            match tasks.listen(ListenerKind::Console, &addresses.console, "--console-listen").await
-            {
-                Err(error) if !addresses.is_console_explicit => {
-                    tracing::warn!("starting without the console: {}", chain(&error));
-                    None
-                }
-                console => console.context("cannot serve the console")?,
-            };
-        let region = tasks.settings.s3.region.clone();
-        tasks.endpoints = GatewayUrls { swift, cdn, s3, website, console, region };
+        }
+        tasks.listeners.sort_by_key(|(api, _)| APIS.iter().position(|other| other == api));
+        tasks.endpoints.region.clone_from(&tasks.settings.s3.region);
+        tasks.endpoints.is_minio = addresses.is_minio;
         Ok(tasks)
+    }
+
+    async fn listen_or_give_way(
+        &mut self,
+        wanted: &WantedListener<'_>,
+    ) -> anyhow::Result<Option<String>> {
+        let WantedListener { api, address, name, flag, if_busy } = *wanted;
+        let error = match self.listen(api, address, flag).await {
+            Ok(url) => return Ok(url),
+            Err(error) => error,
+        };
+        match if_busy {
+            IfBusy::Fail => Err(error.context(format!("cannot serve {name}"))),
+            IfBusy::StartWithout => {
+                tracing::warn!("starting without {name}: {}", chain(&error));
+                Ok(None)
+            }
+            IfBusy::TakeFreePort => {
+                tracing::warn!("{name} takes a free port: {}", chain(&error));
+                let free = address.as_ref().map(ListenAddress::with_free_port);
+                self.listen(api, &free, flag).await.with_context(|| format!("cannot serve {name}"))
+            }
+        }
     }
 
     /// Adds a listener if there is an address, and returns its URL for clients.

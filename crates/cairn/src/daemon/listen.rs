@@ -1,8 +1,14 @@
 //! A daemon's listening and advertised addresses.
 
-use crate::{config::ListenAddress, failure::usage};
+use crate::{
+    config::{DEFAULT_LISTEN, ListenAddress, MOVED_PORT_FILE, ServerSettings, moved_address},
+    failure::{chain, usage},
+};
 use anyhow::Context;
-use std::{io, net::SocketAddr, os::fd::OwnedFd};
+use chunk::identity::KnownVolumes;
+use client::{Client, Credentials};
+use disk::OsDisk;
+use std::{io, net::SocketAddr, os::fd::OwnedFd, path::Path};
 use tokio::net::{TcpListener, TcpSocket};
 
 /// The connections that may wait to be accepted. With the default of 128, the kernel drops a part of a burst, and probes
@@ -30,6 +36,73 @@ pub async fn bind(address: &ListenAddress, flag: &str) -> anyhow::Result<(TcpLis
     }
     let advertised = advertised(address, bound)?;
     Ok((listener, advertised))
+}
+
+/// Makes a busy default port stop a member of a cluster: other machines and load balancers rely on its ports.
+pub fn fix_ports_of_member(config: &mut ServerSettings) {
+    // The credentials still list the other members if the metadata is lost.
+    let credentials = Credentials::read(config.data.join(Credentials::FILE));
+    let is_member = !config.peers.is_empty()
+        || !config.metadata.join().is_empty()
+        || meta::has_peers(&OsDisk, &config.data.join("meta"))
+        || credentials.is_ok_and(|credentials| credentials.addresses().len() > 1);
+    if is_member {
+        config.may_move_port = false;
+        config.listeners.is_swift_optional = false;
+        config.listeners.is_cdn_optional = false;
+    }
+}
+
+/// Binds a server's own port. In place of a busy default it takes its port of the last start, or else a free one.
+pub async fn bind_server(
+    config: &ServerSettings,
+    data: &Path,
+) -> anyhow::Result<(TcpListener, String)> {
+    let flag = if config.listeners.is_minio { "CAIRN_LISTEN" } else { "--listen" };
+    let file = data.join(MOVED_PORT_FILE);
+    let busy = match bind(&config.address, flag).await {
+        Ok(bound) => {
+            if file.exists() {
+                std::fs::remove_file(&file)
+                    .with_context(|| format!("cannot remove {}", file.display()))?;
+            }
+            return Ok(bound);
+        }
+        Err(error) if config.may_move_port => error,
+        Err(error) => return Err(error),
+    };
+    let earlier = moved_address(data).map(|listen| ListenAddress { listen, advertise: None });
+    for candidate in earlier.into_iter().chain([config.address.with_free_port()]) {
+        let Ok((listener, address)) = bind(&candidate, flag).await else { continue };
+        std::fs::write(&file, format!("{}\n", listener.local_addr()?.port()))
+            .with_context(|| format!("cannot write {}", file.display()))?;
+        tracing::warn!("the command line and the metrics use {address}: {}", chain(&busy));
+        return Ok((listener, address));
+    }
+    Err(busy)
+}
+
+/// Fails if the server has moved its port although other daemons depend on it. Only the cluster map shows a chunk
+/// server that has joined a single metadata node.
+pub async fn check_moved_port(client: &Client, data: &Path) -> anyhow::Result<()> {
+    if moved_address(data).is_none() {
+        return Ok(());
+    }
+    let map = client.cluster().map().await?;
+    let known = KnownVolumes::read(&OsDisk, data)?.volumes;
+    let is_own = |volume: &&model::Volume| known.values().any(|own| *own == volume.identity);
+    // A volume that has been replaced is no longer known, but has an address that this server has had.
+    let own_addresses = map.volumes.iter().filter(is_own).map(|volume| volume.address.as_str());
+    let own_addresses: Vec<_> = own_addresses.chain([DEFAULT_LISTEN]).collect();
+    let is_elsewhere = |volume: &model::Volume| {
+        volume.exists() && !own_addresses.contains(&volume.address.as_str())
+    };
+    anyhow::ensure!(
+        map.nodes.len() == 1 && !map.volumes.iter().any(is_elsewhere),
+        "cannot listen on {DEFAULT_LISTEN}: the address is in use, and the cluster's other daemons \
+         expect this server there; stop the other process"
+    );
+    Ok(())
 }
 
 fn lengthen_backlog(listener: TcpListener) -> io::Result<TcpListener> {

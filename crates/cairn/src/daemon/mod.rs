@@ -132,6 +132,8 @@ fn load_minio_server(
     let config = config::ServerSettings::new(args.clone(), file);
     let mut config = config.map_err(|error| start.variables.name_in(error))?;
     config.is_minio_store |= start.creates_store();
+    config.listeners.is_minio = true;
+    config.listeners.is_console_explicit = start.is_console_explicit;
     start.add_directories(&config)?;
     config.gateway.s3.link_url = start.variables.link_url();
     let declared = load_declarations("server", config.apply.as_deref(), variables, Some(&start))?;
@@ -150,10 +152,14 @@ pub async fn server(
     let is_quiet = crate::output::stderr_is_terminal() || minio.is_some_and(|minio| minio.quiet);
     let log = if is_quiet { QUIET_LOG_FILTER } else { DEFAULT_LOG_FILTER };
     let (file, _log) = load_settings(global, &args.common, log)?;
-    let (config, declared) = match minio {
+    let (mut config, declared) = match minio {
         Some(minio) => load_minio_server(minio, &mut args, file, variables)?,
         None => load_server(&args, file, variables)?,
     };
+    listen::fix_ports_of_member(&mut config);
+    if declared.has_s3_key {
+        config.listeners.require_s3();
+    }
     let reload = VolumeReloader::new(move || {
         Ok(config::ServerSettings::new(
             args.clone(),
@@ -209,5 +215,10 @@ pub async fn gateway(
     let config = config::GatewaySettings::new(args, file);
     let apply = config.as_ref().ok().and_then(|config| config.apply.as_deref());
     let declared = load_declarations("gateway", apply, variables, None);
-    Box::pin(gateway::run(config?, declared?, output)).await
+    let mut config = config?;
+    let declared = declared?;
+    if declared.has_s3_key {
+        config.listeners.require_s3();
+    }
+    Box::pin(gateway::run(config, declared, output)).await
 }

@@ -68,7 +68,7 @@ pub async fn run(
     }
     let all_peers = config.peers.all();
     let has_peers = !all_peers.is_empty();
-    let (listener, address) = listen::bind(&config.address, "--listen").await?;
+    let (listener, address) = listen::bind_server(&config, data.path()).await?;
     let meta_dir = data.path().join("meta");
     let has_node = !has_peers || all_peers.contains(&address) || has_node(&data);
     if has_peers {
@@ -207,6 +207,7 @@ pub async fn run(
                 never = register, if is_in_further_set => match never {},
             };
         }
+        listen::check_moved_port(&client, data.path()).await?;
         let file = data.path().join(Credentials::FILE);
         // A server with credentials has been in a complete cluster, and must start whatever has become of it. A restored
         // cluster begins with one node.

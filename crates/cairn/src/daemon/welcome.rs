@@ -73,6 +73,9 @@ pub struct GatewayUrls {
     /// The region of S3.
     #[serde(skip)]
     pub region: String,
+    /// Whether the daemon runs under the name `minio`.
+    #[serde(skip)]
+    pub is_minio: bool,
 }
 
 fn is_none(path: &Path) -> bool {
@@ -102,7 +105,14 @@ impl ReadyReport {
     }
 
     pub fn print(&self, output: Output) -> io::Result<()> {
-        output.show(self, |ready| ready.text() + &ready.s3_examples())
+        let GatewayUrls { s3, is_minio, .. } = &self.endpoints;
+        let mut text = self.text() + &self.s3_examples();
+        // Test rigs wait for this line of MinIO, which its releases print to one stream or the other.
+        if let Some(url) = s3.as_ref().filter(|_| *is_minio) {
+            tracing::info!("API: {url}");
+            text.push_str(&format!("\nAPI: {url}\n"));
+        }
+        output.show(self, |_| text)
     }
 
     fn text(&self) -> String {

@@ -37,6 +37,8 @@ enum Image {
 pub struct MinioStart {
     pub variables: MinioVariables,
     pub source: VariableSource,
+    /// The settings cannot tell, because they get MinIO's default as a flag.
+    pub is_console_explicit: bool,
     directory: DataDirectory,
     certificate: Option<PathBuf>,
 }
@@ -65,10 +67,15 @@ impl MinioStart {
             args.s3.strip_leading_slashes.get_or_insert(true);
         }
         let key = variables.key()?;
-        settings::Translation { minio, image, variables: &mut variables, file, args }.run()?;
+        let mut translation =
+            settings::Translation { minio, image, variables: &mut variables, file, args };
+        translation.run()?;
+        let is_console_explicit = translation.has_console_address();
+        translation.defaults();
         let buckets = buckets::of_variable(&mut variables, image)?;
         let certificate = args.http.tls_cert.clone().or_else(|| file.gateway.tls_cert.clone());
-        Ok(Self { variables, source: VariableSource { key, buckets }, directory, certificate })
+        let source = VariableSource { key, buckets };
+        Ok(Self { variables, source, is_console_explicit, directory, certificate })
     }
 
     pub fn creates_store(&self) -> bool {

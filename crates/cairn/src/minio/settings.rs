@@ -16,13 +16,16 @@ pub(super) struct Translation<'a> {
 }
 
 impl Translation<'_> {
-    pub fn run(mut self) -> Result<()> {
+    pub fn run(&mut self) -> Result<()> {
         self.s3_listener()?;
         self.console()?;
         self.certificate()?;
         self.s3();
-        self.defaults();
         Ok(())
+    }
+
+    pub fn has_console_address(&self) -> bool {
+        self.args.http.console_listen.is_some() || self.file.gateway.console_listen.is_some()
     }
 
     fn s3_listener(&mut self) -> Result<()> {
@@ -120,7 +123,8 @@ impl Translation<'_> {
         }
     }
 
-    fn defaults(&mut self) {
+    /// Gives MinIO's defaults to the settings that are still unset.
+    pub fn defaults(&mut self) {
         let file = self.file;
         let ServerArgs { server, http, s3, .. } = &mut *self.args;
         let s3_address = fill(&mut s3.listen, &file.s3.listen, ":9000".to_owned());

@@ -58,6 +58,12 @@ pub fn is_new(disk: &dyn Disk, dir: &Path) -> bool {
     })
 }
 
+/// Whether the node of a data directory has had peers, or is joining some.
+pub fn has_peers(disk: &dyn Disk, dir: &Path) -> bool {
+    let identity = NodeIdentity::read(disk, dir).ok().flatten();
+    identity.is_some_and(|identity| identity.has_peers || identity.joining)
+}
+
 fn first_set() -> SetId {
     SetId::FIRST
 }
