@@ -10,6 +10,9 @@ use std::{
     sync::Arc,
 };
 
+/// The name of a volume that shares the top directory of its disk with other files.
+pub const DISK_VOLUME: &str = "_cairn-volume";
+
 /// The contents of a path.
 pub(crate) enum PathContents {
     Volume(VolumeIdentity),
@@ -73,7 +76,9 @@ pub(crate) fn is_new_disk(disk: &dyn Disk, path: &Path) -> bool {
     is_mount_point(disk, path) && is_empty()
 }
 
+/// Whether a disk is mounted for the volume at a path.
 pub(crate) fn is_mount_point(disk: &dyn Disk, path: &Path) -> bool {
+    let path = path.parent().filter(|_| path.ends_with(DISK_VOLUME)).unwrap_or(path);
     match (disk.file_system(path), disk.file_system(&path.join(".."))) {
         (Ok(own), Ok(above)) => own.is_none() || own != above,
         _ => false,

@@ -35,6 +35,7 @@ pub use api::{grpc, http};
 pub use config::{ChunkDependencies, Config, RemoteConfig, VolumeConfig};
 pub use engine::{files, health};
 pub use error::{VolumeError, VolumeOpenError};
+pub use inspect::DISK_VOLUME;
 pub use jobs::{
     heartbeat::{
         DirectoryApi, DirectoryConnection, HeartbeatReply, RegistrationReply, VolumeHeartbeat,

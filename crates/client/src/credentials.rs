@@ -87,6 +87,9 @@ impl Credentials {
     pub const DATA: &str = "cairn-data";
 
     /// The subdirectory of the data directory that has the store, if the server was first started as `minio`.
+    pub const MINIO_DATA: &str = "_cairn";
+
+    /// A link to [`Self::MINIO_DATA`], or the subdirectory itself in a store that release 0.4 has created.
     pub const HIDDEN_DATA: &str = ".cairn";
 
     /// Creates credentials for a user of the cluster with metadata nodes at these addresses.
@@ -274,8 +277,9 @@ fn comment_value<T: std::str::FromStr>(text: &str, name: &str) -> Option<T> {
 }
 
 fn file_of_store(data: &Path) -> PathBuf {
-    let hidden = data.join(Credentials::HIDDEN_DATA).join(Credentials::FILE);
-    if hidden.exists() { hidden } else { data.join(Credentials::FILE) }
+    let names = [Credentials::HIDDEN_DATA, Credentials::MINIO_DATA];
+    let mut files = names.into_iter().map(|name| data.join(name).join(Credentials::FILE));
+    files.find(|file| file.exists()).unwrap_or_else(|| data.join(Credentials::FILE))
 }
 
 fn default_paths() -> Vec<PathBuf> {

@@ -2,7 +2,7 @@
 
 use crate::config::{
     AuditFlags, ChunkFlags, ClusterFlags, GatewayFlags, HttpFlags, LimitsFlags, MetaFlags,
-    MetadataFlags, MetricsFlags, S3Flags, ServerFlags, TransferFlags,
+    MetadataFlags, MetricsFlags, MinioStore, S3Flags, ServerFlags, TransferFlags,
 };
 use clap::Args;
 use std::path::PathBuf;
@@ -38,6 +38,9 @@ Examples:
   cairn server --data /srv/cairn --listen 127.0.0.1:0 --json
   cairn server --volume /disks/a --volume /disks/b --volume /disks/c --default-policy TWOCOPIES")]
 pub struct ServerArgs {
+    /// The kind of store that `minio server` creates, if the data directory has none.
+    #[arg(skip)]
+    pub minio_store: Option<MinioStore>,
     #[command(flatten)]
     pub server: ServerFlags,
     #[command(flatten)]

@@ -1,8 +1,8 @@
 //! The sections `[server]`, `[meta]` and `[chunk]`, and the complete settings of each daemon.
 
 use super::{
-    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, MINIO_MARKER,
-    MetricsDetail, Peers, SettingsFile, TimeSpan, Volume, VolumeSpec, default_volumes,
+    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, MetricsDetail, MinioStore,
+    Peers, SettingsFile, TimeSpan, Volume, VolumeSpec, default_volumes,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     metadata_lag::MetadataLag,
@@ -92,8 +92,8 @@ pub struct ServerSettings {
     pub address: ListenAddress,
     /// Whether the server takes a free port if that of `address` is in use.
     pub may_move_port: bool,
-    /// Whether `minio server` has created the store, or is about to.
-    pub is_minio_store: bool,
+    /// How `minio server` has created the store, or is about to.
+    pub minio_store: Option<MinioStore>,
     /// Empty unless the servers form their cluster by themselves.
     pub peers: Peers,
     pub secret: Option<PathBuf>,
@@ -129,16 +129,22 @@ impl ServerSettings {
             ));
         }
         let store = store_directory(&data)?;
-        let is_minio_store = store.join(MINIO_MARKER).exists();
-        if is_minio_store {
-            // The store's applications may send public-read, and not every bucket has IgnorePublicAcls.
-            s3.ignore_public_acls.get_or_insert(true);
-            // MinIO's applications may know their objects by keys with a leading slash.
-            s3.strip_leading_slashes.get_or_insert(true);
+        let minio_store = args.minio_store.or_else(|| MinioStore::read(&store));
+        if let Some(kind) = minio_store {
+            kind.set_defaults(&mut s3);
         }
+        if minio_store == Some(MinioStore::Disks) && section.volumes.is_empty() {
+            return Err(usage!(
+                "{name} is one of the several disks of its store: name all of them, as in `minio \
+                 server /data{{1...4}}`, or list each DISK/{} in --volume (CAIRN_VOLUMES)",
+                chunk::DISK_VOLUME
+            ));
+        }
+        let default_count =
+            if minio_store == Some(MinioStore::OneVolume) { 1 } else { default_volumes::COUNT };
         let data = store;
         let listed = volume_patterns::expand(&section.volumes)?;
-        let mut volumes = default_volumes::resolve(listed, &data)?;
+        let mut volumes = default_volumes::resolve(listed, &data, default_count)?;
         remote_volume::add(&mut volumes, section.buckets, &data)?;
         let fitting =
             if section.peers.is_empty() { fitting_policy } else { fitting_cluster_policy };
@@ -147,7 +153,7 @@ impl ServerSettings {
         let swift = ListenAddress::new(section.swift_listen, None, DEFAULT_SWIFT_LISTEN);
         Ok(Self {
             may_move_port: section.listen.is_none() && section.advertise.is_none(),
-            is_minio_store,
+            minio_store,
             tls,
             shutdown_timeout: limits.shutdown_timeout(),
             data,

@@ -12,11 +12,15 @@ use std::{
 /// The default number of volumes: enough for EC42.
 pub const COUNT: usize = 6;
 
-/// The `listed` volumes, or else the default ones. Default volumes that are in use stay beside the listed ones, until
+/// The `listed` volumes, or else `count` default ones. Default volumes that are in use stay beside the listed ones, until
 /// they are removed from the cluster.
-pub fn resolve(mut listed: Vec<VolumeSpec>, data: &Path) -> anyhow::Result<Vec<Volume>> {
+pub fn resolve(
+    mut listed: Vec<VolumeSpec>,
+    data: &Path,
+    count: usize,
+) -> anyhow::Result<Vec<Volume>> {
     let defaults = if listed.is_empty() {
-        (1..=COUNT).map(|number| spec(data, number)).collect()
+        (1..=count).map(|number| spec(data, number)).collect()
     } else {
         still_in_use(&listed, data)?
     };
@@ -97,7 +101,7 @@ mod tests {
 
         let listed = ["volumes/1", "copy", "unmounted", "new"];
         let listed = listed.map(|name| VolumeSpec { path: data.join(name), ..spec(data, 0) });
-        let volumes = resolve(listed.to_vec(), data).unwrap();
+        let volumes = resolve(listed.to_vec(), data, COUNT).unwrap();
         let is_trial = |volume: &Volume| trial::is_at(&volume.location, &volume.path);
         assert_eq!(
             Vec::from_iter(volumes.iter().map(is_trial)),
@@ -105,7 +109,7 @@ mod tests {
         );
         assert_eq!(volumes[4].path, data.join("volumes/5"));
 
-        let defaults = resolve(Vec::new(), data).unwrap();
+        let defaults = resolve(Vec::new(), data, COUNT).unwrap();
         assert!(defaults.len() == COUNT && !defaults.iter().any(is_trial));
     }
 }

@@ -50,13 +50,13 @@ pub use remote_volume::read_key;
 pub use s3::S3Flags;
 pub use section::ArgExt;
 pub use store_path::{
-    MINIO_MARKER, MOVED_PORT_FILE, has_minio_data, is_store, moved_address, reject_minio_data,
-    store_directory,
+    MINIO_MARKER, MOVED_PORT_FILE, MinioStore, has_minio_data, is_store, moved_address,
+    reject_minio_data, store_directory,
 };
 pub use units::{ByteSize, RateSetting, TimeSpan};
 pub use validate::{base_url, check_tilde};
 pub use variables::{VariableUse, Variables, cleaned, unquoted};
-pub use volume::{Volume, VolumeSpec, host_location, host_name};
+pub use volume::{Volume, VolumeSpec, host_location, host_name, resolve as resolve_volumes};
 pub use volume_patterns::expand as expand_volumes;
 
 #[cfg(test)]

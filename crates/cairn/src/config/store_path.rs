@@ -1,14 +1,72 @@
 //! Finds the store in the directory that the operator has named.
 
+use super::{TimeSpan, s3::S3Section};
 use crate::failure::usage;
 use client::Credentials;
+use disk::OsDisk;
 use std::{
-    io::ErrorKind,
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
+    time::Duration,
 };
 
-/// The empty file that marks a store which `minio server` has created.
+/// The file that marks a store which `minio server` has created. It holds a [`MinioStore`].
 pub const MINIO_MARKER: &str = "created-as-minio";
+
+/// The time after which MinIO removes an abandoned upload.
+const MINIO_UPLOAD_LIMIT: TimeSpan = TimeSpan(Duration::from_secs(24 * 3600));
+
+/// How `minio server` has created a store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MinioStore {
+    /// By release 0.4, with six volumes and fewer of MinIO's defaults.
+    Release04,
+    /// In one directory, without redundancy.
+    OneVolume,
+    /// In one directory, with settings that ask for redundancy.
+    SixVolumes,
+    /// With a volume on each of several disks.
+    Disks,
+}
+
+impl MinioStore {
+    /// `None` for a store that `cairn server` has created.
+    pub fn read(store: &Path) -> Option<Self> {
+        let marker = store.join(MINIO_MARKER);
+        if !marker.exists() {
+            return None;
+        }
+        let text = std::fs::read_to_string(marker).unwrap_or_default();
+        let mut kinds = [Self::OneVolume, Self::SixVolumes, Self::Disks].into_iter();
+        Some(kinds.find(|kind| kind.text() == text).unwrap_or(Self::Release04))
+    }
+
+    pub fn write(self, store: &Path) -> io::Result<()> {
+        disk::replace_file(&OsDisk, &store.join(MINIO_MARKER), self.text().as_bytes())
+    }
+
+    fn text(self) -> &'static str {
+        match self {
+            Self::Release04 => "",
+            Self::OneVolume => "one volume\n",
+            Self::SixVolumes => "six volumes\n",
+            Self::Disks => "several disks\n",
+        }
+    }
+
+    /// Sets the defaults that the store's applications rely on, under either name of the binary.
+    pub(super) fn set_defaults(self, s3: &mut S3Section) {
+        // The store's applications may send public-read, and not every bucket has IgnorePublicAcls.
+        s3.ignore_public_acls.get_or_insert(true);
+        // MinIO's applications may know their objects by keys with a leading slash.
+        s3.strip_leading_slashes.get_or_insert(true);
+        // An older store may have a health check at /, or uploads that pause for days.
+        if self != Self::Release04 {
+            s3.deny_anonymous_bucket_list.get_or_insert(true);
+            s3.abort_uploads_after.get_or_insert(s3.lifecycle_day.unwrap_or(MINIO_UPLOAD_LIMIT));
+        }
+    }
+}
 
 /// The file with the port that a server has taken because its default was in use.
 pub const MOVED_PORT_FILE: &str = "port";
@@ -22,22 +80,28 @@ pub fn moved_address(store: &Path) -> Option<String> {
 
 /// The subdirectory in which `minio server` has created a store, or else `data` itself.
 pub fn store_directory(data: &Path) -> anyhow::Result<PathBuf> {
+    let visible = data.join(Credentials::MINIO_DATA);
     let hidden = data.join(Credentials::HIDDEN_DATA);
+    let is_link = hidden.read_link().is_ok_and(|target| data.join(target) == visible);
+    let mut candidates = if is_link { vec![visible] } else { vec![hidden, visible] };
+    candidates.retain(|candidate| candidate.symlink_metadata().is_ok());
     // A directory that cannot be searched cannot be locked either, and that error has the remedy.
-    if hidden.symlink_metadata().is_err() {
-        return Ok(data.to_owned());
+    let Some(first) = candidates.first().cloned() else { return Ok(data.to_owned()) };
+    let mut stores = Vec::new();
+    for candidate in [data.to_owned()].into_iter().chain(candidates) {
+        if is_store(&candidate)? {
+            stores.push(candidate);
+        }
     }
-    if !is_store(data)? {
-        return Ok(hidden);
-    }
-    if is_store(&hidden)? {
-        return Err(usage!(
+    match stores.as_slice() {
+        [] => Ok(first),
+        [store] => Ok(store.clone()),
+        [one, other, ..] => Err(usage!(
             "there are two stores, in {} and in {}: move one of them away",
-            data.display(),
-            hidden.display()
-        ));
+            one.display(),
+            other.display()
+        )),
     }
-    Ok(data.to_owned())
 }
 
 /// Whether a server has its files directly in this directory. A server may have volumes and no metadata.

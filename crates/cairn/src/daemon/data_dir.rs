@@ -83,14 +83,6 @@ impl DataDir {
         &self.path
     }
 
-    /// Records that the store's applications expect MinIO's defaults.
-    pub fn mark_as_minio_store(&self) -> anyhow::Result<()> {
-        let marker = self.path.join(crate::config::MINIO_MARKER);
-        std::fs::write(&marker, "")
-            .and_then(|()| OsDisk.sync_dir(&self.path))
-            .map_err(|error| write_error(error, format!("cannot create {}", marker.display())))
-    }
-
     /// Undoes Kubernetes' `fsGroup`, which turns the mode 0600 into 0660 when a volume is mounted. If that fails,
     /// reading the file reports its mode.
     pub fn restore_private_modes(&self, names: &[&str]) {

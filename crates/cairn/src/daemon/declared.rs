@@ -52,6 +52,8 @@ pub struct Declared {
     pub key_variables: KeyVariables,
     /// Whether an access key is declared, which is of no use without S3.
     pub has_s3_key: bool,
+    /// Whether a bucket is declared with a storage policy of its own.
+    pub has_storage_policy: bool,
     /// The run that left declarations unapplied.
     unfinished: Mutex<Option<(StartRun, Outcome)>>,
     is_unfinished: Notify,
@@ -80,6 +82,10 @@ impl Declared {
             file: file.map(|file| file.display().to_string()).unwrap_or_default(),
             key_pair: all.key_pair(),
             has_s3_key: all.users.iter().flat_map(|user| &user.keys).any(|key| !key.is_absent),
+            has_storage_policy: all
+                .buckets
+                .iter()
+                .any(|it| matches!(it.storage_policy, Some(Some(_)))),
             all: all.into(),
             files,
             operator_pair: OnceLock::new(),

@@ -41,7 +41,7 @@ pub use stop::unless_interrupted;
 use crate::{
     apply::{VariableSource, minio_warnings},
     arguments::{ChunkArgs, CommonArgs, GatewayArgs, GlobalArgs, MetaArgs, ServerArgs},
-    config::{self, SettingsFile, VariableUse},
+    config::{self, MinioStore, SettingsFile, VariableUse},
     minio::{MinioArgs, MinioStart, MinioVariables},
     output::Output,
 };
@@ -131,12 +131,17 @@ fn load_minio_server(
     let mut start = MinioStart::translate(minio, environment, &file, args)?;
     let config = config::ServerSettings::new(args.clone(), file);
     let mut config = config.map_err(|error| start.variables.name_in(error))?;
-    config.is_minio_store |= start.creates_store();
+    start.add_directories(&config)?;
+    let link_url = start.variables.link_url();
+    let declared = load_declarations("server", config.apply.as_deref(), variables, Some(&start))?;
+    if args.minio_store == Some(MinioStore::OneVolume) && declared.has_storage_policy {
+        args.minio_store = Some(MinioStore::SixVolumes);
+        let file = SettingsFile::load(args.common.config.as_deref())?;
+        config = config::ServerSettings::new(args.clone(), file)?;
+    }
+    config.gateway.s3.link_url = link_url;
     config.listeners.is_minio = true;
     config.listeners.is_console_explicit = start.is_console_explicit;
-    start.add_directories(&config)?;
-    config.gateway.s3.link_url = start.variables.link_url();
-    let declared = load_declarations("server", config.apply.as_deref(), variables, Some(&start))?;
     start.write_runtime_files(&config);
     Ok((config, declared))
 }

@@ -22,6 +22,7 @@ use super::{
 use crate::{
     apply::StartRun,
     config::{ServerSettings, reject_minio_data},
+    minio,
     output::Output,
 };
 use ::meta::{Node, Services, copies::RunningCopies};
@@ -58,13 +59,14 @@ pub async fn run(
     let data = DataDir::open(&config.data)?;
     data.exit_if_replaced()?;
     data.restore_private_modes(&["secret", Credentials::FILE]);
+    minio::prepare_store(&config)?;
     Box::pin(copies::take_over_if_needed(&mut config, &data)).await?;
     let has_started = has_node(&data) || data.path().join(Credentials::FILE).exists();
     if !has_started && config.metadata.join().is_empty() {
         data.check_private_files()?;
     }
-    if config.is_minio_store && !has_started {
-        data.mark_as_minio_store()?;
+    if !has_started {
+        minio::mark_store(&config)?;
     }
     let all_peers = config.peers.all();
     let has_peers = !all_peers.is_empty();
@@ -112,6 +114,7 @@ pub async fn run(
     let server = volumes::open(data.path(), &address, &config.chunk, needs_volume).await?;
     let copier =
         node.map(|node| node.start_copies(copies::settings(&config, &server))).transpose()?;
+    let secret_copies = minio::SecretCopies::write(&config, &keys.secret, &server).await;
 
     let pool = HttpPool::new(shared_connector.clone(), &key);
     let routes = node.cloned().map_or_else(Routes::default, Services::routes);
@@ -184,6 +187,7 @@ pub async fn run(
             never = reload.serve(&server, &directory) => never,
             never = Box::pin(declared.watch()) => never,
             never = replacement::run(&server, &directory) => never,
+            never = Box::pin(secret_copies.watch(&server)) => never,
             never = Box::pin(volumes::trial::remove_when_drained(&server, &client)) => never,
             never = process::watch_links(&client, &address) => never,
         }

@@ -6,6 +6,7 @@ use crate::{
     failure::usage,
 };
 use anyhow::{Context, Result};
+use client::Credentials;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -70,8 +71,10 @@ pub(super) fn of_directories(
         let entry = entry.with_context(failed)?;
         let path = entry.path();
         let name = entry.file_name().to_string_lossy().into_owned();
+        let is_own = [Credentials::MINIO_DATA, chunk::DISK_VOLUME].contains(&name.as_str());
         let is_hidden = name.starts_with('.') || disk::is_foreign(&name);
-        if is_hidden || !path.is_dir() || in_use.iter().any(|used| is_inside(used, &path)) {
+        if is_own || is_hidden || !path.is_dir() || in_use.iter().any(|used| is_inside(used, &path))
+        {
             continue;
         }
         let origin = format!("the directory {path:?}");

@@ -2,7 +2,9 @@
 
 use super::{arguments::MinioArgs, variables::MinioVariables};
 use crate::{
-    config::{has_minio_data, is_store, reject_minio_data, store_directory},
+    config::{
+        VolumeSpec, expand_volumes, has_minio_data, is_store, reject_minio_data, store_directory,
+    },
     failure::usage,
 };
 use anyhow::Result;
@@ -15,11 +17,13 @@ const BITNAMI: &str = "/bitnami/minio/data";
 const CAIRN: &str = "/var/lib/cairn";
 
 pub(super) struct DataDirectory {
-    /// The directory that MinIO would use.
+    /// The directory that MinIO would use. Of several disks, it is the one with the metadata.
     pub path: PathBuf,
     /// The same as `path` if `cairn server` has created the store.
     pub store: PathBuf,
     pub is_new: bool,
+    /// Empty unless the start names several directories.
+    pub disks: Vec<PathBuf>,
 }
 
 impl DataDirectory {
@@ -27,35 +31,76 @@ impl DataDirectory {
         reject_minio_data(&path)?;
         let found = store_directory(&path)?;
         let is_new = !is_store(&found)?;
-        let store = if is_new { path.join(Credentials::HIDDEN_DATA) } else { found };
-        Ok(Self { path, store, is_new })
+        let store =
+            if is_new && found == path { path.join(Credentials::MINIO_DATA) } else { found };
+        Ok(Self { path, store, is_new, disks: Vec::new() })
+    }
+
+    /// Finds the metadata on any disk, because disks may change their order. If none has it, it belongs on the first.
+    pub fn inspect_disks(disks: Vec<PathBuf>) -> Result<Self> {
+        disks.iter().try_for_each(|disk| reject_minio_data(disk))?;
+        // A disk that cannot be read must not keep the others from being served.
+        let with_store = |disk| {
+            let found = Self::inspect(PathBuf::clone(disk)).ok()?;
+            (!found.is_new).then_some(found)
+        };
+        let mut stores: Vec<_> = disks.iter().filter_map(with_store).collect();
+        if let [one, other, ..] = stores.as_slice() {
+            return Err(usage!(
+                "there are two stores, in {} and in {}: leave out the disk of another store, or move \
+                 the older of these directories away",
+                one.store.display(),
+                other.store.display()
+            ));
+        }
+        let found = stores.pop().map_or_else(|| Self::inspect(disks[0].clone()), Ok)?;
+        let has_volume = disks.iter().any(|disk| is_volume(&disk.join(chunk::DISK_VOLUME)));
+        Ok(Self { is_new: found.is_new && !has_volume, disks, ..found })
     }
 }
 
-/// The one directory in the arguments and in `MINIO_VOLUMES`. If they differ, either may be outside the volume.
-pub(super) fn named(minio: &MinioArgs, variables: &mut MinioVariables) -> Result<Option<PathBuf>> {
-    let mut all = minio.directories().to_vec();
-    let mut origin = "the command";
-    if let Some(volumes) = variables.read("MINIO_VOLUMES") {
-        all.extend(volumes.split_whitespace().map(str::to_owned));
-        origin = "the command, with MINIO_VOLUMES,";
-    }
-    all.dedup_by(|a, b| Path::new(a.as_str()) == Path::new(b.as_str()));
-    if all.iter().any(|word| word.contains("://")) {
+pub(super) fn is_volume(path: &Path) -> bool {
+    path.join("volume.json").exists()
+}
+
+/// The directories in the arguments or in `MINIO_VOLUMES`, with their ranges expanded.
+pub(super) fn named(minio: &MinioArgs, variables: &mut MinioVariables) -> Result<Vec<PathBuf>> {
+    let in_command = expand("the command", minio.directories().iter().map(String::as_str))?;
+    let Some(volumes) = variables.read("MINIO_VOLUMES") else { return Ok(in_command) };
+    let in_variable = expand("MINIO_VOLUMES", volumes.split_whitespace())?;
+    // Either of the two may be outside the container's volumes.
+    if !in_command.is_empty() && in_command != in_variable {
         return Err(usage!(
-            "{origin} names several servers, but under the name `minio` Cairn runs one. Keep one \
-             service with `server /data`, or set up a cluster: see install/cluster.md in the manual"
+            "the command names {}, but MINIO_VOLUMES names {volumes}: remove one of the two",
+            minio.directories().join(" ")
         ));
     }
-    match all.as_slice() {
-        [] => Ok(None),
-        [one] if one.is_empty() => Err(usage!("the directory has no name: write `server /data`")),
-        [one] if !one.contains('{') => Ok(Some(PathBuf::from(one))),
-        _ => Err(usage!(
-            "{origin} names several directories, {all:?}. Name one directory for the metadata, \
-             and list the disks in CAIRN_VOLUMES"
-        )),
+    Ok(in_variable)
+}
+
+fn expand<'a>(origin: &str, words: impl Iterator<Item = &'a str>) -> Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for word in words {
+        if word.contains("://") {
+            return Err(usage!(
+                "{origin} names several servers, but under the name `minio` Cairn runs one. Keep \
+                 one service with `server /data`, or set up a cluster: see install/cluster.md in \
+                 the manual"
+            ));
+        }
+        if word.is_empty() {
+            return Err(usage!("the directory has no name: write `server /data`"));
+        }
+        if word.contains('{') {
+            let pattern = VolumeSpec { path: word.into(), location: None, class: None };
+            let specs = expand_volumes(&[pattern]).map_err(|error| usage!("{origin}: {error}"))?;
+            paths.extend(specs.into_iter().map(|spec| spec.path));
+        } else {
+            paths.push(PathBuf::from(word));
+        }
     }
+    paths.dedup();
+    Ok(paths)
 }
 
 /// Bitnami's image has had two data directories. Data in the one that is not mounted would be lost with the container.

@@ -8,13 +8,18 @@ mod arguments;
 mod buckets;
 mod directory;
 mod https;
+mod layout;
 mod runtime_files;
+mod secret_copies;
 mod settings;
+mod store_files;
 #[cfg(test)]
 mod tests;
 mod variables;
 
 pub use arguments::MinioArgs;
+pub use secret_copies::SecretCopies;
+pub use store_files::{mark_store, prepare_store};
 pub use variables::MinioVariables;
 
 use crate::{
@@ -54,18 +59,20 @@ impl MinioStart {
         minio.check_unsupported()?;
         variables.reject_unsupported()?;
         let named = directory::named(minio, &mut variables)?;
-        let image = if named.is_some() { Image::Minio } else { Image::Bitnami };
-        let path = named
-            .or(args.server.data.take())
-            .or_else(|| variables.read("MINIO_DATA_DIR").map(PathBuf::from))
-            .or_else(|| file.server.data.clone())
-            .map_or_else(directory::of_container, Ok)?;
-        let directory = DataDirectory::inspect(path)?;
-        args.server.data = Some(directory.store.clone());
-        // An existing store has this default only if `minio server` has created it.
-        if directory.is_new && file.s3.strip_leading_slashes.is_none() {
-            args.s3.strip_leading_slashes.get_or_insert(true);
-        }
+        let image = if named.is_empty() { Image::Bitnami } else { Image::Minio };
+        let directory = if named.len() > 1 {
+            DataDirectory::inspect_disks(named)?
+        } else {
+            let path = named
+                .into_iter()
+                .next()
+                .or(args.server.data.take())
+                .or_else(|| variables.read("MINIO_DATA_DIR").map(PathBuf::from))
+                .or_else(|| file.server.data.clone())
+                .map_or_else(directory::of_container, Ok)?;
+            DataDirectory::inspect(path)?
+        };
+        layout::translate(&directory, &mut variables, file, args)?;
         let key = variables.key()?;
         let mut translation =
             settings::Translation { minio, image, variables: &mut variables, file, args };
@@ -76,10 +83,6 @@ impl MinioStart {
         let certificate = args.http.tls_cert.clone().or_else(|| file.gateway.tls_cert.clone());
         let source = VariableSource { key, buckets };
         Ok(Self { variables, source, is_console_explicit, directory, certificate })
-    }
-
-    pub fn creates_store(&self) -> bool {
-        self.directory.is_new
     }
 
     /// Declares a bucket for each empty directory beside the store.

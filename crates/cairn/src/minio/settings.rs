@@ -134,6 +134,7 @@ impl Translation<'_> {
         fill(&mut s3.ignore_public_acls, &file.s3.ignore_public_acls, true);
         fill(&mut s3.filter_bucket_list, &file.s3.filter_bucket_list, true);
         fill(&mut s3.ignore_unknown_roles, &file.s3.ignore_unknown_roles, true);
+        fill(&mut s3.accept_empty_policy, &file.s3.accept_empty_policy, true);
         if s3.cors_origins.is_empty() && file.s3.cors_origins.is_empty() {
             s3.cors_origins.push("*".to_owned());
         }

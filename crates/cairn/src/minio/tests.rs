@@ -4,7 +4,7 @@ use super::{
 };
 use crate::{
     arguments::ServerArgs,
-    config::{ServerSettings, SettingsFile},
+    config::{MinioStore, ServerSettings, SettingsFile},
 };
 use std::{collections::BTreeSet, ffi::OsString, fs, path::Path};
 
@@ -41,6 +41,11 @@ impl Case {
         MinioStart::translate(&minio, variables, &self.file, &mut self.args)
     }
 
+    fn settings(&mut self, command: &str, variables: &str) -> anyhow::Result<ServerSettings> {
+        self.translate(command, variables)?;
+        ServerSettings::new(self.args.clone(), SettingsFile::default())
+    }
+
     fn directory_buckets(&mut self) -> anyhow::Result<Vec<String>> {
         let mut start = self.translate("server @", "")?;
         start.add_directories(&ServerSettings::new(self.args.clone(), SettingsFile::default())?)?;
@@ -64,7 +69,7 @@ fn listeners_follow_flags_and_variables() {
     ] {
         let mut case = Case::new(&[]);
         case.translate(command, variables).unwrap();
-        assert_eq!(case.args.server.data, Some(case.data.path().join(".cairn")));
+        assert_eq!(case.args.server.data, Some(case.data.path().join("_cairn")));
         let listeners = [case.args.s3.listen, case.args.http.console_listen];
         assert_eq!(listeners.map(Option::unwrap), expected, "{command}");
     }
@@ -127,6 +132,56 @@ fn a_store_of_cairn_server_is_used_where_it_is() {
     let mut case = Case::new(&["meta/node.json", "backups/", ".cairn/notes"]);
     assert!(case.directory_buckets().unwrap().is_empty());
     assert_eq!(case.args.server.data.as_deref(), Some(case.data.path()));
+}
+
+#[test]
+fn only_a_new_store_gets_one_volume_and_the_newer_defaults() {
+    for (entries, variables, store, volumes, has_newer_defaults) in [
+        ("", "", "_cairn", 1, true),
+        ("", "MINIO_STORAGE_CLASS_STANDARD=EC:0", "_cairn", 1, true),
+        ("", "MINIO_STORAGE_CLASS_STANDARD=EC:2", "_cairn", 6, true),
+        (".cairn/secret", "", ".cairn", 1, true),
+        (".cairn/meta/node.json .cairn/created-as-minio", "", ".cairn", 6, false),
+        ("meta/node.json", "", "", 6, false),
+    ] {
+        let mut case = Case::new(&Vec::from_iter(entries.split_whitespace()));
+        let config = case.settings("server @", variables).unwrap();
+        assert_eq!(config.data, case.data.path().join(store), "{entries}");
+        assert_eq!(config.chunk.volumes.len(), volumes, "{entries} {variables}");
+        let s3 = config.gateway.s3;
+        assert_eq!(s3.deny_anonymous_bucket_list, has_newer_defaults, "{entries}");
+        assert_eq!(s3.abort_uploads_after.is_some(), has_newer_defaults, "{entries}");
+        assert!(s3.accept_empty_policy);
+    }
+    let mut case = Case::new(&[]);
+    case.args.metadata.default_policy = Some("EC42".to_owned());
+    assert_eq!(case.settings("server @", "").unwrap().chunk.volumes.len(), 6);
+}
+
+#[test]
+fn several_directories_are_disks() {
+    let volume = "d3/_cairn-volume/volume.json";
+    for (entries, command, first, kind) in [
+        (vec![], "server @/d{1...4}", "d1", Some(MinioStore::Disks)),
+        (vec![], "server @/d1 @/d{2...3} @/d4", "d1", Some(MinioStore::Disks)),
+        (vec!["d2/_cairn/meta/node.json"], "server @/d{1...4}", "d2", None),
+        (vec![volume], "server @/d{1...4}", "d1", None),
+        (
+            vec![volume, "d3/_cairn/created-as-minio"],
+            "server @/d{1...4}",
+            "d1",
+            Some(MinioStore::Release04),
+        ),
+    ] {
+        let mut case = Case::new(&entries);
+        let config = case.settings(command, "").unwrap();
+        assert_eq!(config.data, case.data.path().join(first).join("_cairn"));
+        assert_eq!(config.minio_store, kind, "{entries:?}");
+        assert_eq!(config.chunk.volumes.len(), 4);
+        let last = &config.chunk.volumes[3];
+        assert_eq!(last.path, case.data.path().join("d4/_cairn-volume"));
+        assert!(last.location.as_str().ends_with(".d4"));
+    }
 }
 
 #[test]
