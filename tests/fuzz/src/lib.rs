@@ -8,6 +8,7 @@ mod form;
 mod head;
 mod iam;
 mod listing;
+mod minio;
 mod policy;
 mod replica;
 mod token;
@@ -31,16 +32,22 @@ mod s3 {
     }
 }
 
+// A stand-in for the macro that MinIO's arguments import.
+mod failure {
+    pub use anyhow::anyhow as usage;
+}
+
 /// Returns whether an input is accepted. Panics if a parser violates an invariant.
 pub type Target = fn(&[u8]) -> bool;
 
 /// Every target, by its name.
-pub const TARGETS: [(&str, Target); 11] = [
+pub const TARGETS: [(&str, Target); 12] = [
     ("chunks", chunks::run),
     ("form", form::run),
     ("head", head::run),
     ("iam", iam::run),
     ("listing", listing::run),
+    ("minio", minio::run),
     ("policy", policy::run),
     ("replica", replica::run),
     ("token", token::run),

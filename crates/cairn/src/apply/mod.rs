@@ -27,7 +27,7 @@ mod variables;
 
 pub use declarations::{Declarations, DeclaredBucket};
 pub use file::read_file;
-pub use input::Environment;
+pub use input::{Environment, read_text};
 pub use planner::PlanOptions;
 pub use start::{Review, StartRun};
 pub use step::Step;

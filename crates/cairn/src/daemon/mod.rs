@@ -92,8 +92,7 @@ fn load_declarations(
     let referenced = RefCell::new(BTreeSet::new());
     let environment = |name: &str| {
         referenced.borrow_mut().insert(name.to_owned());
-        let secret = minio.and_then(|minio| minio.variables.docker_secret(name));
-        secret.or_else(|| std::env::var_os(name))
+        minio.map_or_else(|| std::env::var_os(name), |minio| minio.variables.lookup(name))
     };
     let default = VariableSource::default();
     let source = minio.map_or(&default, |minio| &minio.source);

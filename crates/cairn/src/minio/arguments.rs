@@ -7,6 +7,24 @@ use std::{
     path::{Path, PathBuf},
 };
 
+/// MinIO's flags that tune its process or its log file. Each takes a value.
+const IGNORED_FLAGS: [&str; 14] = [
+    "--conn-user-timeout",
+    "--crossdomain-xml",
+    "--dns-cache-ttl",
+    "--idle-timeout",
+    "--listeners",
+    "--log-dir",
+    "--log-prefix",
+    "--log-size",
+    "--max-idle-conns-per-host",
+    "--memlimit",
+    "--read-header-timeout",
+    "--recv-buf-size",
+    "--send-buf-size",
+    "--shutdown-timeout",
+];
+
 /// Cairn, started with MinIO's arguments and variables
 #[derive(Debug, Parser)]
 #[command(name = "cairn", bin_name = "minio", version, args_override_self = true)]
@@ -21,6 +39,8 @@ pub struct MinioArgs {
     /// Directory with public.crt and private.key, for HTTPS [default: ~/.minio/certs]
     #[arg(long, short = 'S', global = true, value_name = "DIR")]
     pub(super) certs_dir: Option<PathBuf>,
+    #[arg(long, short = 'C', global = true, hide = true)]
+    pub(super) config_dir: Option<PathBuf>,
     /// Log only warnings and errors
     #[arg(long, short, global = true)]
     pub quiet: bool,
@@ -37,6 +57,10 @@ pub struct MinioArgs {
     ftp: Option<String>,
     #[arg(long, global = true, hide = true)]
     sftp: Option<String>,
+    #[arg(long, global = true, hide = true)]
+    log_compress: bool,
+    #[arg(skip)]
+    ignored: Vec<&'static str>,
     #[command(subcommand)]
     command: MinioCommand,
 }
@@ -45,7 +69,7 @@ pub struct MinioArgs {
 enum MinioCommand {
     /// Run a single server, with the key in MINIO_ROOT_USER and MINIO_ROOT_PASSWORD
     Server {
-        /// Data directory [default: /bitnami/minio/data if that is mounted, otherwise /data]
+        /// Data directory, or one for each disk, as in /data{1...4} [default: /bitnami/minio/data if that is mounted, otherwise /data]
         #[arg(value_name = "DIR")]
         directories: Vec<String>,
     },
@@ -55,9 +79,26 @@ impl MinioArgs {
     /// Parses a command line if its program is named `minio`.
     pub fn if_called(words: &[OsString]) -> Result<Option<Self>, clap::Error> {
         let is_minio = words.first().is_some_and(|program| Path::new(program).ends_with("minio"));
-        is_minio
-            .then(|| Self::try_parse_from(words.iter().cloned().map(with_two_dashes)))
-            .transpose()
+        if !is_minio {
+            return Ok(None);
+        }
+        let mut kept = Vec::new();
+        let mut ignored = Vec::new();
+        let mut words = words.iter().cloned().map(with_two_dashes);
+        while let Some(word) = words.next() {
+            let name = word.to_str().and_then(|text| text.split('=').next());
+            let Some(flag) = IGNORED_FLAGS.into_iter().find(|flag| name == Some(flag)) else {
+                kept.push(word);
+                continue;
+            };
+            ignored.push(flag);
+            if word == flag {
+                words.next();
+            }
+        }
+        let parsed = Self::try_parse_from(kept)?;
+        ignored.extend(parsed.log_compress.then_some("--log-compress"));
+        Ok(Some(Self { ignored, ..parsed }))
     }
 
     /// The command line of `cairn` that the translation completes.
@@ -87,6 +128,14 @@ impl MinioArgs {
             tracing::warn!(
                 "--compat and --no-compat are ignored: Cairn always computes S3's ETags"
             );
+        }
+        if self.config_dir.is_some() {
+            tracing::warn!(
+                "--config-dir is ignored, except for a certificate in its folder `certs`"
+            );
+        }
+        if !self.ignored.is_empty() {
+            tracing::warn!("these flags are ignored: {}", self.ignored.join(", "));
         }
         Ok(())
     }

@@ -26,8 +26,18 @@ pub(super) fn of_variable(
     image: Image,
 ) -> Result<Vec<DeclaredBucket>> {
     let list = variables.read(BUCKETS).unwrap_or_default().replace([',', ';'], " ");
-    let buckets = list.split_whitespace().map(|entry| of_entry(entry, image));
-    buckets.collect::<Result<_>>().map_err(|error| usage!("{BUCKETS}: {error:#}"))
+    let mut buckets = Vec::new();
+    for entry in list.split_whitespace() {
+        match of_entry(entry, image) {
+            Ok(bucket) => buckets.push(bucket),
+            // MinIO's own image does not read the variable.
+            Err(error) if image == Image::Minio => {
+                tracing::warn!("{BUCKETS}: an entry is ignored: {error:#}");
+            }
+            Err(error) => return Err(usage!("{BUCKETS}: {error:#}")),
+        }
+    }
+    Ok(buckets)
 }
 
 fn of_entry(entry: &str, image: Image) -> Result<DeclaredBucket> {

@@ -7,6 +7,7 @@
 mod arguments;
 mod buckets;
 mod directory;
+mod env_file;
 mod https;
 mod layout;
 mod runtime_files;
@@ -57,6 +58,8 @@ impl MinioStart {
         args: &mut ServerArgs,
     ) -> anyhow::Result<Self> {
         minio.check_unsupported()?;
+        variables.read_env_file()?;
+        variables.choose_key_files();
         variables.reject_unsupported()?;
         let named = directory::named(minio, &mut variables)?;
         let image = if named.is_empty() { Image::Bitnami } else { Image::Minio };

@@ -1,7 +1,11 @@
 //! Translates the listeners, the certificate and the behaviour of S3.
 
 use super::{Image, arguments::MinioArgs, variables::MinioVariables};
-use crate::{arguments::ServerArgs, config::SettingsFile, failure::usage};
+use crate::{
+    arguments::ServerArgs,
+    config::{MinioStore, SettingsFile, TimeSpan},
+    failure::usage,
+};
 use anyhow::Result;
 use std::path::{Path, PathBuf};
 
@@ -21,6 +25,7 @@ impl Translation<'_> {
         self.console()?;
         self.certificate()?;
         self.s3();
+        self.upload_expiry()?;
         Ok(())
     }
 
@@ -75,6 +80,9 @@ impl Translation<'_> {
         let directory = match (&self.minio.certs_dir, self.image) {
             (Some(directory), _) => directory.clone(),
             (None, _) if has_own => return Ok(()),
+            (None, _) if self.minio.config_dir.is_some() => {
+                self.minio.config_dir.clone().unwrap_or_default().join("certs")
+            }
             (None, Image::Bitnami) => {
                 PathBuf::from(self.variables.read("MINIO_CERTS_DIR").as_deref().unwrap_or("/certs"))
             }
@@ -90,11 +98,15 @@ impl Translation<'_> {
             self.args.http.tls_key = Some(directory.join("private.key"));
             return Ok(());
         }
-        let setting = if self.minio.certs_dir.is_some() {
-            "--certs-dir"
-        } else if scheme.eq_ignore_ascii_case("https") {
+        let setting = if scheme.eq_ignore_ascii_case("https") {
             "MINIO_SCHEME"
+        } else if self.minio.certs_dir.is_none() {
+            return Ok(());
+        } else if certificate.try_exists().is_err() {
+            "--certs-dir"
         } else {
+            // MinIO's Helm chart passes the flag also without TLS.
+            tracing::warn!("--certs-dir is ignored: there is no {}", certificate.display());
             return Ok(());
         };
         Err(usage!(
@@ -110,17 +122,42 @@ impl Translation<'_> {
             let names = ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"];
             s3.region = names.into_iter().find_map(|name| self.variables.read(name));
         }
-        let lists = [
-            (&mut s3.domains, "MINIO_DOMAIN"),
-            (&mut s3.cors_origins, "MINIO_API_CORS_ALLOW_ORIGIN"),
-        ];
-        for (list, name) in lists {
-            if list.is_empty()
-                && let Some(value) = self.variables.read(name)
-            {
-                list.extend(value.split_terminator(',').map(|item| item.trim().to_owned()));
+        let mut list = |name| {
+            let value = self.variables.read(name).unwrap_or_default();
+            Vec::from_iter(value.split_terminator(',').map(|item| item.trim().to_owned()))
+        };
+        if s3.cors_origins.is_empty() {
+            s3.cors_origins = list("MINIO_API_CORS_ALLOW_ORIGIN");
+        }
+        if s3.domains.is_empty() {
+            for domain in list("MINIO_DOMAIN") {
+                // Without its port the domain would take effect, and turn host names into buckets.
+                if domain.contains([':', '/']) {
+                    tracing::warn!(
+                        "MINIO_DOMAIN: {domain:?} is ignored, because no host name ends with it. \
+                         Write the domain without a scheme or a port"
+                    );
+                } else {
+                    s3.domains.push(domain);
+                }
             }
         }
+    }
+
+    /// Only a store that has always expired its uploads takes MinIO's setting for that.
+    fn upload_expiry(&mut self) -> Result<()> {
+        const NAME: &str = "MINIO_API_STALE_UPLOADS_EXPIRY";
+        let of_store = || MinioStore::read(self.args.server.data.as_ref()?);
+        let kind = self.args.minio_store.or_else(of_store);
+        let expires = kind.is_some_and(|kind| kind != MinioStore::Release04);
+        if expires
+            && self.args.s3.abort_uploads_after.is_none()
+            && let Some(value) = self.variables.read(NAME)
+        {
+            let span: TimeSpan = value.parse().map_err(|error| usage!("{NAME}: {error}"))?;
+            self.args.s3.abort_uploads_after = Some(span);
+        }
+        Ok(())
     }
 
     /// Gives MinIO's defaults to the settings that are still unset.

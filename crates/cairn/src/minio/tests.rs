@@ -6,6 +6,7 @@ use crate::{
     arguments::ServerArgs,
     config::{MinioStore, ServerSettings, SettingsFile},
 };
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{collections::BTreeSet, ffi::OsString, fs, path::Path};
 
 /// In commands and variables, `@` stands for the data directory.
@@ -102,6 +103,89 @@ fn a_certificate_in_the_default_place_turns_https_on() {
     let mut case = Case::new(&[".minio/certs/public.crt"]);
     case.translate("server @", "").unwrap();
     assert_eq!(case.args.http.tls_key, Some(case.data.path().join(".minio/certs/private.key")));
+}
+
+#[test]
+fn the_config_directory_may_have_the_certificate() {
+    let mut case = Case::new(&["conf/certs/public.crt"]);
+    case.translate("server @ -C @/conf", "").unwrap();
+    assert_eq!(case.args.http.tls_key, Some(case.data.path().join("conf/certs/private.key")));
+}
+
+#[test]
+fn only_what_has_an_effect_in_minio_is_refused() {
+    let audit = "MINIO_AUDIT_WEBHOOK_ENDPOINT=http://audit.test MINIO_AUDIT_WEBHOOK_ENABLE=off";
+    let ldap = "MINIO_IDENTITY_LDAP_SERVER_ADDR=ldap.test MINIO_IDENTITY_LDAP_ENABLE=off";
+    for (flags, variables, is_refused) in [
+        ("--config-dir @/absent", "", false),
+        ("--certs-dir @/absent", "", false),
+        ("--memlimit 1G -idle-timeout=1m --log-compress", "", false),
+        ("--interface vrf0", "", true),
+        ("-q", "MINIO_CONFIG_ENV_FILE=@/absent MINIO_ROOT_USER_FILE=@/absent", false),
+        ("-q", "MINIO_CONFIG_ENV_FILE=@", true),
+        ("-q", "MINIO_DOMAIN=localhost:9000,https://s3.test MINIO_DEFAULT_BUCKETS=No_Name", false),
+        ("-q", audit, false),
+        ("-q", &format!("{audit} MINIO_AUDIT_WEBHOOK_ENABLE_SECOND=on"), true),
+        ("-q", ldap, false),
+        ("-q", &format!("{ldap} MINIO_IDENTITY_OPENID_CLIENT_ID=app"), true),
+        ("-q", &format!("{ldap} MINIO_IDENTITY_LDAP_ENABLE_SECOND=on"), true),
+    ] {
+        let config = Case::new(&[]).settings(&format!("server {flags} @"), variables);
+        assert_eq!(config.is_err(), is_refused, "{flags} {variables}");
+        assert!(config.is_err() || config.unwrap().gateway.s3.domains.is_empty());
+    }
+}
+
+#[test]
+fn the_file_of_variables_overrides_the_environment() {
+    let translate = |text: &str| {
+        let mut case = Case::new(&[]);
+        fs::write(case.data.path().join("env"), text).unwrap();
+        let variables = "MINIO_CONFIG_ENV_FILE=@/env MINIO_ROOT_PASSWORD_FILE=@/env";
+        case.translate("server @", variables).map(|start| (start.variables, case.args))
+    };
+    let text = "# key\r\nexport MINIO_ROOT_USER='other'\r\n\nMINIO_ROOT_PASSWORD=\"a=b # $c\"\n\
+                MINIO_REGION=far\nCAIRN_S3_BUCKETS=late";
+    let (variables, args) = translate(text).unwrap();
+    assert_eq!(variables.lookup("MINIO_ROOT_USER").unwrap(), "other");
+    assert_eq!(variables.lookup("MINIO_ROOT_PASSWORD").unwrap(), "a=b # $c");
+    assert_eq!(variables.lookup("MINIO_ROOT_PASSWORD_FILE"), None);
+    assert_eq!(variables.lookup("CAIRN_S3_BUCKETS"), None);
+    assert_eq!(args.s3.region.unwrap(), "far");
+    for (text, cause) in [("A=b\n5ecre7", "line 2"), ("MINIO_WORM=on", "object lock")] {
+        let message = translate(text).err().unwrap().to_string();
+        assert!(message.contains(cause) && !message.contains("5ecre7"), "{message}");
+    }
+}
+
+/// The fuzz target `minio` covers the parsers alone, because the translation reads the file system.
+#[test]
+fn no_mix_of_arguments_and_variables_panics_or_writes() {
+    let words = Vec::from_iter(
+        "@ @/d{1...4} @/d{ } ... {0...99999999999} {2...1} @/é= --address --console-address -S -C \
+         --memlimit -q -- - : :1 :65536 [::1]:0 = , ' \" # export on off EC:2 1h -1 a:public"
+            .split(' '),
+    );
+    let names = Vec::from_iter(
+        "VOLUMES ADDRESS BROWSER DOMAIN REGION DEFAULT_BUCKETS ROOT_PASSWORD_FILE SCHEME \
+         API_CORS_ALLOW_ORIGIN API_STALE_UPLOADS_EXPIRY STORAGE_CLASS_STANDARD IDENTITY__ENABLE"
+            .split(' '),
+    );
+    let mut accepted = 0;
+    for seed in 0..2000 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut pick = |from: &[&str], count: u64, separator: &str| {
+            Vec::from_iter((0..count).map(|_| from[random.random_range(0..from.len())]))
+                .join(separator)
+        };
+        let command = format!("server @ {}", pick(&words, seed % 3, " "));
+        let text = format!("MINIO_{}={}", pick(&names, 1, ""), pick(&words, seed % 5, ""));
+        let mut case = Case::new(&[]);
+        fs::write(case.data.path().join("env"), text).unwrap();
+        accepted += u32::from(case.settings(command.trim(), "MINIO_CONFIG_ENV_FILE=@/env").is_ok());
+        assert_eq!(case.data.path().read_dir().unwrap().count(), 1, "seed {seed}");
+    }
+    assert!((100..1900).contains(&accepted), "{accepted} starts were accepted");
 }
 
 #[test]

@@ -1,10 +1,16 @@
 //! The `MINIO_` variables. Each one is read, refused, or named as ignored.
 
-use crate::{apply::KeyVariables, config::cleaned, failure::usage};
+use super::env_file;
+use crate::{
+    apply::{KeyVariables, read_text},
+    config::cleaned,
+    failure::usage,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     ffi::OsString,
-    path::Path,
+    io::ErrorKind,
+    path::{Path, PathBuf},
 };
 
 const PREFIX: &str = "MINIO_";
@@ -47,7 +53,14 @@ const UNSUPPORTED: [Unsupported; 8] = [
         remedy: "use Cairn's own keys or Vault (use/kms.md in the manual)",
     },
     Unsupported {
-        names: &["AUDIT_WEBHOOK_", "AUDIT_KAFKA_", "AUDIT_LOGGER_"],
+        // MinIO sends nothing to a webhook or to Kafka without the target's switch.
+        names: &[
+            "AUDIT_WEBHOOK_ENABLE",
+            "AUDIT_WEBHOOK_ENABLE_",
+            "AUDIT_KAFKA_ENABLE",
+            "AUDIT_KAFKA_ENABLE_",
+            "AUDIT_LOGGER_",
+        ],
         feature: "an audit log at another service",
         remedy: "turn on Cairn's audit log (operate/audit-log.md in the manual)",
     },
@@ -62,7 +75,7 @@ const UNSUPPORTED: [Unsupported; 8] = [
         remedy: "run one server, or set up a cluster (install/cluster.md in the manual)",
     },
     Unsupported {
-        names: &["CONFIG", "CONFIG_ENV_FILE"],
+        names: &["CONFIG"],
         feature: "a file of further settings",
         remedy: "pass the file's settings as variables, for example with `env_file`",
     },
@@ -77,20 +90,82 @@ impl Unsupported {
 
 /// The environment, and which of its variables have been translated. An empty variable counts as unset.
 pub struct MinioVariables {
+    /// Secrets count as they were written.
+    raw: BTreeMap<String, OsString>,
+    /// The [`cleaned`] values.
     values: BTreeMap<String, String>,
     translated: BTreeSet<String>,
 }
 
 impl MinioVariables {
     pub fn new(environment: impl Iterator<Item = (OsString, OsString)>) -> Self {
-        let mut values = BTreeMap::new();
+        let mut variables =
+            Self { raw: BTreeMap::new(), values: BTreeMap::new(), translated: BTreeSet::new() };
         for (name, value) in environment {
-            let value = cleaned(&value.to_string_lossy()).to_owned();
-            if !value.is_empty() {
-                values.insert(name.to_string_lossy().into_owned(), value);
+            variables.set(&name.to_string_lossy(), value);
+        }
+        variables
+    }
+
+    fn set(&mut self, name: &str, value: OsString) {
+        self.remove(name);
+        let clean = cleaned(&value.to_string_lossy()).to_owned();
+        if !clean.is_empty() {
+            self.values.insert(name.to_owned(), clean);
+        }
+        self.raw.insert(name.to_owned(), value);
+    }
+
+    fn remove(&mut self, name: &str) {
+        self.raw.remove(name);
+        self.values.remove(name);
+    }
+
+    /// Adds the variables in `MINIO_CONFIG_ENV_FILE`. As in MinIO, they override the environment.
+    pub(super) fn read_env_file(&mut self) -> anyhow::Result<()> {
+        const NAME: &str = "MINIO_CONFIG_ENV_FILE";
+        let Some(path) = self.read(NAME) else { return Ok(()) };
+        // MinIO's image sets the variable, and has no such file.
+        if Path::new(&path).try_exists().is_ok_and(|exists| !exists) {
+            tracing::warn!("{NAME} is ignored: there is no file {path:?}");
+            return Ok(());
+        }
+        let text = read_text(Path::new(&path))
+            .map_err(|error| usage!("{NAME}: cannot read {path:?}: {error:#}"))?;
+        let assignments = env_file::parse(&text).map_err(|line| {
+            usage!("{NAME}: line {line} of {path:?} is no assignment: write NAME=VALUE")
+        })?;
+        for (name, value) in assignments {
+            if name.starts_with("CAIRN_") {
+                tracing::warn!("{name:?} in {NAME} is ignored: set it in the environment");
+                continue;
+            }
+            if key_names().any(|key| key == name) {
+                self.remove(&format!("{name}_FILE"));
+            }
+            self.set(name, value.into());
+        }
+        Ok(())
+    }
+
+    /// As in MinIO, a key's `_FILE` variable overrides the plain one, unless its file is missing or empty. The
+    /// warnings omit the path, which may be a secret in the wrong place.
+    pub(super) fn choose_key_files(&mut self) {
+        for name in key_names() {
+            let file_name = format!("{name}_FILE");
+            let Some(path) = self.file_of(&file_name) else { continue };
+            let is_unused = match path.metadata() {
+                Ok(file) => file.is_file() && file.len() == 0,
+                Err(error) => error.kind() == ErrorKind::NotFound,
+            };
+            if is_unused {
+                tracing::warn!("{file_name} is ignored: its file is missing or empty");
+                self.remove(&file_name);
+            } else if self.values.contains_key(name) {
+                tracing::warn!("{name} is ignored: {file_name} overrides it");
+                self.remove(name);
             }
         }
-        Self { values, translated: BTreeSet::new() }
     }
 
     /// Returns a value, which then no longer counts as ignored.
@@ -106,11 +181,25 @@ impl MinioVariables {
         parse_switch(&value).ok_or_else(|| usage!("{name} is {value:?}: write on or off"))
     }
 
+    /// Whether a variable is off, or belongs to an identity provider that its switch turns off.
+    fn is_off(&self, name: &str) -> bool {
+        let says_off =
+            |name: &str| self.values.get(name).and_then(|it| parse_switch(it)) == Some(false);
+        let covers = |switch: &str| {
+            let Some((provider, target)) = switch.split_once("_ENABLE") else { return false };
+            provider.starts_with("MINIO_IDENTITY_")
+                && name.starts_with(provider)
+                && name.ends_with(target)
+                && says_off(switch)
+        };
+        says_off(name) || !name.contains("_ENABLE") && self.values.keys().any(|it| covers(it))
+    }
+
     pub(super) fn reject_unsupported(&mut self) -> anyhow::Result<()> {
         let mut lines = Vec::new();
         for unsupported in &UNSUPPORTED {
-            let active = self.values.iter().filter(|(_, value)| parse_switch(value) != Some(false));
-            let found = active.map(|(name, _)| name).filter(|name| unsupported.has(name));
+            let found =
+                self.values.keys().filter(|name| unsupported.has(name) && !self.is_off(name));
             if let Some(names) = listed(found) {
                 let Unsupported { feature, remedy, .. } = unsupported;
                 lines.push(format!(
@@ -153,12 +242,17 @@ impl MinioVariables {
         Ok(key)
     }
 
-    /// The path of the Docker secret that a `MINIO_*_FILE` variable names without its directory.
-    pub fn docker_secret(&self, name: &str) -> Option<OsString> {
-        let path = Path::new(self.values.get(name)?);
+    /// The path in a `MINIO_*_FILE` variable, which may name a Docker secret without its directory.
+    fn file_of(&self, name: &str) -> Option<PathBuf> {
         let names_file = name.starts_with(PREFIX) && name.ends_with("_FILE");
-        let is_secret = names_file && path.is_relative() && !path.exists();
-        is_secret.then(|| Path::new("/run/secrets").join(path).into_os_string())
+        let path = Path::new(self.values.get(name).filter(|_| names_file)?);
+        let is_secret = path.is_relative() && !path.exists();
+        Some(if is_secret { Path::new("/run/secrets").join(path) } else { path.to_owned() })
+    }
+
+    /// The value of a variable for the declarations.
+    pub fn lookup(&self, name: &str) -> Option<OsString> {
+        self.file_of(name).map(PathBuf::into_os_string).or_else(|| self.raw.get(name).cloned())
     }
 
     /// The line that names the ignored variables. `referenced` are those that the declarations have read.
@@ -180,6 +274,11 @@ impl MinioVariables {
             None => error,
         }
     }
+}
+
+/// MinIO's variables for the halves of a key.
+fn key_names() -> impl Iterator<Item = &'static str> {
+    KEYS.into_iter().flat_map(|key| [key.id, key.secret]).filter(|name| name.starts_with(PREFIX))
 }
 
 fn parse_switch(value: &str) -> Option<bool> {
