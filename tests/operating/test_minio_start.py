@@ -1,6 +1,7 @@
 """The binary under the name `minio`. tests/packaging/containers runs whole compose files."""
 
 import json
+import os
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -200,3 +201,39 @@ def test_an_ordinary_store_named_like_the_hidden_one_keeps_leading_slashes(home:
         s3 = client(server)
         s3.put_object(Bucket="files", Key="/a")
         assert s3.list_objects_v2(Bucket="files")["Contents"][0]["Key"] == "/a"
+
+
+@pytest.mark.needs("curl")
+def test_the_script_for_mc_uploads_with_the_key_of_the_servers_file(home: Path) -> None:
+    (home / "data/files").mkdir(parents=True)
+    (home / "icons/deep").mkdir(parents=True)
+    (home / "icons/a b+ü%.PNG").write_bytes(b"image")
+    (home / "icons/deep/empty").touch()
+    (home / "config.env").write_text(f"# The key\r\nexport MINIO_ROOT_USER=app\r\nMINIO_ROOT_PASSWORD='{SECRET}'\r\n")
+    variables = {"MINIO_CONFIG_ENV_FILE": "config.env", "MINIO_ROOT_USER": "overridden"}
+    with serve(home, "minio server data", variables) as server:
+        s3 = client(server)
+
+        def mc(*words: str) -> subprocess.CompletedProcess[str]:
+            script = Path(__file__).parents[2] / "deploy/compat/mc"
+            # The alias `local` has the default address, which is not this server's.
+            (home / "mc").write_text(script.read_text().replace("http://127.0.0.1:9000", s3.meta.endpoint_url)
+                                     .replace("/run/cairn", str(home)))
+            return subprocess.run(["bash", "mc", *words], env=variables | {"PATH": os.environ["PATH"]}, cwd=home,
+                                  capture_output=True, text=True, timeout=60)
+
+        for command in ("cp --recursive icons/ local/files/inside/", "cp -r icons local/files",
+                        "cp config.env local/files/renamed", "cp config.env local/files/folder/"):
+            done = mc(*command.split())
+            assert done.returncode == 0, done.stderr
+        assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="files")["Contents"]] == [
+            "folder/config.env", "icons/a b+ü%.PNG", "icons/deep/empty", "inside/a b+ü%.PNG", "inside/deep/empty",
+            "renamed"]
+        image = s3.get_object(Bucket="files", Key="inside/a b+ü%.PNG")
+        assert (image["ContentType"], image["Body"].read()) == ("image/png", b"image")
+        for command, cause in {"cp icons local/files": "add --recursive", "cp mc local/missing": "NoSuchBucket",
+                               "cp local/files/renamed local/files/copy": "no local file",
+                               "cp local/files/renamed ./copy": "not supported",
+                               "ls -r local/files": "not supported"}.items():
+            done = mc(*command.split())
+            assert done.returncode == 1 and cause in done.stderr, command

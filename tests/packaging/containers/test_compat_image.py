@@ -44,7 +44,8 @@ def test_bad_input_is_explained_and_changes_nothing(
 def test_a_service_without_volumes_stores_in_an_anonymous_one() -> None:
     server = start(*KEY, image=COMPAT_IMAGE)
     (mount,) = json.loads(podman("inspect", server.name))[0]["Mounts"]
-    assert Path(mount["Source"], ".cairn/meta/node.json").exists()
+    assert Path(mount["Source"], "_cairn/meta/node.json").exists()
+    assert podman("exec", server.name, "wget", "-qO-", "http://127.0.0.1:9000/minio/health/live").strip() == "live"
 
 
 def test_the_entry_point_chooses_the_program(tmp_path: Path) -> None:
