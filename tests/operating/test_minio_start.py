@@ -6,36 +6,19 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-import boto3  # type: ignore[import-untyped]
 import pytest
 from botocore.exceptions import ClientError  # type: ignore[import-untyped]
 from urllib3 import encode_multipart_formdata
 
-from support.build import binary
+from support.as_minio import KEY, SECRET, SETTINGS, client, link_names, serve
 from support.daemon import ANY_PORT, Daemon
 from support.http import Http
-
-SECRET = "first-secret"
-KEY = {"MINIO_ROOT_USER": "app", "MINIO_ROOT_PASSWORD": SECRET}
-SETTINGS = {"CAIRN_LISTEN": ANY_PORT, "CAIRN_PARTITIONS": "1", "MINIO_ADDRESS": ANY_PORT, "HOME": "."}
+from support.waiting import eventually_true
 
 
 @pytest.fixture
 def home(tmp_path: Path) -> Path:
-    for name in ("minio", "cairn"):
-        (tmp_path / name).symlink_to(binary())
-    return tmp_path
-
-
-def serve(home: Path, command: str, variables: dict[str, str]) -> Daemon:
-    program, *arguments = command.split()
-    return Daemon(str(home / program), str(home / "server"), *arguments, environment=SETTINGS | variables,
-                  directory=str(home))
-
-
-def client(server: Daemon) -> Any:
-    return boto3.client("s3", endpoint_url=server.ready()["s3"], region_name="us-east-1", aws_access_key_id="app",
-                        aws_secret_access_key=SECRET)
+    return link_names(tmp_path)
 
 
 def readable(server: Daemon) -> dict[str, bool]:
@@ -92,7 +75,7 @@ def test_only_policies_publish_also_after_a_restart_and_with_cairn_server(home: 
         for entry in s3.list_objects_v2(Bucket="cli")["Contents"]:
             s3.delete_object(Bucket="cli", Key=entry["Key"])
         assert readable(server) == expected | {"cli": True}
-    assert sorted(path.name for path in (home / "data").iterdir()) == [".cairn", "meta", "opened"]
+    assert sorted(path.name for path in (home / "data").iterdir()) == [".cairn", "_cairn", "meta", "opened"]
 
 
 def test_the_older_key_variables_work_from_a_file(home: Path) -> None:
@@ -120,14 +103,21 @@ def test_the_operator_login_needs_a_key_pair(home: Path) -> None:
     ("data", KEY, "photos/2026/cat.jpg", 'photos" has files', "mc mirror"),
     ("data", KEY, "meta/node.json .cairn/meta/node.json", "two stores", "move one"),
     ("http://127.0.0.1:0/data{1...4}", KEY, "", "several servers", "cluster.md"),
-    ("data{1...4}", KEY, "", "several directories", "CAIRN_VOLUMES"),
-    ("data", KEY | {"MINIO_VOLUMES": "other"}, "", "MINIO_VOLUMES", "Name one directory"),
+    ("data", KEY, "_cairn/meta/node.json .cairn/meta/node.json", "two stores", "move one"),
+    ("data/{1...2}", KEY, "1/_cairn/meta/node.json 2/.cairn/meta/node.json", "two stores", "leave out"),
+    ("data/{1...2}", KEY, "2/.minio.sys/format.json", "MinIO's data", "cairn import"),
+    ("data{1..4}", KEY, "", "no range", "three dots"),
+    ("data data/inner", KEY, "", "are nested", "separate directory"),
+    ("data{1...4}", KEY | {"CAIRN_VOLUMES": "other"}, "", "CAIRN_VOLUMES", "in one place"),
+    ("data", KEY | {"MINIO_VOLUMES": "other"}, "", "MINIO_VOLUMES", "remove one"),
+    ("data", {"MINIO_ROOT_USER_FILE": "absent"}, "", "MINIO_ROOT_USER_FILE is ignored", "no default password"),
     ("data", KEY | {"MINIO_IDENTITY_LDAP_LOOKUP_BIND_PASSWORD": SECRET}, "", "MINIO_IDENTITY_LDAP_", "OpenID Connect"),
     ("data", KEY | {"MINIO_KMS_AUTO_ENCRYPTION": "on"}, "", "MINIO_KMS_AUTO_ENCRYPTION", "default encryption"),
     ("data", KEY | {"MINIO_API_ROOT_ACCESS": "off"}, "", "MINIO_API_ROOT_ACCESS", "cairn server"),
     ("data", KEY | {"MINIO_SCHEME": "https"}, "", "MINIO_SCHEME", "public.crt"),
-    ("data", KEY | {"MINIO_DOMAIN": "s3.test:9000"}, "", "MINIO_DOMAIN", "without a port"),
-    ("data", KEY | {"MINIO_DEFAULT_BUCKETS": "one:open"}, "", "MINIO_DEFAULT_BUCKETS", "NAME:download"),
+    ("data", KEY | {"MINIO_DOMAIN": "s3..test"}, "", "MINIO_DOMAIN", "s3.example.net"),
+    ("", KEY | {"MINIO_DATA_DIR": "data", "MINIO_CERTS_DIR": "certs", "MINIO_DEFAULT_BUCKETS": "one:open"}, "",
+     "MINIO_DEFAULT_BUCKETS", "NAME:download"),
     ("data --address 9000", KEY, "", "--address", "HOST:PORT"),
     ("--anonymous data", KEY, "", "cannot hide names", "Remove --anonymous"),
     ("data --ftp address=127.0.0.1:0", KEY, "", "no FTP", "rclone serve"),
@@ -237,3 +227,35 @@ def test_the_script_for_mc_uploads_with_the_key_of_the_servers_file(home: Path) 
                                "ls -r local/files": "not supported"}.items():
             done = mc(*command.split())
             assert done.returncode == 1 and cause in done.stderr, command
+
+
+def test_settings_without_effect_get_a_warning(home: Path) -> None:
+    (home / "password").write_text(SECRET)
+    variables = {"MINIO_ROOT_USER": "app", "MINIO_ROOT_USER_FILE": "access_key", "MINIO_ROOT_PASSWORD": "overridden",
+                 "MINIO_ROOT_PASSWORD_FILE": "password", "MINIO_CONFIG_ENV_FILE": "config.env",
+                 "MINIO_DOMAIN": "localhost:9000", "MINIO_AUDIT_WEBHOOK_ENDPOINT": "http://audit.invalid"}
+    with serve(home, "minio server data --config-dir config -S certs --memlimit 1G", variables) as server:
+        assert client(server).list_buckets()["Buckets"] == []
+        assert f"API: {server.ready()['s3']}" in server.log()
+        reply = Http(server.ready()["s3"]).ask("GET", "/")
+        assert reply.status == 403 and b"AccessDenied" in reply.body
+    warnings = "".join(line for line in server.log().splitlines() if "ignored" in line)
+    for name in (*list(variables)[1:], "--config-dir", "--certs-dir", "--memlimit"):
+        assert name in warnings
+
+
+def test_only_abandoned_uploads_without_a_rule_are_aborted(home: Path) -> None:
+    with serve(home, "minio server data", KEY | {"MINIO_API_STALE_UPLOADS_EXPIRY": "0h0m1s"}) as server:
+        s3 = client(server)
+        s3.create_bucket(Bucket="files")
+        rule = {"Status": "Enabled", "Filter": {"Prefix": "a/"},
+                "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 7}}
+        s3.put_bucket_lifecycle_configuration(Bucket="files", LifecycleConfiguration={"Rules": [rule]})
+        for key in ("a/has a rule", "b/abandoned"):
+            s3.create_multipart_upload(Bucket="files", Key=key)
+
+        def open_uploads() -> list[str]:
+            return [entry["Key"] for entry in s3.list_multipart_uploads(Bucket="files").get("Uploads", [])]
+
+        eventually_true(lambda: "b/abandoned" not in open_uploads())
+        assert open_uploads() == ["a/has a rule"]

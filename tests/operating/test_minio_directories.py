@@ -1,0 +1,122 @@
+"""The directories of a store under the name `minio`: one, or one for each disk."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from support.as_minio import KEY, SETTINGS, client, link_names, run, serve
+from support.daemon import ANY_PORT, Daemon
+from support.http import Http
+
+BODY = os.urandom(1 << 20)
+DISKS = "minio server disk{1...4}"
+CAIRN = f"cairn server --swift-listen none --s3-listen {ANY_PORT}"
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Path:
+    return link_names(tmp_path)
+
+
+def fill(server: Daemon) -> None:
+    s3 = client(server)
+    s3.create_bucket(Bucket="files")
+    s3.put_object(Bucket="files", Key="plain", Body=BODY)
+    s3.put_object(Bucket="files", Key="secret", Body=b"encrypted", ServerSideEncryption="AES256")
+
+
+def check(server: Daemon) -> None:
+    s3 = client(server)
+    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="files")["Contents"]] == ["plain", "secret"]
+    assert s3.get_object(Bucket="files", Key="/plain")["Body"].read() == BODY
+    assert s3.get_object(Bucket="files", Key="secret")["Body"].read() == b"encrypted"
+    assert Http(server.ready()["s3"]).ask("GET", "/").status == 403
+
+
+def chunk_bytes(home: Path) -> int:
+    return sum(path.stat().st_size for path in home.glob("*/_cairn*/**/chunks/*/*"))
+
+
+def secrets(home: Path) -> list[str]:
+    files = sorted(home.glob("disk*/_cairn/secret"))
+    assert all(file.stat().st_mode & 0o777 == 0o600 for file in files)
+    return [file.read_text() for file in files]
+
+
+def test_one_directory_takes_an_objects_size_and_is_restored_by_tar(home: Path) -> None:
+    def shell(line: str) -> None:
+        subprocess.run(line, shell=True, cwd=home, check=True)
+
+    # The paths of release 0.4 work from the first start on.
+    variables = KEY | {"CAIRN_SECRET_FILE": "data/.cairn/secret", "CAIRN_AUDIT_FILE": "data/.cairn/audit.jsonl"}
+    with serve(home, "minio server data", variables) as server:
+        fill(server)
+        assert len(BODY) < chunk_bytes(home) < 1.1 * len(BODY)
+    shell("cd data && tar cSf ../backup.tar *")
+    with serve(home, "minio server data", variables) as server:
+        client(server).delete_object(Bucket="files", Key="plain")
+        client(server).put_object(Bucket="files", Key="later")
+    shell("rm -rf data/* data/.cairn && tar xf backup.tar -C data")
+    with serve(home, f"{CAIRN} --data data", {}) as server:
+        check(server)
+        assert len(server.ready()["volumes"]) == 1
+        status = run(home, "cairn cluster status --wait 60s", {"CAIRN_CREDENTIALS": "data/.cairn/credentials.toml"})
+        assert status.returncode == 0, status.stdout
+    shell("rm -rf data/*")
+    with serve(home, "minio server data", variables) as server:
+        assert client(server).list_buckets()["Buckets"] == []
+
+
+def test_a_declared_storage_policy_asks_for_redundancy(home: Path) -> None:
+    (home / "store.toml").write_text('[account.default.bucket.files]\nstorage_policy = "EC42"\n')
+    with serve(home, "minio server data", KEY | {"CAIRN_APPLY": "store.toml"}) as server:
+        fill(server)
+        assert len(server.ready()["volumes"]) == 6
+
+
+def test_each_disk_has_a_volume_and_follows_the_secret(home: Path) -> None:
+    with serve(home, DISKS, KEY) as server:
+        fill(server)
+        assert server.ready()["default_policy"] == "EC22"
+        assert "each disk keeps the store's secret" in server.log()
+        first = secrets(home)
+        assert first == first[:1] * 4
+        credentials = server.ready()["credentials"]
+        rotated = run(home, "cairn secret next disk1/_cairn/secret", {"CAIRN_CREDENTIALS": credentials})
+        assert rotated.returncode == 0, rotated.stderr
+
+    refused = run(home, "minio server disk1", SETTINGS | KEY)
+    assert refused.returncode == 2 and "name all of them" in refused.stderr, refused.stderr
+
+    # An empty mount point gets no secret.
+    shutil.rmtree(home / "disk4")
+    (home / "disk4").mkdir()
+    with serve(home, "minio server disk{3...4} disk{1...2}", KEY) as server:
+        check(server)
+        second = secrets(home)
+        assert second == second[:1] * 3 and second[0] != first[0]
+        assert not list((home / "disk4").iterdir())
+
+
+def test_a_named_secret_stays_off_the_disks(home: Path) -> None:
+    assert run(home, "cairn secret new secret", {}).returncode == 0
+    with serve(home, DISKS, KEY | {"CAIRN_SECRET_FILE": "secret"}) as server:
+        fill(server)
+        assert secrets(home) == [] and "each disk keeps" not in server.log()
+
+
+def test_a_wrong_secret_destroys_no_copy_of_the_right_one(home: Path) -> None:
+    with serve(home, DISKS, KEY) as server:
+        server.ready()
+    right = secrets(home)[0]
+    (home / "disk1/_cairn/secret").unlink()
+    with serve(home, DISKS, KEY) as server:
+        server.ready()
+        assert secrets(home) == [right] * 4
+    (home / "disk1/_cairn/secret").write_text("0" * 64)
+    with serve(home, DISKS, KEY) as server:
+        server.ready()
+    assert right in [file.read_text() for file in home.glob("disk2/_cairn/secret*")]
