@@ -7,13 +7,13 @@ import os
 import re
 import shutil
 import signal
-import subprocess
 from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
 
 from support.store import Store, raises_s3_error
+from support.temporary import tmpfs
 from support.waiting import TIMEOUT_SECONDS, eventually, wait_until
 
 
@@ -72,16 +72,6 @@ def wait_for_volumes(store, up):
 
 def chunk_files(disks, folder="chunks"):
     return sorted(path for disk in disks for path in (disk / folder).rglob("*") if path.is_file())
-
-
-@contextlib.contextmanager
-def tmpfs(path, options):
-    path.mkdir(exist_ok=True)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", path], check=True)
-    try:
-        yield path
-    finally:
-        subprocess.run(["umount", "--lazy", path], check=True)
 
 
 @pytest.mark.parametrize(("policy", "count"), [("EC42", 6), ("EC42", 2), ("SINGLE", 3)])

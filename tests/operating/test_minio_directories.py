@@ -1,5 +1,7 @@
 """The directories of a store under the name `minio`: one, or one for each disk."""
 
+import contextlib
+import json
 import os
 import shutil
 import subprocess
@@ -10,6 +12,8 @@ import pytest
 from support.as_minio import KEY, SETTINGS, client, link_names, run, serve
 from support.daemon import ANY_PORT, Daemon
 from support.http import Http
+from support.temporary import tmpfs
+from support.waiting import eventually_true
 
 BODY = os.urandom(1 << 20)
 DISKS = "minio server disk{1...4}"
@@ -120,3 +124,34 @@ def test_a_wrong_secret_destroys_no_copy_of_the_right_one(home: Path) -> None:
     with serve(home, DISKS, KEY) as server:
         server.ready()
     assert right in [file.read_text() for file in home.glob("disk2/_cairn/secret*")]
+
+
+@pytest.mark.needs("mounts")
+def test_a_new_container_without_the_first_disk(home: Path) -> None:
+    def cairn(command: str) -> str:
+        done = run(home, f"cairn {command}", {"CAIRN_DATA": "disk1", "CAIRN_TIMEOUT": "50s"})
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    with contextlib.ExitStack() as disks:
+        for number in (2, 3, 4):
+            disks.enter_context(tmpfs(home / f"disk{number}", "size=1g"))
+        with tmpfs(home / "disk1", "size=1g"), serve(home, DISKS, KEY) as server:
+            fill(server)
+        (home / "disk1").rmdir()
+        with serve(home, DISKS, KEY) as server:
+            check(server)
+            assert not server.ready()["created"]
+            client(server).put_object(Bucket="files", Key="plain", Body=BODY)
+
+        # The next container has a new first disk, and has lost what the last one kept in its place.
+        shutil.rmtree(home / "disk1")
+        with tmpfs(home / "disk1", "size=1g"), serve(home, DISKS, KEY) as server:
+            check(server)
+            volumes = map(json.loads, cairn("volume list --json").splitlines())
+            (lost,) = (volume["id"] for volume in volumes if volume["location"].endswith(".disk1"))
+            # A volume counts as down only some seconds after the start.
+            eventually_true(lambda: "down" in cairn("volume list"))
+            cairn(f"volume rebuild {lost}")
+            eventually_true((home / "disk1/_cairn-volume/volume.json").exists)
+            check(server)

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, Self
 
@@ -108,3 +108,14 @@ class TemporaryServer:
         """Returns the stopped server's panics, and its exit code if that is not 0."""
         panics = re.findall(r".*panicked.*\n?.*", self.final_log)[:20]
         return panics + ([f"the server exited with code {self.exit_code}"] if self.exit_code else [])
+
+
+@contextlib.contextmanager
+def tmpfs(path: Path, options: str) -> Iterator[Path]:
+    """Mounts a file system that stands for a disk. Needs root."""
+    path.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", path], check=True)
+    try:
+        yield path
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=True)
