@@ -151,3 +151,6 @@ pub const SHORT_PAGES: u32 = 14;
 
 /// The feature level from which a gateway tells the metadata nodes that a proxy hides its client's address.
 pub const HIDDEN_ADDRESSES: u32 = 14;
+
+/// The feature level from which a downtime before a version was created never delays its retention or its expiry.
+pub const SEPARATE_DOWNTIMES: u32 = 14;

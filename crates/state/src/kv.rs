@@ -60,6 +60,8 @@ kinds! {
     Partition = 0x01,
     /// The hash over all other records.
     Digest = 0x02,
+    /// The unconfirmed steps of the clock that do not fit into `Partition`.
+    EarlierSteps = 0x03,
     Account = 0x10,
     AccountProperties = 0x11,
     /// A container in its account's list.

@@ -42,7 +42,8 @@ use crate::{
     txn::{Changes, Txn},
 };
 use kvstore::{Change, Read};
-use model::{Protection, Writer, level};
+use model::{Protection, Writer, clock::ClockSteps, level};
+use std::cell::OnceCell;
 
 /// The changes and the reply of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,6 +64,8 @@ pub(crate) struct ApplyContext<'a> {
     clock: u64,
     /// The entry's sender, if revisions record their writer.
     writer: Option<Writer>,
+    /// All unconfirmed steps of the clock, once the command has needed them.
+    clock_steps: OnceCell<Result<ClockSteps, Fatal>>,
 }
 
 impl ApplyContext<'_> {
@@ -139,7 +142,14 @@ pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fa
     partition.log_time = previous.max(entry.time);
     let clock = entry.time.saturating_sub(entry.ahead);
     let writer = if level >= level::WRITERS { entry.writer.clone() } else { None };
-    let mut cx = ApplyContext { txn: Txn::new(view), partition, index: entry.index, clock, writer };
+    let mut cx = ApplyContext {
+        txn: Txn::new(view),
+        partition,
+        index: entry.index,
+        clock,
+        writer,
+        clock_steps: OnceCell::new(),
+    };
     // An entry that another has overtaken carries an outdated clock.
     if entry.time >= previous {
         cx.observe_clock(previous, entry.jump);
@@ -155,6 +165,10 @@ pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fa
             request::record(&mut cx, entry, result)?
         }
     };
+    if let Some(Err(fatal)) = cx.clock_steps.take() {
+        return Err(fatal);
+    }
+    cx.partition.clock.move_earlier_steps(&mut cx.txn)?;
     request::expire(&mut cx)?;
     blob::expire(&mut cx)?;
     staging::expire(&mut cx)?;

@@ -108,8 +108,8 @@ pub use replication::{
 pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_packs, scan_parts, scan_volumes, volume_scan, volume_scans};
 pub use status::{
-    PartitionSummary, clock_jump, clock_steps, compute_state_hash, date_at, recorded_reply,
-    state_hash, status,
+    PartitionSummary, clock_jump, clock_steps, compute_state_hash, date_at, has_clock_steps,
+    recorded_reply, state_hash, status,
 };
 pub use upload::{completed_version, list_parts, list_uploads, replaced_part_bytes};
 pub use user::{

@@ -14,6 +14,7 @@ mod conditions;
 mod containers;
 mod dates;
 mod deletes;
+mod downtimes;
 mod encoding;
 mod encrypted;
 mod expiry;

@@ -3,8 +3,6 @@
 use super::{MAX_TRUSTED_STEP, is_future};
 use serde::{Deserialize, Serialize};
 
-const MAX_STEPS: usize = 8;
-
 /// A step of a clock in either direction, or several that were merged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockStep {
@@ -21,42 +19,66 @@ pub struct ClockStep {
 pub struct ClockSteps(pub Vec<ClockStep>);
 
 impl ClockSteps {
+    /// The most steps that a partition keeps apart: those of a server that is off every night for eleven years.
+    pub const MAX: usize = 4096;
+
     /// Adds a step, unless it is small or known.
     pub fn record(&mut self, before: u64, after: u64) {
-        let steps = &mut self.0;
-        let is_known = steps.iter().any(|step| step.after == after);
-        if is_known || before.abs_diff(after) <= MAX_TRUSTED_STEP {
-            return;
+        let is_known = self.0.iter().any(|step| step.after == after);
+        if !is_known && before.abs_diff(after) > MAX_TRUSTED_STEP {
+            self.0.push(ClockStep { before, after, micros: after.wrapping_sub(before) as i64 });
         }
-        if steps.len() >= MAX_STEPS {
-            // The merged step delays everything from before it as long as the two did, or longer.
-            let oldest = steps.remove(0);
-            let next = &mut steps[0];
+    }
+
+    /// Merges the oldest steps, until at most `count` are left, or one. That shortens no delay. But a date between two
+    /// merged steps is then delayed by both.
+    pub fn merge_down_to(&mut self, count: usize) {
+        while self.0.len() > count.max(1) {
+            let oldest = self.0.remove(0);
+            let next = &mut self.0[0];
             next.before = next.before.max(oldest.before);
             next.micros = next.micros.saturating_add(oldest.micros.max(0));
         }
-        steps.push(ClockStep { before, after, micros: after.wrapping_sub(before) as i64 });
     }
 
-    /// The time that the clock has skipped since it showed `date`. A period that began then must end later by as much.
-    ///
-    /// A clock that went back has shown some dates twice, and then the longer delay counts.
+    /// The time that the clock has skipped since `date`. A period that began then must end later by as much.
     pub fn delay(&self, date: u64) -> u64 {
+        self.delay_if_shown(date)
+            .or_else(|| self.delay_if_skipped(date))
+            .unwrap_or_else(|| self.longest_delay())
+    }
+
+    /// The delay of a date that the clock has shown. A clock that went back has shown some dates twice, and then the
+    /// longer delay counts.
+    pub fn delay_if_shown(&self, date: u64) -> Option<u64> {
         let has_shown_date = |index: &usize| {
             let previous = index.checked_sub(1).and_then(|index| self.0.get(index));
             let next = self.0.get(*index);
             previous.is_none_or(|step| !is_future(step.after, date))
                 && next.is_none_or(|step| !is_future(date, step.before))
         };
-        let delays =
-            (0..=self.0.len()).filter(has_shown_date).map(|index| self.skipped_from(index));
-        // A date that this clock never showed is from another site.
-        delays.max().unwrap_or_else(|| self.longest_delay())
+        (0..=self.0.len()).filter(has_shown_date).map(|index| self.skipped_from(index)).max()
+    }
+
+    /// The delay of a date within a step: one from another site, or from another partition just before a shutdown. That
+    /// step counts in full, because the other clock may be the right one.
+    fn delay_if_skipped(&self, date: u64) -> Option<u64> {
+        let skips_date = |index: &usize| {
+            let step = self.0[*index];
+            (step.before..step.after).contains(&date)
+        };
+        (0..self.0.len()).filter(skips_date).map(|index| self.skipped_from(index)).max()
     }
 
     /// The longest [`Self::delay`] of any date.
     pub fn longest_delay(&self) -> u64 {
-        (0..self.0.len()).map(|index| self.skipped_from(index)).max().unwrap_or(0)
+        let mut sum = 0_i64;
+        let mut longest = 0;
+        for step in self.0.iter().rev() {
+            sum = sum.saturating_add(step.micros);
+            longest = longest.max(sum);
+        }
+        as_delay(longest)
     }
 
     /// Whether a period from `start` to `end` is over at `now`, without the skipped time.
@@ -65,10 +87,14 @@ impl ClockSteps {
     }
 
     fn skipped_from(&self, index: usize) -> u64 {
-        let sum = self.0[index..].iter().fold(0_i64, |sum, step| sum.saturating_add(step.micros));
-        let skipped = u64::try_from(sum).unwrap_or(0);
-        if skipped > MAX_TRUSTED_STEP { skipped } else { 0 }
+        as_delay(self.0[index..].iter().fold(0_i64, |sum, step| sum.saturating_add(step.micros)))
     }
+}
+
+/// The delay that a sum of steps causes.
+fn as_delay(micros: i64) -> u64 {
+    let skipped = u64::try_from(micros).unwrap_or(0);
+    if skipped > MAX_TRUSTED_STEP { skipped } else { 0 }
 }
 
 #[cfg(test)]
@@ -106,16 +132,36 @@ mod tests {
         assert_eq!(steps.delay(NOON + HOUR), 3 * HOUR);
     }
 
-    #[test]
-    fn merged_steps_shorten_no_delay() {
+    /// The first eight hours of 30 days.
+    fn nights() -> ClockSteps {
         let mut steps = ClockSteps::default();
         for day in 0..30 {
             steps.record(NOON + day * 24 * HOUR, NOON + (day * 24 + 8) * HOUR);
         }
-        assert_eq!(steps.0.len(), MAX_STEPS);
-        for day in 0..=30 {
-            assert!(steps.delay(NOON + day * 24 * HOUR) >= (30 - day) * 8 * HOUR, "day {day}");
+        steps
+    }
+
+    #[test]
+    fn earlier_steps_delay_no_date() {
+        let steps = nights();
+        for day in 0..30 {
+            let start = NOON + day * 24 * HOUR;
+            assert_eq!(steps.delay(start + HOUR), (30 - day) * 8 * HOUR, "in night {day}");
+            assert_eq!(steps.delay(start + 9 * HOUR), (29 - day) * 8 * HOUR, "after night {day}");
         }
-        assert_eq!(steps.delay(NOON + 29 * 24 * HOUR), 8 * HOUR);
+        assert_eq!(steps.longest_delay(), 30 * 8 * HOUR);
+    }
+
+    #[test]
+    fn merged_steps_shorten_no_delay() {
+        let all = nights();
+        let mut merged = nights();
+        merged.merge_down_to(8);
+        assert_eq!(merged.0.len(), 8);
+        for hour in 0..31 * 24 {
+            let date = NOON + hour * HOUR;
+            assert!(merged.delay(date) >= all.delay(date), "hour {hour}");
+        }
+        assert_eq!(merged.delay(NOON + 29 * 24 * HOUR), 8 * HOUR);
     }
 }

@@ -3,7 +3,13 @@
 //! Log time stays ahead after a clock was set back. Dates then follow the clock, and this record relates the two. All
 //! times are in microseconds since 1970.
 
-use model::clock::{ClockJump, ClockSteps, DOUBT_PERIOD, MAX_SKEW, is_future};
+use super::{Record, RecordKey, RecordKind, get, put};
+use crate::{Fatal, Reserved, txn::Txn};
+use kvstore::Read;
+use model::{
+    clock::{ClockJump, ClockSteps, DOUBT_PERIOD, MAX_SKEW, is_future},
+    level,
+};
 use serde::{Deserialize, Serialize};
 
 /// A longer interval between two entries is remembered, because the clock may have jumped over it.
@@ -13,6 +19,9 @@ const MIN_GAP: u64 = 10 * 60 * 1_000_000;
 pub(crate) const TOLERANCE: u64 = 100_000;
 
 const MAX_READINGS: usize = 16;
+
+/// Every entry writes the [`ClockHistory`], so it holds only this many steps.
+const MAX_RECENT_STEPS: usize = 8;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClockHistory {
@@ -26,8 +35,28 @@ pub(crate) struct ClockHistory {
     pub(crate) doubt: Option<Setback>,
     /// The entries whose date did not follow from the previous reading, oldest first.
     readings: Vec<Reading>,
-    /// The large steps since the clock was last confirmed.
-    pub(crate) steps: ClockSteps,
+    /// The last large steps since the clock was confirmed. [`Self::all_steps`] adds the earlier ones.
+    recent_steps: ClockSteps,
+}
+
+/// The unconfirmed steps before the recent ones (feature level 14). Below that level they are merged into the oldest
+/// recent step.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct EarlierSteps {
+    steps: ClockSteps,
+    reserved: Option<Reserved>,
+}
+
+impl Record for EarlierSteps {}
+
+impl EarlierSteps {
+    fn key() -> RecordKey {
+        RecordKey::new(RecordKind::EarlierSteps)
+    }
+
+    fn read(view: &dyn Read) -> Result<Self, Fatal> {
+        Ok(get(view, Self::key().as_bytes())?.unwrap_or_default())
+    }
 }
 
 /// A step of the clock into the past.
@@ -51,12 +80,21 @@ pub(crate) fn date(log_time: u64, clock: u64) -> u64 {
     if is_future(log_time, clock) { clock } else { log_time }
 }
 
+/// The time by which unconfirmed `steps` prolong a period that began at `date`, at a feature level.
+pub(crate) fn delay(steps: &ClockSteps, date: u64, feature_level: u32) -> u64 {
+    if feature_level >= level::SEPARATE_DOWNTIMES {
+        steps.delay(date)
+    } else {
+        steps.delay_if_shown(date).unwrap_or_else(|| steps.longest_delay())
+    }
+}
+
 impl ClockHistory {
     /// Takes note of an entry with this `date` that moves log time from `previous` to `log_time`.
-    pub(crate) fn observe(&mut self, previous: u64, log_time: u64, date: u64) {
+    pub(crate) fn observe(&mut self, previous: u64, log_time: u64, date: u64, feature_level: u32) {
         let before = self.estimate(previous);
         if is_future(before, date) {
-            self.steps.record(before, date);
+            self.record_step(before, date, feature_level);
             let undoes_jump = (self.gap.0..self.gap.1).contains(&date.saturating_add(MAX_SKEW));
             if undoes_jump {
                 // The rest of the gap still explains the second step of a correction, but no later setback.
@@ -74,9 +112,14 @@ impl ClockHistory {
     }
 
     /// Takes note of the jump that an entry with this `date` reports. Of two jumps in a row, the first start counts.
-    pub(crate) fn observe_jump(&mut self, reported: Option<ClockJump>, date: u64) {
+    pub(crate) fn observe_jump(
+        &mut self,
+        reported: Option<ClockJump>,
+        date: u64,
+        feature_level: u32,
+    ) {
         if let Some(ClockJump { from, to }) = reported {
-            self.steps.record(from, to);
+            self.record_step(from, to, feature_level);
         }
         self.jump = match (self.jump, reported) {
             (Some(known), Some(new)) if known.is_doubted(new.from) => {
@@ -85,6 +128,53 @@ impl ClockHistory {
             (Some(known), _) if known.is_doubted(date) => Some(known),
             _ => reported,
         };
+    }
+
+    fn record_step(&mut self, before: u64, after: u64, feature_level: u32) {
+        self.recent_steps.record(before, after);
+        if feature_level < level::SEPARATE_DOWNTIMES {
+            self.recent_steps.merge_down_to(MAX_RECENT_STEPS);
+        }
+    }
+
+    /// Whether the clock has made a large step since it was last confirmed.
+    pub(crate) fn has_steps(&self) -> bool {
+        !self.recent_steps.0.is_empty()
+    }
+
+    fn may_have_earlier_steps(&self) -> bool {
+        self.recent_steps.0.len() >= MAX_RECENT_STEPS
+    }
+
+    /// The large steps since the clock was last confirmed.
+    pub(crate) fn all_steps(&self, view: &dyn Read) -> Result<ClockSteps, Fatal> {
+        if !self.may_have_earlier_steps() {
+            return Ok(self.recent_steps.clone());
+        }
+        let mut steps = EarlierSteps::read(view)?.steps;
+        steps.0.extend(&self.recent_steps.0);
+        Ok(steps)
+    }
+
+    /// Moves the steps that are no longer recent into their own record.
+    pub(crate) fn move_earlier_steps(&mut self, txn: &mut Txn) -> Result<(), Fatal> {
+        let surplus = self.recent_steps.0.len().saturating_sub(MAX_RECENT_STEPS);
+        if surplus == 0 {
+            return Ok(());
+        }
+        let mut earlier = EarlierSteps::read(&*txn)?;
+        earlier.steps.0.extend(self.recent_steps.0.drain(..surplus));
+        earlier.steps.merge_down_to(ClockSteps::MAX - MAX_RECENT_STEPS);
+        put(txn, EarlierSteps::key(), &earlier)
+    }
+
+    /// Forgets the jump and all steps.
+    pub(crate) fn confirm(&mut self, txn: &mut Txn, feature_level: u32) {
+        if feature_level >= level::SEPARATE_DOWNTIMES && self.may_have_earlier_steps() {
+            txn.delete(EarlierSteps::key().into_bytes());
+        }
+        self.jump = None;
+        self.recent_steps = ClockSteps::default();
     }
 
     /// Adds a reading, unless the date follows from the last one.

@@ -15,7 +15,7 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    clock::{ClockJump, ClockSteps, DOUBT_PERIOD},
+    clock::{ClockJump, DOUBT_PERIOD},
     level,
 };
 
@@ -67,9 +67,18 @@ impl ApplyContext<'_> {
         if is_retained { clock } else { self.undoubted_clock(record) }
     }
 
-    /// The clock without the unconfirmed jumps since a version was created.
+    /// The clock for the end of a version's retention and for its expiry: without the unconfirmed jumps since the version
+    /// was created.
     pub(crate) fn undoubted_clock(&self, record: &VersionRecord) -> u64 {
-        let skipped = self.partition.clock.steps.delay(record.created);
+        // Most versions have no end, and their commands must not pay for a long list of steps.
+        let has_end = record.lock.retention.is_some() || record.delete_at.is_some();
+        if !has_end {
+            return self.expiry_clock();
+        }
+        let steps = self.clock_steps.get_or_init(|| self.partition.clock.all_steps(&self.txn));
+        // The entry then fails as a whole.
+        let Ok(steps) = steps else { return 0 };
+        let skipped = clock::delay(steps, record.created, self.partition.feature_level);
         self.expiry_clock().saturating_sub(skipped)
     }
 
@@ -89,8 +98,9 @@ impl ApplyContext<'_> {
     pub(super) fn observe_clock(&mut self, previous: u64, jump: Option<ClockJump>) {
         if self.has_dates() {
             let date = self.date();
-            self.partition.clock.observe(previous, self.partition.log_time, date);
-            self.partition.clock.observe_jump(jump, date);
+            let level = self.partition.feature_level;
+            self.partition.clock.observe(previous, self.partition.log_time, date, level);
+            self.partition.clock.observe_jump(jump, date, level);
         }
     }
 
@@ -103,8 +113,7 @@ impl ApplyContext<'_> {
 
     /// Counts the time that the clock has skipped as passed.
     pub(super) fn confirm_clock(&mut self) {
-        self.partition.clock.jump = None;
-        self.partition.clock.steps = ClockSteps::default();
+        self.partition.clock.confirm(&mut self.txn, self.partition.feature_level);
     }
 
     /// The recent setback after which the clock may be behind. It does not concern a container that was created since,

@@ -3,9 +3,10 @@
 use crate::{
     Failure,
     kv::{
-        self,
+        self, clock,
         containers::container,
         objects::{expiry, version},
+        partition::PartitionRecord,
     },
 };
 use kvstore::Read;
@@ -58,9 +59,13 @@ pub fn expired(
     let end = expiry::all().u64(next_second);
     let mut page = ExpiryPage { versions: Vec::new(), upto: None, more: false };
     let mut containers = WritableContainers { view, log_time, known: BTreeMap::new() };
-    let clock_steps = super::clock_steps(view)?;
+    let mut pairs = view.range(from, Bound::Excluded(end.as_bytes()), false).peekable();
+    if pairs.peek().is_none() {
+        return Ok(page);
+    }
+    let partition = PartitionRecord::read(view)?;
+    let clock_steps = partition.clock.all_steps(view)?;
     let has_delays = clock_steps.longest_delay() > 0;
-    let pairs = view.range(from, Bound::Excluded(end.as_bytes()), false);
     for (step, pair) in pairs.enumerate() {
         if step >= MAX_STEPS || page.versions.len() >= limit {
             page.more = true;
@@ -73,7 +78,7 @@ pub fn expired(
         // The time that the clock has skipped since a version was created does not count.
         if has_delays && let Some(record) = version::exact(view, &id, &object, version)? {
             let expires = seconds.saturating_mul(MICROS_PER_SECOND);
-            let delay = clock_steps.delay(record.created);
+            let delay = clock::delay(&clock_steps, record.created, partition.feature_level);
             is_due = expires.saturating_add(delay) <= clock;
         }
         if is_writable && is_due {

@@ -73,7 +73,12 @@ pub fn clock_jump(view: &dyn Read) -> Result<Option<model::clock::ClockJump>, Fa
 
 /// The steps of the clock since it was last confirmed.
 pub fn clock_steps(view: &dyn Read) -> Result<model::clock::ClockSteps, Failure> {
-    Ok(PartitionRecord::read(view)?.clock.steps)
+    Ok(PartitionRecord::read(view)?.clock.all_steps(view)?)
+}
+
+/// Whether there are [`clock_steps`]. Needs a single small read.
+pub fn has_clock_steps(view: &dyn Read) -> Result<bool, Failure> {
+    Ok(PartitionRecord::read(view)?.clock.has_steps())
 }
 
 /// The recorded reply to a request, until it expires.

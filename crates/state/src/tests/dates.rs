@@ -18,14 +18,14 @@ impl TestPartition {
         self.ahead = self.time - clock;
     }
 
-    fn store_dated(&mut self) -> ObjectEntry {
+    pub(super) fn store_dated(&mut self) -> ObjectEntry {
         let version: Version = self.store(Rules::S3, 1);
         read::show_object(&self.memory, &container(), &object(), Some(version)).unwrap().entry
     }
 }
 
 /// A partition at a feature level, whose container has a default retention of one day.
-fn with_retention(level: u32) -> TestPartition {
+pub(super) fn with_retention(level: u32) -> TestPartition {
     let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
     partition.apply_ok(Command::RaiseFeatureLevel { level });
     let default = DefaultRetention { mode: LockMode::Compliance, period: Period::Days(1) };

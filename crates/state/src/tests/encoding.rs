@@ -338,6 +338,7 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::sets::SetRecord>(key, value);
     let _ = kv::decode::<kv::admin::sets::AssignmentRecord>(key, value);
     let _ = kv::decode::<kv::admin::sets::MoveSettingsRecord>(key, value);
+    let _ = kv::decode::<kv::clock::EarlierSteps>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<IndexEntry>(key, value);
 }
@@ -361,6 +362,8 @@ fn the_samples_write_every_kind_of_record() {
     kinds.extend(super::writers::kinds_written_by_deletions());
     kinds.extend(super::volume_status::after_rollback().memory.0.keys().map(|key| key[0]));
     kinds.extend(super::sets::after_samples().memory.0.keys().map(|key| key[0]));
+    kinds
+        .extend(super::downtimes::after_nights(level::HIGHEST).0.memory.0.keys().map(|key| key[0]));
     let all = RecordKind::ALL.iter().map(|k| *k as u8);
     assert_eq!(kinds.into_iter().collect::<Vec<_>>(), {
         let mut all: Vec<_> = all.collect();

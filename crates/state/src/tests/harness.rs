@@ -160,7 +160,7 @@ impl TestPartition {
     /// Runs a command that must be rejected, and checks that it changes nothing but log time.
     pub(super) fn expect_error(&mut self, command: impl Into<Command>) -> Error {
         let other_records = |memory: &MemoryView| {
-            let others = memory.0.iter().filter(|(key, _)| key[0] > RecordKind::Digest as u8);
+            let others = memory.0.iter().filter(|(key, _)| key[0] > RecordKind::EarlierSteps as u8);
             others.map(|(k, v)| (k.clone(), v.clone())).collect::<BTreeMap<_, _>>()
         };
         let before = other_records(&self.memory);

@@ -350,7 +350,12 @@ impl Services {
         let view = self.node.directory().local_view();
         let level = state::read::status(&*view).map_err(read_failed)?.feature_level;
         let bind = state::read::policies_bind(&*view).map_err(read_failed)?;
-        let steps = self.node.directory().clock_steps(self.node.now()).map_err(read_failed)?;
+        // The list can be long, and the maps that daemons and clients keep fetching need none.
+        let steps = if message.leader {
+            self.node.directory().clock_steps(self.node.now()).map_err(read_failed)?
+        } else {
+            model::clock::ClockSteps::default()
+        };
         let map = ClusterMap {
             volumes: if message.without_volumes { Vec::new() } else { map.volumes.clone() },
             nodes: map.nodes.clone(),
