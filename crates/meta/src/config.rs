@@ -69,6 +69,8 @@ pub struct Config {
     /// Maximum size of an object stored inline in its command, at most
     /// [`model::MAX_SMALL_BYTES`]. With 0, all new objects are written as chunks.
     pub small_bytes: u64,
+    /// Whether a downtime or a jump of the clock counts as passed time at once, without a confirmation.
+    pub trusts_clock: bool,
     /// The audit log of the process.
     pub audit: audit::AuditLog,
     #[doc(hidden)]
@@ -123,6 +125,7 @@ impl Config {
             reserve_bytes: 256 * 1024 * 1024,
             keeps_ballast: false,
             small_bytes: Self::DEFAULT_SMALL_BYTES,
+            trusts_clock: false,
             audit: audit::AuditLog::default(),
             hooks: TestHooks::default(),
         }

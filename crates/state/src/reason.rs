@@ -706,7 +706,8 @@ reasons! {
         format!(
             "version {version} of object {object} is locked for up to another {seconds} s: its \
              retention has ended only by a downtime or a jump of the clock, so the clock may be \
-             wrong. If it is right, an operator can run `cairn cluster set --confirm-clock`"
+             wrong. If it is right, an operator can run `cairn cluster set --confirm-clock`, \
+             or start the server with --trust-clock"
         );
 
     // Healing

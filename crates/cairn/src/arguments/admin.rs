@@ -91,7 +91,8 @@ command first lists the affected buckets.
 default is 0, which allows every policy.
 
 --confirm-clock: a single metadata node cannot tell a downtime from a wrong clock. So a gap of over
-15 minutes counts towards retentions, lifecycle rules and expiry only after this confirmation.
+15 minutes counts towards retentions, lifecycle rules and expiry only after this confirmation. A server
+that runs with --trust-clock needs none.
 
 Examples:
   cairn cluster set --policies-bind all --plan

@@ -83,6 +83,11 @@ section! {
         #[arg(long, value_name = "SIZE", variable = "CAIRN_SNAPSHOT_LOG",
               help_default = default(|config| ByteSize(config.snapshot_log_bytes)))]
         snapshot_log: Option<ByteSize>,
+        /// Count downtimes towards retentions, lifecycle rules and expiry without a confirmation; a
+        /// clock that is wrong then ends locks and deletes objects early
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_TRUST_CLOCK", switch(),
+              help_default = default(|config| config.trusts_clock))]
+        trust_clock: Option<bool>,
         /// Lifetime of a login token of the command line and the libraries
         #[arg(long, value_name = "TIME", variable = "CAIRN_TOKEN_LIFETIME",
               help_default = default(|config| TimeSpan(config.token_lifetime)))]
@@ -173,6 +178,7 @@ impl MetadataSection {
             span("pack_grace", self.pack_grace),
             span("token_lifetime", self.token_lifetime),
             span("capability_lifetime", self.capability_lifetime),
+            self.trust_clock.map(|trusts| format!("trust_clock = {trusts}\n")),
             self.repair_room.map(|percent| format!("repair_room = {percent}\n")),
             self.small_bytes.map(|ByteSize(bytes)| format!("small_bytes = {bytes}\n")),
         ];
@@ -276,6 +282,7 @@ impl MetadataSettings {
             snapshot_log_bytes: section.snapshot_log.map_or(default.snapshot_log_bytes, |b| b.0),
             reserve_bytes: section.reserve.map_or(default.reserve_bytes, |b| b.0),
             keeps_ballast: true,
+            trusts_clock: section.trust_clock.unwrap_or(default.trusts_clock),
             token_lifetime: section.token_lifetime.map_or(default.token_lifetime, |s| s.0),
             capability_lifetime: section
                 .capability_lifetime

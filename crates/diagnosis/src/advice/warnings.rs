@@ -8,6 +8,10 @@ use crate::{
     words::{format_bytes, format_count, format_duration, format_method},
 };
 
+/// The next step after a downtime.
+pub(super) const CONFIRM_CLOCK: &str = "check the clock; if it is right, run `cairn cluster set --confirm-clock`, or \
+     start the server with --trust-clock (CAIRN_TRUST_CLOCK=true) so that every downtime counts";
+
 impl Warning {
     /// The warning and its next step as text.
     pub fn note(&self) -> Note {
@@ -108,7 +112,7 @@ impl Warning {
                     "the store was down, or its clock jumped ahead: retentions and lifecycle rules of older objects end up to {} late",
                     format_duration(*seconds)
                 ),
-                "check the clock; if it is right, run `cairn cluster set --confirm-clock`".to_owned(),
+                CONFIRM_CLOCK.to_owned(),
             ),
             Self::PoliciesBindS3 => note(
                 "access",

@@ -9,9 +9,18 @@ use state::{Command, read};
 const MAX_IDLE: u64 = 5 * 60 * 1_000_000;
 
 impl Partition {
-    /// The time to which the node's `clock` has recently jumped ahead. The clock may be wrong, so deletions that the jump
-    /// has made due must wait.
+    /// The time to which the node's `clock` has recently jumped ahead. The clock may be wrong, so lifecycle rules and
+    /// expiries that the jump has made due must wait.
     pub fn clock_jump(&self, clock: u64) -> Option<u64> {
+        if self.trusts_clock() {
+            // Steps from before the setting bind for a moment. A pass that they hindered would not be repeated today.
+            return self.has_logged_steps().then_some(clock);
+        }
+        self.recent_clock_jump(clock)
+    }
+
+    /// As [`Self::clock_jump`], even if the clock is trusted.
+    pub(crate) fn recent_clock_jump(&self, clock: u64) -> Option<u64> {
         let seen = self.log_time().clock_jump(clock);
         // The log knows of a jump before this process started.
         let jump = seen.or_else(|| read::clock_jump(&*self.local_view()).ok()?)?;
@@ -20,6 +29,9 @@ impl Partition {
 
     /// The unconfirmed steps of the node's `clock`, with a jump that is not in the log yet.
     pub(crate) fn clock_steps(&self, clock: u64) -> Result<ClockSteps, state::Failure> {
+        if self.trusts_clock() {
+            return Ok(ClockSteps::default());
+        }
         let mut steps = read::clock_steps(&*self.local_view())?;
         if self.feature_level() >= level::DATES
             && let Some(jump) = self.log_time().clock_jump(clock)
@@ -27,6 +39,17 @@ impl Partition {
             steps.record(jump.from, jump.to);
         }
         Ok(steps)
+    }
+
+    fn has_logged_steps(&self) -> bool {
+        read::has_clock_steps(&*self.local_view()).unwrap_or(false)
+    }
+
+    /// Whether the log has steps of the node's `clock` that need no operator's confirmation.
+    pub(crate) fn can_confirm_clock(&self, clock: u64) -> bool {
+        // A leader proposes nothing while its clock differs from that of the others.
+        let is_witnessed = || self.has_clock_witnesses() && self.recent_clock_jump(clock).is_none();
+        self.has_logged_steps() && (self.trusts_clock() || is_witnessed())
     }
 
     /// Whether other nodes check the leader's clock.
@@ -50,6 +73,9 @@ impl Partition {
         request: Option<RequestId>,
     ) -> Result<(), RequestError> {
         self.propose(clock, request, Command::ConfirmClock).await?;
+        if self.trusts_clock() {
+            return Ok(());
+        }
         self.log_time().confirm(clock);
         // An entry that was built meanwhile may have reported the jump again.
         self.propose(clock, None, Command::ConfirmClock).await.map(drop)

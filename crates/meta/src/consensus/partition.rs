@@ -110,6 +110,8 @@ pub struct ReplicaParts {
     /// Guards `store` and the log.
     pub fence: Arc<StorageFence>,
     pub copies: Arc<CopyGate>,
+    /// As in [`Config`](crate::Config::trusts_clock).
+    pub trusts_clock: bool,
 }
 
 /// A replica of a partition. Cheap to clone.
@@ -205,6 +207,11 @@ impl Partition {
 
     pub fn id(&self) -> PartitionId {
         self.inner.id
+    }
+
+    /// Whether the operator trusts this node's clock, so that its jumps count at once.
+    pub(crate) fn trusts_clock(&self) -> bool {
+        self.inner.replica.trusts_clock
     }
 
     /// Its Raft instance, for messages from peers.

@@ -121,6 +121,7 @@ impl ReplicaOpener<'_> {
             snapshots,
             fence,
             copies: self.copies.clone(),
+            trusts_clock: self.config.trusts_clock,
         };
         let (admission, space) = (self.admission.clone(), self.space.clone());
         let partition =

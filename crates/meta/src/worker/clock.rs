@@ -1,4 +1,4 @@
-//! Keeps the dates in the logs close to the clock, and confirms a clock that other nodes agree with.
+//! Keeps the dates in the logs close to the clock, and confirms a clock that other nodes agree with, or that is trusted.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -31,9 +31,7 @@ async fn follow_clock(node: &Node, partition: &Partition) -> Result<(), RequestE
         let command = Command::OutboxDelivered { indexes: Vec::new() };
         partition.propose(node.now(), None, command).await?;
     }
-    // A leader proposes nothing while its clock differs from that of the others.
-    let has_steps = partition.clock_steps(node.now()).is_ok_and(|steps| !steps.0.is_empty());
-    if has_steps && partition.has_clock_witnesses() && partition.clock_jump(node.now()).is_none() {
+    if partition.can_confirm_clock(node.now()) {
         partition.confirm_clock(node.now(), None).await?;
     }
     Ok(())

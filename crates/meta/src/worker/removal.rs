@@ -30,7 +30,8 @@ impl BackgroundTask for RemovalWorker {
                 self.leader.propose(Command::MarkVolume { volume: volume.id, mark }).await?;
             }
         }
-        if self.leader.partition.clock_jump(node.now()).is_some() {
+        // Even by a trusted clock: after a downtime, the volumes need time to come back.
+        if self.leader.partition.recent_clock_jump(node.now()).is_some() {
             return Ok(NextStep::Wait(CHECK_INTERVAL));
         }
         let period = node.registry.settings().period_micros(Worker::Removal);

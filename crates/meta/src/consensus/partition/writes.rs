@@ -93,7 +93,7 @@ impl Partition {
         let (parts, has_inline_data) = (command.assembled_parts(), command.inline_data_bytes() > 0);
         let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
         let ahead = time.saturating_sub(clock);
-        let jump = applied_state.time.clock_jump(clock);
+        let jump = applied_state.time.clock_jump(clock).filter(|_| !self.trusts_clock());
         let expires = lifetime.map(|lifetime| time.saturating_add(lifetime));
         let entry = state::Entry { index: 0, time, ahead, jump, expires, writer, request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));

@@ -75,3 +75,28 @@ fn no_series_of_restarts_with_a_clock_that_is_ahead_ends_a_retention() {
         vault.show_object(&other).version(other_version).await.unwrap();
     });
 }
+
+fn trust_clock(config: &mut meta::Config) {
+    keep_one_copy(config);
+    config.trusts_clock = true;
+}
+
+#[test]
+fn a_trusted_clock_ends_a_retention_on_time_and_no_sooner() {
+    Setup { metas: 1, volumes: &[1], configure: trust_clock }.play(|cluster| async move {
+        let vault = container(&cluster.client, "vault");
+        let deed = name("deed");
+        let default = DefaultRetention { mode: LockMode::Compliance, period: Period::Days(1) };
+        vault.create_container().lock(ContainerLock { default: Some(default) }).await.unwrap();
+        let version = vault.put_object(&deed, "").await.unwrap().version;
+        let remove_after = async |downtime: Duration| {
+            cluster.stop("meta-0").await;
+            cluster.advance_clocks(downtime);
+            cluster.start("meta-0").await;
+            container(&cluster.new_client(), "vault").remove_object(&deed).version(version).await
+        };
+
+        assert!(remove_after(23 * HOUR).await.unwrap_err().is_locked());
+        remove_after(HOUR + Duration::from_secs(2)).await.unwrap();
+    });
+}

@@ -240,7 +240,8 @@ async fn warn_if_single_clock(client: &Client, output: Output) {
     if client.cluster().cached_map().await.is_ok_and(|map| map.nodes.len() == 1) {
         output.note(
             "note: this store has only one metadata node, so a downtime of over 15 minutes \
-             prolongs retentions until you run `cairn cluster set --confirm-clock`",
+             prolongs retentions until you run `cairn cluster set --confirm-clock`, unless the \
+             server runs with --trust-clock",
         );
     }
 }
