@@ -104,7 +104,8 @@ pub trait File: Send + Sync {
     /// Starts the writeback of a range, without waiting and without any guarantee. Clean pages are dropped from the
     /// page cache, so if this follows [`File::sync_data`], the next reads come from the device.
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()>;
-    /// Reserves `len` bytes from the start and makes the file that long (zeros where unwritten).
+    /// Reserves `len` bytes from the start and makes the file that long (zeros where unwritten). Some file systems, such as
+    /// ZFS, reserve nothing.
     fn allocate(&self, len: u64) -> io::Result<()>;
     /// Truncates or extends the file.
     fn set_len(&self, len: u64) -> io::Result<()>;

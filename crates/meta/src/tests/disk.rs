@@ -124,6 +124,9 @@ impl Disk for NodeDisk {
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         OsDisk.read_dir(path)
     }
+    fn file_size(&self, path: &Path) -> io::Result<disk::FileSize> {
+        OsDisk.file_size(path)
+    }
     fn exists(&self, path: &Path) -> io::Result<bool> {
         OsDisk.exists(path)
     }

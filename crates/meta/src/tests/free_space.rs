@@ -205,3 +205,33 @@ async fn a_quota_that_is_used_up_frees_the_ballast_for_deletes() {
     drop((space, node));
     close_all(nodes).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sparse_ballast_is_replaced_by_bytes_that_cannot_be_compressed() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let config = Config { keeps_ballast: true, reserve_bytes: 12 * MIB, ..node.config.clone() };
+    let dir = config.data_dir.join(Ballast::DIR);
+    std::fs::create_dir(&dir).unwrap();
+    std::fs::File::create(dir.join("0")).unwrap().set_len(2 * MIB).unwrap();
+    std::fs::File::create(dir.join("255")).unwrap();
+
+    let free = FreeSpaceControl::default();
+    free.set(1 << 40);
+    let disk = Arc::new(NodeDisk { free, gate: WriteGate::default() });
+    let ballast = Ballast::open(&config, disk).await;
+    let space = SpaceMonitor::new(node.id(), &config, node.wal.clone(), ballast);
+    let maintaining = async {
+        while !dir.join("255").exists() {
+            space.maintain_ballast(false).await;
+        }
+    };
+    within("the ballast is created again", maintaining).await;
+    let bytes = std::fs::read(dir.join("0")).unwrap();
+    assert_eq!(bytes.len() as u64, 9 * MIB / 4);
+    let blocks = std::collections::BTreeSet::from_iter(bytes.chunks(512));
+    assert_eq!(blocks.len(), bytes.len() / 512, "some blocks are equal");
+    drop((space, node));
+    close_all(nodes).await;
+}

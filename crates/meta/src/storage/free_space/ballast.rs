@@ -23,6 +23,9 @@ const FILES: u64 = 256;
 /// Bytes that a quota must still allow beside the ballast.
 const PROBE_BYTES: u64 = 4 << 20;
 
+/// The size of each write that fills the ballast.
+const WRITE_BYTES: u64 = 1 << 20;
+
 /// The ballast of a data directory. Cheap to clone.
 #[derive(Clone)]
 pub struct Ballast {
@@ -44,7 +47,7 @@ impl Ballast {
     }
 
     /// Opens the ballast of a starting node, if the node is configured to keep one. On a full disk the files are
-    /// deleted now.
+    /// deleted now. So are files that reserve nothing, which are then created again.
     pub async fn open(config: &Config, disk: Arc<dyn Disk>) -> Option<Self> {
         if !config.keeps_ballast {
             return None;
@@ -52,17 +55,14 @@ impl Ballast {
         let (dir, reserve_bytes) = (config.data_dir.join(Self::DIR), config.reserve_bytes);
         let (is_over_quota, lock) = Default::default();
         let ballast = Self { disk, dir, reserve_bytes, is_over_quota, lock };
-        ballast
-            .run(
-                |opened| {
-                    if opened.disk.exists(&opened.dir)? {
-                        opened.delete_if_needed()
-                    } else {
-                        Ok(())
-                    }
-                },
-            )
-            .await;
+        let check = |opened: &Self| {
+            if !opened.disk.exists(&opened.dir)? {
+                return Ok(());
+            }
+            opened.delete_if_needed()?;
+            if opened.is_sparse() { opened.delete() } else { Ok(()) }
+        };
+        ballast.run(check).await;
         Some(ballast)
     }
 
@@ -106,6 +106,28 @@ impl Ballast {
         can_allocate(&*self.disk, &self.dir.join("probe"), bytes)
     }
 
+    /// Whether the first file lacks most of its blocks: release 0.4 wrote no bytes, and a power cut can lose them.
+    fn is_sparse(&self) -> bool {
+        self.disk.file_size(&self.file(0)).is_ok_and(|size| size.allocated < size.length / 2)
+    }
+
+    /// ZFS and some network file systems reserve nothing for an allocation, and may compress or deduplicate what is
+    /// written. So the file gets bytes that look random.
+    fn create_first_file(&self, bytes: u64) -> io::Result<()> {
+        let path = self.file(0);
+        let file = self.disk.open(&path, OpenMode::CreateNew)?;
+        file.allocate(bytes)?;
+        let seed = path.as_os_str().as_encoded_bytes();
+        let mut random = blake3::Hasher::new().update(seed).finalize_xof();
+        let mut buffer = vec![0; WRITE_BYTES as usize];
+        for offset in (0..bytes).step_by(WRITE_BYTES as usize) {
+            let part = &mut buffer[..WRITE_BYTES.min(bytes - offset) as usize];
+            random.fill(part);
+            file.write_all_at(&[io::IoSlice::new(part)], offset)?;
+        }
+        Ok(())
+    }
+
     fn delete_if_needed(&self) -> io::Result<()> {
         if self.has_free(min_free_bytes(self.reserve_bytes), MIN_FREE_INODES)? {
             if self.passes_probe()? {
@@ -140,7 +162,7 @@ impl Ballast {
         let create = || {
             self.delete()?;
             self.disk.create_dir_all(&self.dir)?;
-            self.disk.open(&self.file(0), OpenMode::CreateNew)?.allocate(bytes.max(1))?;
+            self.create_first_file(bytes.max(1))?;
             for number in 1..FILES {
                 self.disk.open(&self.file(number), OpenMode::CreateNew)?;
             }
