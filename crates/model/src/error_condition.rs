@@ -54,6 +54,9 @@ const VOLUMES_STAY_DOWN: &str = "too many volumes are down for uploads: see `cai
 
 const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
 
+/// Part of the error of a metadata node whose disk is too full for any command.
+pub const NOT_EVEN_DELETES: &str = "the node accepts no changes, not even deletes";
+
 /// The cause of a failed TLS handshake with a daemon whose key is not trusted.
 pub const OTHER_PUBLIC_KEY: &str = "the daemon presented another public key than expected: its cluster secret \
      differs from the one that this secret file or these credentials belong to";
@@ -107,6 +110,8 @@ pub enum ErrorCondition {
     Overloaded,
     /// Too few volumes accept chunks, and the others have been down for longer than a restart takes.
     VolumesStayDown,
+    /// The disk of a metadata node is so full that deleting objects fails too.
+    DeletesRefused,
 }
 
 impl Error {
@@ -121,6 +126,9 @@ impl Error {
             (Conflict, Subject::Container) => container_conflict(message),
             (Exhausted, _) if message.starts_with(QUOTA_EXCEEDED) => {
                 Some(ErrorCondition::QuotaExceeded)
+            }
+            (Exhausted, Subject::Node) if message.contains(NOT_EVEN_DELETES) => {
+                Some(ErrorCondition::DeletesRefused)
             }
             (Invalid, Subject::Policy) if asks_for_encryption(message) => {
                 Some(ErrorCondition::NeedsEncryption)

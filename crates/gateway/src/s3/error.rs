@@ -225,6 +225,12 @@ fn capacity_error(error: &Error) -> S3Error {
                 "The request exceeds a quota or a limit. The gateway's log has the details.",
             )
         }
+        _ if error.condition() == Some(model::ErrorCondition::DeletesRefused) => {
+            Code::InsufficientCapacity.because(
+                "The disk of the store's metadata is so full that even deletes fail. Ask the operator to \
+                 remove other files or snapshots from it: see `cairn cluster status`.",
+            )
+        }
         _ => Code::InsufficientCapacity.because(
             "The store is full. Delete objects, or ask the operator: see `cairn cluster status`.",
         ),
@@ -256,6 +262,15 @@ mod tests {
         let timeout = model::error_condition::overloaded(ErrorKind::Indeterminate, "no response");
         let error = S3Error::from(Error::from(timeout));
         assert_eq!((error.0.code, error.is_throttled()), (Code::SlowDown, false));
+    }
+
+    #[test]
+    fn a_refused_delete_is_not_told_to_delete_objects() {
+        let why = format!("node 1 is full: {}", model::error_condition::NOT_EVEN_DELETES);
+        let error = Error::Exhausted(model::Error::new(ErrorKind::Exhausted, Subject::Node, why));
+        let S3Error(error) = S3Error::from(error);
+        assert_eq!(error.code, Code::InsufficientCapacity);
+        assert!(error.message.contains("even deletes fail"), "{}", error.message);
     }
 
     #[test]

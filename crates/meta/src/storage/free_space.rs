@@ -11,7 +11,7 @@ pub use ballast::Ballast;
 
 use crate::Config;
 use diagnosis::DiskStatus;
-use model::{Error, ErrorKind, NodeId, Subject};
+use model::{Error, ErrorKind, NodeId, Subject, error_condition::NOT_EVEN_DELETES};
 use parking_lot::Mutex;
 use std::{fmt, path::PathBuf, time::Duration};
 use tokio::time::{Instant, timeout};
@@ -230,9 +230,10 @@ impl SpaceMonitor {
                 .filter(is_short);
         }
         short.map_or(Ok(()), |measurement| {
-            let how = "full: the node accepts no changes, not even deletes, until other files are \
-             removed from the file system of";
-            Err(self.exhausted_error(how, measurement.shortage.unwrap_or(SpaceShortage::Bytes)))
+            let how = format!(
+                "full: {NOT_EVEN_DELETES}, until other files are removed from the file system of"
+            );
+            Err(self.exhausted_error(&how, measurement.shortage.unwrap_or(SpaceShortage::Bytes)))
         })
     }
 
