@@ -3,7 +3,10 @@
 use crate::{
     DownloadStream, Error, FailureKind, ListingPage, ProviderDriver, ProviderFile, ProviderKey,
     ProviderSettings, UploadChecksum, UploadContent,
-    api::{ApiClient, ApiRequest, ApiResponse, EndpointConfig, ListEntry, ListMarker, ListQuery},
+    api::{
+        ApiClient, ApiErrorKind, ApiRequest, ApiResponse, EndpointConfig, ListEntry, ListMarker,
+        ListQuery, Required,
+    },
     download::range_header,
 };
 use async_trait::async_trait;
@@ -47,7 +50,12 @@ impl S3Driver {
 
     async fn listing(&self, query: ListQuery, marker: ListMarker) -> Result<ListingPage, Error> {
         let query = ListQuery { marker: (!marker.key.is_empty()).then_some(marker), ..query };
-        let page = self.api()?.list(&self.settings.bucket, &query).await?;
+        let listed = self.api()?.list_with(&self.settings.bucket, &query, Required::Names).await;
+        let page = listed.map_err(|error| match error.kind {
+            // The response was complete, and retries would get the same one until the volume's lease expires.
+            ApiErrorKind::Malformed => Error::new(FailureKind::Other, error.message),
+            _ => error.into(),
+        })?;
         let file = |entry: ListEntry| ProviderFile {
             name: entry.key,
             bytes: entry.size,

@@ -135,6 +135,28 @@ async fn old_versions_are_deleted_only_by_their_ids() {
 }
 
 #[tokio::test]
+async fn a_provider_without_versions_stores_lists_and_deletes_chunks() {
+    for versions in [VersionListing::Ignored, VersionListing::Unsupported] {
+        let fixture = RemoteFixture::new().await;
+        fixture.provider.lock().versions = versions;
+        let server = fixture.start("a").await;
+        server.put([1, 2]).await;
+        server.delete(1).await;
+        assert_eq!(server.engine().list("", 100).await.unwrap(), [name(2)]);
+        server.wait_until_healthy().await;
+    }
+}
+
+#[tokio::test]
+async fn an_unreadable_listing_of_versions_is_reported_and_does_not_block_uploads() {
+    let fixture = RemoteFixture::new().await;
+    fixture.provider.lock().versions = VersionListing::Unreadable;
+    let server = fixture.start("a").await;
+    server.put([1]).await;
+    server.wait_for_warning("the listing lacks a valid <IsTruncated>").await;
+}
+
+#[tokio::test]
 async fn new_buckets_have_folders_and_listings_continue_after_empty_pages() {
     let fixture = RemoteFixture::new().await;
     fixture.provider.lock().has_empty_pages = true;

@@ -3,7 +3,7 @@
 use super::{
     endpoint::{Endpoint, EndpointConfig, Network, STALL_TIMEOUT},
     error::{ApiError, ApiErrorKind, ApiResult},
-    listing::{ListPage, ListQuery, parse_listing},
+    listing::{ListPage, ListQuery, Required, parse_page},
     request::{ApiRequest, Progress, SharedProgress},
     response::{ApiResponse, MAX_XML_BYTES},
     throttle::Throttle,
@@ -126,8 +126,17 @@ impl ApiClient {
     /// Reads one page of a bucket's listing.
     #[boxed]
     pub async fn list(&self, bucket: &str, query: &ListQuery) -> ApiResult<ListPage> {
+        self.list_with(bucket, query, Required::Everything).await
+    }
+
+    pub(crate) async fn list_with(
+        &self,
+        bucket: &str,
+        query: &ListQuery,
+        required: Required,
+    ) -> ApiResult<ListPage> {
         let response = self.send(query.request(bucket)).await?;
-        let page = parse_listing(&response.collect(MAX_XML_BYTES).await?)?;
+        let page = parse_page(&response.collect(MAX_XML_BYTES).await?, required)?;
         if page.next.is_some() && page.next == query.marker {
             return Err(ApiError::malformed("the listing does not advance"));
         }

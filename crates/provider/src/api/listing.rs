@@ -70,6 +70,25 @@ pub struct ListEntry {
     pub tags: Option<String>,
 }
 
+/// The parts of a listing on which a caller relies.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Required {
+    /// All that S3 lists, as an import compares it.
+    Everything,
+    /// The names, and whether more follow. A remote volume also works at a provider that lists little else.
+    Names,
+}
+
+impl Required {
+    /// The value of an element, or its default if the caller can do without.
+    fn value<T: Default>(self, value: Option<T>, element: &str) -> ApiResult<T> {
+        match self {
+            Self::Everything => value.ok_or_else(|| lacks(element)),
+            Self::Names => Ok(value.unwrap_or_default()),
+        }
+    }
+}
+
 impl ListQuery {
     pub(super) fn request(&self, bucket: &str) -> ApiRequest {
         let request = ApiRequest::object(Method::GET, bucket, "");
@@ -101,6 +120,11 @@ impl ListQuery {
 
 /// Parses a page of either listing, and sorts it by name.
 pub fn parse_listing(xml: &[u8]) -> ApiResult<ListPage> {
+    parse_page(xml, Required::Everything)
+}
+
+/// With [`Required::Names`], the marker of a truncated page may be empty.
+pub(super) fn parse_page(xml: &[u8], required: Required) -> ApiResult<ListPage> {
     let root = XmlElement::parse_response(xml)?;
     let is_escaped = root.text_of("EncodingType")?.is_some_and(|kind| kind.trim() == "url");
     let mut entries = Vec::<ListEntry>::new();
@@ -108,7 +132,7 @@ pub fn parse_listing(xml: &[u8]) -> ApiResult<ListPage> {
         if !matches!(&*element.name, "Contents" | "Version" | "DeleteMarker") {
             continue;
         }
-        entries.push(parse_entry(element, is_escaped)?);
+        entries.push(parse_entry(element, is_escaped, required)?);
     }
     let is_truncated = root.value_of::<bool>("IsTruncated")?.ok_or_else(|| lacks("IsTruncated"))?;
     let key = match root.text_of("NextContinuationToken")? {
@@ -121,7 +145,7 @@ pub fn parse_listing(xml: &[u8]) -> ApiResult<ListPage> {
     if !is_truncated {
         return Ok(ListPage { entries, next: None });
     }
-    if key.is_empty() {
+    if key.is_empty() && required == Required::Everything {
         return Err(ApiError::malformed("the listing is truncated, but has no marker"));
     }
     let version = root.text_of("NextVersionIdMarker")?.unwrap_or_default().to_owned();
@@ -141,20 +165,20 @@ fn key_marker(text: &str, is_escaped: bool, listed: &[ListEntry]) -> String {
     }
 }
 
-fn parse_entry(element: &XmlElement, is_escaped: bool) -> ApiResult<ListEntry> {
+fn parse_entry(element: &XmlElement, is_escaped: bool, required: Required) -> ApiResult<ListEntry> {
     let is_marker = element.name == "DeleteMarker";
-    let modified = element.required_text("LastModified")?.trim().parse::<jiff::Timestamp>();
-    let modified = modified.map_err(|_| lacks("LastModified"))?;
+    let modified = element.text_of("LastModified")?.and_then(|text| text.trim().parse().ok());
+    let modified: jiff::Timestamp = required.value(modified, "LastModified")?;
     let is_latest = element.value_of("IsLatest")?.or((element.name == "Contents").then_some(true));
     let size = if is_marker { Some(0) } else { element.value_of("Size")? };
     let pair = |header: &XmlElement| (header.name.clone(), header.text.clone());
     Ok(ListEntry {
         key: decode(element.required_text("Key")?, is_escaped)?,
         version_id: element.text_of("VersionId")?.filter(|id| !id.is_empty()).map(str::to_owned),
-        is_latest: is_latest.ok_or_else(|| lacks("IsLatest"))?,
+        is_latest: required.value(is_latest, "IsLatest")?,
         is_marker,
         modified_micros: modified.as_microsecond().try_into().unwrap_or(0),
-        size: size.ok_or_else(|| lacks("Size"))?,
+        size: required.value(size, "Size")?,
         etag: element.text_of("ETag")?.unwrap_or_default().trim_matches('"').to_owned(),
         storage_class: element.text_of("StorageClass")?.unwrap_or_default().to_owned(),
         metadata: element.child("UserMetadata")?.map(|all| all.children.iter().map(pair).collect()),

@@ -22,6 +22,7 @@ pub use client::ApiClient;
 pub use endpoint::{Endpoint, EndpointConfig, Network};
 pub use error::{ApiError, ApiErrorKind, ApiResult};
 pub use internet::Internet;
+pub(crate) use listing::Required;
 pub use listing::{ListEntry, ListMarker, ListPage, ListQuery, parse_listing};
 pub use request::{ApiRequest, ByteStream};
 pub use response::{ApiResponse, MAX_XML_BYTES};

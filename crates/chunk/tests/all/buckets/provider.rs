@@ -18,6 +18,12 @@ pub enum VersionListing {
     /// Like Google Cloud Storage: version IDs are listed only if a header requests them.
     IdsOnRequest,
     NoIds,
+    /// The provider has no versions, and lists its files instead.
+    Ignored,
+    /// Like Garage and rclone: the provider has no versions, and responds with 501.
+    Unsupported,
+    /// The provider has no versions, and responds with a web page.
+    Unreadable,
 }
 
 #[derive(Default)]
@@ -75,8 +81,10 @@ impl FakeProvider {
         self.uploads += 1;
         let versions = self.files.entry(name.to_owned()).or_default();
         match self.versions {
-            VersionListing::Off => *versions = vec![("null".to_owned(), bytes.into())],
-            _ => versions.push((self.uploads.to_string(), bytes.into())),
+            VersionListing::IdsOnRequest | VersionListing::NoIds => {
+                versions.push((self.uploads.to_string(), bytes.into()));
+            }
+            _ => *versions = vec![("null".to_owned(), bytes.into())],
         }
     }
 
@@ -118,9 +126,14 @@ impl FakeProvider {
         (200, Bytes::new())
     }
 
-    /// Lists files, at most two per page, or versions.
+    /// Lists files, at most two per page, or versions. No entry has a date.
     fn list(&self, request: &Request<Bytes>) -> (u16, Bytes) {
-        let lists_versions = parameter(request, "versions").is_some();
+        let lists_versions = match (parameter(request, "versions"), self.versions) {
+            (None, _) | (_, VersionListing::Ignored) => false,
+            (_, VersionListing::Unsupported) => return error(501, "NotImplemented"),
+            (_, VersionListing::Unreadable) => return (200, "<html></html>".into()),
+            _ => true,
+        };
         let (marker_parameter, marker_element) = match lists_versions {
             true => ("key-marker", "NextKeyMarker"),
             false if self.rejects_listings => return error(403, "AccessDenied"),
@@ -143,7 +156,7 @@ impl FakeProvider {
             VersionListing::IdsOnRequest => {
                 request.headers().contains_key("x-amz-interop-list-objects-format")
             }
-            VersionListing::NoIds => false,
+            _ => false,
         };
         let mut xml = String::new();
         let mut last = "";
@@ -152,10 +165,7 @@ impl FakeProvider {
             for (number, (id, bytes)) in (1..).zip(versions) {
                 let (is_latest, tag) =
                     (number == versions.len(), if has_ids { "VersionId" } else { "Generation" });
-                let file = format!(
-                    "<Key>{name}</Key><Size>{}</Size><LastModified>2026-01-01T00:00:00Z</LastModified>",
-                    bytes.len()
-                );
+                let file = format!("<Key>{name}</Key><Size>{}</Size>", bytes.len());
                 if lists_versions {
                     xml += &format!(
                         "<Version>{file}<{tag}>{id}</{tag}><IsLatest>{is_latest}</IsLatest></Version>"
