@@ -39,9 +39,13 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The health check reports {{ $labels.kind }}: run `cairn cluster health` for the next step"}
       - alert: CairnProblem
-        expr: max by (kind) (cairn_problems) > 0
+        expr: max by (kind) (cairn_problems{kind!="clock_overdue"}) > 0
         labels: {severity: warning}
         annotations: {summary: "The cluster reports the problem {{ $labels.kind }}: run `cairn cluster status` for details"}
+      - alert: CairnClockOverdue
+        expr: max(cairn_problems{kind="clock_overdue"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "After a downtime, a lock or a lifecycle rule is over a day overdue: if the clock is right, run `cairn cluster set --confirm-clock`, or start the server with --trust-clock"}
       - alert: CairnDamagedSmallContent
         expr: cairn_pack_damaged_contents_total > 0
         labels: {severity: critical}

@@ -53,3 +53,12 @@ tests:
           - {labels: '{alertname="CairnFullSoon"}', value: 1}
           - {labels: '{alertname="CairnAccountNearQuota"}', value: 1}
           - {labels: '{alertname="CairnBucketNearQuota"}', value: 1}
+  - name: an overdue lock has an alert of its own
+    interval: 1m
+    input_series:
+      - {series: 'cairn_problems{kind="clock_overdue"}', values: 1+0x5}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="CairnClockOverdue"}', value: 1}

@@ -285,6 +285,61 @@ def test_a_gap_counts_towards_retentions_and_lifecycle_rules_only_once_it_is_con
         apply_rules(2, [])
 
 
+def problem_kinds(store):
+    return store.json("cluster", "status")["problem_kinds"]
+
+
+def lock_for_a_day(s3):
+    s3.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
+    s3.put_object(Bucket="vault", Key="a", ObjectLockMode="COMPLIANCE",
+                  ObjectLockRetainUntilDate=datetime.now(UTC) + DAY)
+
+
+def expire_after_a_day(s3):
+    s3.create_bucket(Bucket="logs")
+    s3.put_object(Bucket="logs", Key="a")
+    expire(s3, "logs", {"Expiration": {"Days": 1}})
+
+
+def abort_after_a_day(s3):
+    s3.create_bucket(Bucket="parts")
+    s3.create_multipart_upload(Bucket="parts", Key="a")
+    expire(s3, "parts", {"AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 1}})
+
+
+@pytest.mark.parametrize("prepare", [lock_for_a_day, expire_after_a_day, abort_after_a_day])
+def test_status_fails_while_something_is_a_day_overdue(prepare):
+    with serving() as store:
+        prepare(store.user().s3)
+        restart(store, 4 * DAY)
+        wait_until("status names the problem", lambda: "clock_overdue" in problem_kinds(store))
+        verdict, _, details = store.cairn("cluster", "status").partition(b"\n")
+        assert b"--trust-clock" in verdict and b"--trust-clock" in details
+        store.cairn("cluster", "status", "--check", code=1)
+
+        store.environment = store.environment | {"CAIRN_TRUST_CLOCK": "true"}
+        restart(store, 4 * DAY)
+        store.cairn("cluster", "status", "--wait", "1m")
+        assert b"--confirm-clock" not in store.cairn("cluster", "health")
+
+
+def test_a_trusted_clock_ends_locks_and_runs_rules_after_a_downtime():
+    with serving() as store:
+        lock_for_a_day(store.user().s3)
+        expire_after_a_day(store.user().s3)
+        version = str(store.json("object", "show", "vault", "a", "-a", "main")["version"])
+        delete = ("object", "delete", "vault", "a", "-a", "main", "--version", version)
+        # Neither this downtime nor the next is long enough by itself.
+        restart(store, timedelta(hours=20))
+        store.cairn(*delete, code=4)
+
+        store.environment = store.environment | {"CAIRN_TRUST_CLOCK": "true"}
+        restart(store, timedelta(hours=30))
+        eventually(lambda: store.cairn(*delete))
+        restart(store, 3 * DAY)
+        wait_until("the rule has run", lambda: not store.rows("object", "list", "logs", "-a", "main"))
+
+
 def test_a_clock_that_was_hours_ahead_empties_no_vault_leaves_no_token_and_cannot_be_confirmed():
     with serving() as store:
         user = store.user()

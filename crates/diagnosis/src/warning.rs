@@ -260,6 +260,12 @@ pub enum Warning {
         /// The longest delay of a retention, a lifecycle rule or an expiry.
         seconds: u64,
     },
+    /// A retention, a lifecycle rule or an expiry has waited over a day for a confirmation of the clock.
+    #[non_exhaustive]
+    ClockOverdue {
+        /// `ACCOUNT/BUCKET` of one such bucket.
+        bucket: String,
+    },
     /// The target of a replication has lacked a change for 15 minutes.
     #[non_exhaustive]
     ReplicationBehind {
@@ -367,6 +373,12 @@ impl Warning {
         (seconds > 0).then_some(Self::ClockUnconfirmed { seconds })
     }
 
+    /// The warning about the overdue bucket in a node's status, if that names one.
+    #[doc(hidden)]
+    pub fn of_overdue_bucket(bucket: &str) -> Option<Self> {
+        (!bucket.is_empty()).then(|| Self::ClockOverdue { bucket: bucket.to_owned() })
+    }
+
     /// The warning about sleeping volumes, if there are any.
     #[doc(hidden)]
     pub fn of_sleeping_disks(volumes: BTreeSet<VolumeId>) -> Option<Self> {
@@ -401,6 +413,7 @@ impl Warning {
                 | Self::MetadataNotCopied { .. }
                 | Self::GatewayStalled { .. }
                 | Self::MetadataRolledBack { .. }
+                | Self::ClockOverdue { .. }
         )
     }
 
@@ -424,6 +437,7 @@ impl Warning {
             Self::StrongerGoal { .. } => "stronger_goal",
             Self::LogTimeAhead { .. } => "log_time_ahead",
             Self::ClockUnconfirmed { .. } => "clock_unconfirmed",
+            Self::ClockOverdue { .. } => "clock_overdue",
             Self::PoliciesBindS3 => "policies_bind_s3",
             Self::NoMinParity { .. } => "no_min_parity",
             Self::MetadataCopies { .. } => "metadata_copies",

@@ -813,7 +813,7 @@ pub struct ClusterMap {
     /// Whether bucket policies bind every API, and not S3 alone.
     #[prost(bool, tag = "14")]
     pub policies_bind_all: bool,
-    /// The unconfirmed steps of the clock in the directory partition, the oldest first.
+    /// The unconfirmed steps of the clock in the directory partition, the oldest first. Only on a request for the leader's map.
     #[prost(message, repeated, tag = "15")]
     pub clock_steps: ::prost::alloc::vec::Vec<ClockStep>,
     /// As in `NodeStatus`.
@@ -4792,6 +4792,10 @@ pub struct NodeStatus {
     /// Absent in a cluster, and if no volume is on another disk than the metadata.
     #[prost(message, optional, tag = "24")]
     pub copies: ::core::option::Option<node_status::Copies>,
+    /// `ACCOUNT/BUCKET` of a bucket in which unconfirmed steps of the clock have delayed a retention, a lifecycle rule or
+    /// an expiry by over a day; otherwise empty.
+    #[prost(string, tag = "30")]
+    pub overdue_bucket: ::prost::alloc::string::String,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {

@@ -52,7 +52,7 @@ pub use container::{
     list_objects, list_snapshot_target, lost_history, may_have_blobs, policies_in_use,
     show_container, show_snapshot_target,
 };
-pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
+pub use expiry::{ExpiryCursor, ExpiryPage, delayed_expiry, expired, expiry_entries};
 pub use iam::{
     account_of, collect_object_grantees, find_identity, find_kms_key, holder_names, holders,
     identity_names, list_identities, list_kms_keys, numbered_accounts, policies_bind,

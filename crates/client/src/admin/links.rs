@@ -190,7 +190,7 @@ pub(super) fn copies_warning(status: &v1::NodeStatus) -> Option<Warning> {
     Some(status.warning())
 }
 
-/// The warnings about links, slow hosts, gateways and a rollback that follow from the statuses of the nodes.
+/// The warnings about links, slow hosts, gateways, overdue locks and a rollback that follow from the statuses of the nodes.
 fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
     let probed = statuses.iter().flat_map(|status| &status.probed_links);
@@ -215,6 +215,8 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
         BTreeSet::from_iter(gateways.filter(|it| it.stalled).map(|it| it.gateway.clone()));
     warnings.extend(stalled.into_iter().map(Warning::of_stalled_gateway));
     warnings.extend(statuses.iter().filter_map(copies_warning).filter(Warning::is_problem));
+    warnings
+        .extend(statuses.iter().filter_map(|it| Warning::of_overdue_bucket(&it.overdue_bucket)));
     let newer = statuses.iter().flat_map(|status| &status.newer_volumes);
     warnings.extend(Warning::of_newer_volumes(newer.copied().map(VolumeId).collect()));
     warnings

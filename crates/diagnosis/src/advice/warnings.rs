@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// The next step after a downtime.
-pub(super) const CONFIRM_CLOCK: &str = "check the clock; if it is right, run `cairn cluster set --confirm-clock`, or \
+const CONFIRM_CLOCK: &str = "check the clock; if it is right, run `cairn cluster set --confirm-clock`, or \
      start the server with --trust-clock (CAIRN_TRUST_CLOCK=true) so that every downtime counts";
 
 impl Warning {
@@ -112,6 +112,11 @@ impl Warning {
                     "the store was down, or its clock jumped ahead: retentions and lifecycle rules of older objects end up to {} late",
                     format_duration(*seconds)
                 ),
+                CONFIRM_CLOCK.to_owned(),
+            ),
+            Self::ClockOverdue { bucket } => note(
+                "problem",
+                format!("a lock, a lifecycle rule or an expiry in bucket {bucket} is over a day overdue, because the store was down or its clock jumped ahead"),
                 CONFIRM_CLOCK.to_owned(),
             ),
             Self::PoliciesBindS3 => note(

@@ -1,5 +1,7 @@
 //! Keeps the dates in the logs close to the clock, and confirms a clock that other nodes agree with, or that is trusted.
 
+pub(super) mod overdue;
+
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,

@@ -96,6 +96,8 @@ async fn publish(node: &Node) -> Result<(), Error> {
         let count = problems.iter().filter(|problem| problem.kind == *kind).count();
         gauge!("cairn_problems", "kind" => kind.name()).set(count as f64);
     }
+    gauge!("cairn_problems", "kind" => "clock_overdue")
+        .set(u32::from(node.overdue_bucket().is_some()));
     let not_empty = problems.into_iter().filter(|problem| problem.kind == Kind::VolumeNotEmpty);
     *node.workers.volumes_not_empty.lock() = not_empty.collect();
     let links = diagnosis::link_warnings(&map, &[node.id()], &node.links.broken());

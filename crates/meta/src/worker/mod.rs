@@ -118,6 +118,7 @@ impl Node {
         workers.spawn_loop(members::load::run);
         workers.spawn_loop(gauges::run);
         workers.spawn_loop(foreign::groups::run);
+        workers.spawn_scanning_loop(clock::overdue::run);
         workers.spawn_scanning_loop(job_gauges::run);
         workers.spawn_scanning_loop(health_gauges::run);
         workers.spawn_scanning_loop(space::gauges::run);

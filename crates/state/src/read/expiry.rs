@@ -89,6 +89,29 @@ pub fn expired(
     Ok(page)
 }
 
+/// The container of a version that has expired by `clock`, and whose removal an unconfirmed jump of the clock delays.
+/// Visits only the first entries of the index, which are those that have waited longest.
+pub fn delayed_expiry(view: &dyn Read, clock: u64) -> Result<Option<ContainerId>, Failure> {
+    let partition = PartitionRecord::read(view)?;
+    let clock_steps = partition.clock.all_steps(view)?;
+    let log_time = partition.log_time;
+    let mut containers = WritableContainers { view, log_time, known: BTreeMap::new() };
+    for pair in kv::scan(view, &expiry::all()).take(MAX_STEPS) {
+        let (key, _) = pair?;
+        let (seconds, id, object, version) = expiry::parse(&key)?;
+        if seconds > clock / MICROS_PER_SECOND {
+            break;
+        }
+        if containers.is_writable(id)?
+            && let Some(record) = version::exact(view, &id, &object, version)?
+            && clock::delay(&clock_steps, record.created, partition.feature_level) > 0
+        {
+            return Ok(Some(id));
+        }
+    }
+    Ok(None)
+}
+
 /// Tells which containers take writes at a log time, and reads each container only once.
 struct WritableContainers<'a> {
     view: &'a dyn Read,

@@ -209,6 +209,11 @@ fn an_expiry_that_a_jump_has_passed_waits_until_the_clock_is_confirmed() {
     let commit = partition.build_commit(&container(), object().as_str(), 10);
     let if_absent = crate::Commit { precondition: model::Precondition::Absent, ..commit };
     assert_eq!(partition.expect_error_kind(if_absent), ErrorKind::Precondition);
+    let delayed =
+        |partition: &TestPartition, clock| read::delayed_expiry(&partition.memory, clock).unwrap();
+    assert_eq!(delayed(&partition, jump.to - ONE_DAY - HOUR), None);
+    assert_eq!(delayed(&partition, jump.to), Some(container()));
     partition.apply_ok(crate::Command::ConfirmClock);
+    assert_eq!(delayed(&partition, jump.to), None);
     assert_eq!(partition.build_expire(), expire(vec![(object(), version)]));
 }

@@ -54,6 +54,8 @@ pub(crate) struct WorkerState {
     pub(crate) membership_lock: tokio::sync::Mutex<()>,
     /// The problems of volumes that are out and not empty, as of the last update of the gauges.
     pub(crate) volumes_not_empty: parking_lot::Mutex<Vec<diagnosis::Problem>>,
+    /// The result of the last search for what waits too long for a confirmation of the clock.
+    pub(crate) overdue_bucket: Mutex<Option<String>>,
     /// The share of its recent time that this node has spent applying commands.
     pub(crate) apply_permille: AtomicU32,
     pub(crate) older_generation: Mutex<OtherGeneration>,

@@ -391,6 +391,7 @@ impl Services {
             self.node.workers.gateways.recent(),
         );
         message.log_time_ahead = self.node.log_time_ahead();
+        message.overdue_bucket = self.node.overdue_bucket().unwrap_or_default();
         message.links = self.node.links.recent();
         message.gateways = self.node.gateways.recent();
         for replica in &mut message.replicas {

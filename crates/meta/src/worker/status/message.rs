@@ -38,6 +38,7 @@ pub(crate) fn status_to_proto(
         unresponsive_log: false,
         copies: None,
         newer_volumes: Vec::new(),
+        overdue_bucket: String::new(),
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
         vaults: vaults.into_iter().map(vault_to_proto).collect(),

@@ -100,3 +100,32 @@ fn a_trusted_clock_ends_a_retention_on_time_and_no_sooner() {
         remove_after(HOUR + Duration::from_secs(2)).await.unwrap();
     });
 }
+
+#[test]
+fn a_downtime_is_a_problem_only_while_a_retention_is_a_day_overdue() {
+    Setup { metas: 1, volumes: &[1], configure: keep_one_copy }.play(|cluster| async move {
+        let vault = container(&cluster.client, "vault");
+        let default = DefaultRetention { mode: LockMode::Compliance, period: Period::Days(10) };
+        vault.create_container().lock(ContainerLock { default: Some(default) }).await.unwrap();
+        vault.put_object(&name("deed"), "").await.unwrap();
+        let problems = async || {
+            let client = cluster.new_client();
+            let map = client.cluster().map().await.unwrap();
+            let warnings = client.cluster().link_warnings(&map, &[map.nodes[0].id]).await;
+            Vec::from_iter(warnings.iter().map(|warning| warning.kind()))
+        };
+        let problems_after = async |downtime: Duration| {
+            cluster.stop("meta-0").await;
+            cluster.advance_clocks(downtime);
+            cluster.start("meta-0").await;
+            cluster.advance(Duration::from_secs(5)).await;
+            problems().await
+        };
+
+        assert!(problems_after(5 * DAY).await.is_empty());
+        assert!(problems_after(5 * DAY + 23 * HOUR).await.is_empty());
+        assert_eq!(problems_after(2 * HOUR).await, ["clock_overdue"]);
+        cluster.new_client().cluster().confirm_clock().await.unwrap();
+        assert!(problems().await.is_empty());
+    });
+}
