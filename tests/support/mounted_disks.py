@@ -1,0 +1,65 @@
+"""Disks in memory, each with a file system of its own. The test must declare that it needs `mounts`."""
+
+import subprocess
+from pathlib import Path
+from typing import Self
+
+
+class MountedDisks:
+    """Mount points below `root`. A disk keeps its files while it is unmounted, until it is replaced."""
+
+    def __init__(self, root: Path, count: int, size: str = "300m") -> None:
+        self.root, self.size = root, size
+        self.paths: list[Path] = []
+        self.mounted: set[Path] = set()
+        # Where each path's file system is also mounted, so that it outlives an unmount.
+        self._devices: dict[Path, Path] = {}
+        self._initial_count = count
+
+    def __enter__(self) -> Self:
+        try:
+            for _ in range(self._initial_count):
+                self.add()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for path in self.paths:
+            self.destroy(path)
+
+    def add(self) -> Path:
+        path = self.root / f"disk{len(self.paths) + 1}"
+        path.mkdir()
+        self.paths.append(path)
+        self.replace(path)
+        return path
+
+    def replace(self, path: Path) -> None:
+        """Mounts an empty disk."""
+        self.destroy(path)
+        device = self.root / f"device-of-{path.name}"
+        device.mkdir(exist_ok=True)
+        # Private, or the unmount of one path would reach the other.
+        options = ["--make-private", "-t", "tmpfs", "-o", f"size={self.size}"]
+        subprocess.run(["mount", *options, "none", device], check=True)
+        self._devices[path] = device
+        self.mount(path)
+
+    def destroy(self, path: Path) -> None:
+        self.unmount(path)
+        if device := self._devices.pop(path, None):
+            subprocess.run(["umount", "--lazy", device], check=True)
+
+    def is_destroyed(self, path: Path) -> bool:
+        return path not in self._devices
+
+    def mount(self, path: Path) -> None:
+        subprocess.run(["mount", "--bind", self._devices[path], path], check=True)
+        self.mounted.add(path)
+
+    def unmount(self, path: Path) -> None:
+        if path in self.mounted:
+            subprocess.run(["umount", "--lazy", path], check=True)
+            self.mounted.remove(path)
