@@ -1,0 +1,195 @@
+"""The life of one server, drawn from a seed. After each event the operator does only the next step of status.
+
+CAIRN_TEST_LIFE_SEEDS=FIRST..END picks other seeds.
+"""
+
+import hashlib
+import itertools
+import json
+import os
+import random
+import re
+import shutil
+import signal
+import subprocess
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from support.clocks import wrong_clock
+from support.mounted_disks import MountedDisks
+from support.store import MIB, Store
+from support.waiting import TIMEOUT_SECONDS, wait_until
+
+SEEDS = range(*map(int, os.environ.get("CAIRN_TEST_LIFE_SEEDS", "1..2").split("..")))
+
+
+class Life:
+    def __init__(self, seed, store, disks):
+        self.random, self.store, self.disks = random.Random(seed), store, disks
+        self.names = map(str, itertools.count())
+        # The digest of each object that was acknowledged. Status was healthy after each.
+        self.digests = {}
+        self.days_off = 0
+        # Whether the operator knows of a disk that will not come back, although its path is mounted.
+        self.has_new_disks = False
+        self.snapshot = Path(store.directory, "snapshot")
+        self.list_disks()
+
+    def list_disks(self):
+        paths = json.dumps(list(map(str, self.disks.paths)))
+        Path(self.store.directory, "cairn.toml").write_text(f"[server]\nvolumes = {paths}\n")
+
+    def put(self, size):
+        """Returns whether the store took the object."""
+        name, body = next(self.names), self.random.randbytes(size)
+        done = subprocess.run([self.store.binary, "object", "put", "bucket", name, "-", "--timeout", "50s"], input=body,
+                              env=self.store.environment | {"CAIRN_CREDENTIALS": self.store.ready["credentials"]},
+                              capture_output=True, timeout=TIMEOUT_SECONDS)
+        if done.returncode:
+            assert re.search(b"full|space|reserve", done.stderr), done.stderr
+            return False
+        self.digests[name] = hashlib.sha256(body).digest()
+        return True
+
+    def use(self):
+        assert self.put(300_000) and self.put(2000)
+        name = self.random.choice(list(self.digests))
+        self.store.cairn("object", "delete", "bucket", name)
+        del self.digests[name]
+
+    def check_objects(self):
+        assert {row["name"] for row in self.store.rows("object", "list", "bucket")} == set(self.digests)
+        for name, digest in self.digests.items():
+            assert hashlib.sha256(self.store.cairn("object", "get", "bucket", name, "-")).digest() == digest
+
+    def status(self):
+        """Whether the store is healthy, and its next step."""
+        text = self.store.cairn("cluster", "status").decode()
+        return bool(re.search("^health +healthy", text, re.M)), text.splitlines()[0].partition(" Next: ")[2]
+
+    def follow_status(self):
+        def is_done():
+            is_healthy, step = self.status()
+            self.carry_out(step)
+            return is_healthy and not step
+
+        wait_until("status has no next step", is_done, pause=0.5)
+
+    def carry_out(self, step):
+        away = [path for path in self.disks.paths if path not in self.disks.mounted]
+        unplugged = [path for path in away if not self.disks.is_destroyed(path)]
+        command = re.search("`cairn ((?:volume|rebalance)[^`A-Z]*)`", step)
+        if step:
+            print("  next:", step)
+        if unplugged and re.search("bring back|mount its disk", step):
+            for path in unplugged:
+                self.disks.mount(path)
+        elif "bring back" in step and not away and not self.has_new_disks:
+            return
+        elif re.match(r"add (disks|volumes|\d+ volume)", step):
+            self.add_disk()
+        else:
+            if re.search("mount (a new one|new ones)", step):
+                for path in away:
+                    self.disks.replace(path)
+                self.has_new_disks = False
+            if command:
+                self.store.cairn(*command[1].split())
+
+    def some_disks(self):
+        """As many as health says that the store survives."""
+        return self.random.sample(self.disks.paths, self.random.randint(1, 2))
+
+    def wait_until_noticed(self, count):
+        wait_until("the volumes are down", lambda: self.store.json("cluster", "status")["volumes"]["down"] >= count)
+
+    def add_disk(self):
+        self.disks.add()
+        self.list_disks()
+        self.store.process.send_signal(signal.SIGUSR1)
+        count = len(self.disks.paths)
+        wait_until("the disk is served", lambda: self.store.json("cluster", "status")["volumes"]["up"] == count)
+
+    def fill(self):
+        while self.put(3 * MIB):
+            pass
+        wait_until("status notices", lambda: self.status() != (True, ""))
+
+    def unmount_disks(self):
+        chosen = self.some_disks()
+        for path in chosen:
+            self.disks.unmount(path)
+        self.wait_until_noticed(len(chosen))
+
+    def lose_disks(self):
+        chosen = self.some_disks()
+        for path in chosen:
+            self.disks.destroy(path)
+        self.wait_until_noticed(len(chosen))
+
+    def replace_disk(self):
+        """The operator exchanges a disk while the server is off."""
+        self.store.stop()
+        self.disks.replace(self.random.choice(self.disks.paths))
+        self.has_new_disks = True
+        self.store.start()
+        self.wait_until_noticed(1)
+
+    def kill_with_promise(self):
+        """Returns the number of data disks that may be lost too."""
+        def promise():
+            copies = [it for it in self.store.json("cluster", "health")["warnings"] if it["kind"] == "metadata_copies"]
+            return next((it for it in copies if it["lag_millis"] == 0 and it["current"] >= it["needed"] > 0), None)
+
+        copies = wait_until("health promises to lose no change", promise)
+        self.store.daemon.kill()
+        return copies["further_disks"]
+
+    def lose_system_disk(self):
+        lost = self.some_disks()[:self.kill_with_promise()]
+        shutil.move(f"{self.store.data}/secret", self.store.directory)
+        shutil.rmtree(self.store.data)
+        os.mkdir(self.store.data)
+        shutil.move(f"{self.store.directory}/secret", self.store.data)
+        for path in lost:
+            self.disks.destroy(path)
+        self.store.start()
+        self.wait_until_noticed(len(lost))
+
+    def roll_back_system_disk(self):
+        self.kill_with_promise()
+        shutil.rmtree(self.store.data)
+        shutil.copytree(self.snapshot, self.store.data)
+        self.store.start()
+
+    def stay_off(self):
+        self.store.stop()
+        self.days_off += self.random.randint(2, 40)
+        self.store.environment |= wrong_clock(timedelta(days=self.days_off))
+        self.store.start()
+
+
+@pytest.mark.needs("mounts", "faketime")
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_server_ends_healthy_with_every_object_if_its_operator_follows_status(tmp_path, seed):
+    with MountedDisks(tmp_path, 6, size="24m") as disks:
+        store = Store("--partitions", "2", "--volume-silence", "2s", "--delete-grace", "1s", "--pack-after", "1s",
+                      "--reserve", "4MiB")
+        life = Life(seed, store, disks)
+        with store:
+            life.use()
+            store.stop()
+            shutil.copytree(store.data, life.snapshot, ignore=shutil.ignore_patterns("ballast"))
+            store.start()
+            events = [life.add_disk, life.fill, life.unmount_disks, life.lose_disks, life.replace_disk,
+                      life.lose_system_disk, life.roll_back_system_disk, life.stay_off]
+            for event in life.random.sample(events, len(events)):
+                print(event.__name__)
+                event()
+                life.follow_status()
+                life.use()
+            life.follow_status()
+            life.check_objects()
+        assert not store.faults()
