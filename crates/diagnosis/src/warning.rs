@@ -133,6 +133,8 @@ pub enum Warning {
         needed: u32,
         /// The time for which an acknowledged change may be missing from the copies.
         lag_millis: u64,
+        /// The number of data disks that may be lost too; negative if the system disk alone has too many volumes.
+        further_disks: i32,
     },
     /// A single server's metadata is not copied to enough of its data disks.
     #[non_exhaustive]

@@ -4865,6 +4865,9 @@ pub mod node_status {
         /// Why changes are not copied to enough disks; otherwise empty.
         #[prost(string, tag = "5")]
         pub trouble: ::prost::alloc::string::String,
+        /// The number of volumes that would be lost together with the metadata.
+        #[prost(uint32, tag = "6")]
+        pub volumes_on_system_disk: u32,
     }
     /// Small objects whose data is inline in the metadata and not packed yet.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

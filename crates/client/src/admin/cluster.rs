@@ -156,8 +156,7 @@ impl Cluster {
         warnings.extend(self.warnings_of_statuses(&survey.map, &statuses).await);
         for (node, status) in nodes.into_iter().zip(statuses) {
             log_time_ahead = log_time_ahead.max(status.log_time_ahead);
-            // The problems are listed above.
-            warnings.extend(super::links::copies_warning(&status).filter(|it| !it.is_problem()));
+            warnings.extend(super::links::copy_status(&status).and_then(|it| it.promise(survey)));
             if !status.audit_trouble.is_empty() {
                 warnings.push(Warning::AuditLogFailing { node, reason: status.audit_trouble });
             }

@@ -178,16 +178,16 @@ impl Cluster {
 }
 
 /// What a single server reports about the copies of its metadata.
-pub(super) fn copies_warning(status: &v1::NodeStatus) -> Option<Warning> {
+pub(super) fn copy_status(status: &v1::NodeStatus) -> Option<diagnosis::CopyStatus> {
     let copies = status.copies.as_ref()?;
-    let status = diagnosis::CopyStatus {
+    Some(diagnosis::CopyStatus {
+        volumes_on_system_disk: copies.volumes_on_system_disk,
         is_off: copies.off,
         current: copies.current,
         needed: copies.needed,
         lag: Duration::from_millis(copies.lag_millis),
         trouble: Some(copies.trouble.clone()).filter(|trouble| !trouble.is_empty()),
-    };
-    Some(status.warning())
+    })
 }
 
 /// The warnings about links, slow hosts, gateways, overdue locks and a rollback that follow from the statuses of the nodes.
@@ -214,9 +214,9 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
     let stalled =
         BTreeSet::from_iter(gateways.filter(|it| it.stalled).map(|it| it.gateway.clone()));
     warnings.extend(stalled.into_iter().map(Warning::of_stalled_gateway));
-    warnings.extend(statuses.iter().filter_map(copies_warning).filter(Warning::is_problem));
     warnings
         .extend(statuses.iter().filter_map(|it| Warning::of_overdue_bucket(&it.overdue_bucket)));
+    warnings.extend(statuses.iter().filter_map(|status| copy_status(status)?.problem()));
     let newer = statuses.iter().flat_map(|status| &status.newer_volumes);
     warnings.extend(Warning::of_newer_volumes(newer.copied().map(VolumeId).collect()));
     warnings

@@ -130,8 +130,8 @@ impl Warning {
                 format!("any writer can choose less redundancy than the default, and policy {policy} is in use"),
                 format!("to forbid that, run `cairn cluster set --min-parity {parity}`"),
             ),
-            Self::MetadataCopies { off, current, needed, lag_millis } => {
-                note("metadata", cost_of_loss(*off, *current, *needed, *lag_millis), None)
+            Self::MetadataCopies { off, current, needed, lag_millis, further_disks } => {
+                note("metadata", cost_of_loss(*off, *current, *needed, *lag_millis, *further_disks), None)
             }
             Self::MetadataNotCopied { reason } => note(
                 "metadata",

@@ -1,6 +1,6 @@
 //! What the loss of a single server's system disk would cost.
 
-use crate::{Warning, words::format_count};
+use crate::{Survey, Verdict, Warning, words::format_count};
 use std::time::Duration;
 
 /// The copies of a single server's metadata on its volumes.
@@ -14,29 +14,61 @@ pub struct CopyStatus {
     pub needed: u32,
     /// The time for which an acknowledged change may be missing from the copies.
     pub lag: Duration,
+    /// The number of volumes that would be lost together with the metadata.
+    pub volumes_on_system_disk: u32,
     /// Why changes are not copied to enough disks.
     pub trouble: Option<String>,
 }
 
 impl CopyStatus {
-    /// The status as a warning, which is a problem only if changes are not copied.
-    pub fn warning(&self) -> Warning {
-        match &self.trouble {
-            Some(reason) => Warning::MetadataNotCopied { reason: reason.clone() },
-            None => Warning::MetadataCopies {
-                off: self.is_off,
-                current: self.current,
-                needed: self.needed,
-                lag_millis: self.lag.as_millis() as u64,
-            },
+    /// The warning that changes are not copied, if that is so.
+    pub fn problem(&self) -> Option<Warning> {
+        self.trouble.clone().map(|reason| Warning::MetadataNotCopied { reason })
+    }
+
+    /// What the copies and the objects' chunks survive together, unless there is a [problem](Self::problem).
+    pub fn promise(&self, survey: &Survey) -> Option<Warning> {
+        let spare_volumes = survey.volumes_survived() - self.volumes_on_system_disk as i32;
+        let spare_copies = self.current.saturating_sub(self.needed) as i32;
+        // One disk may then take several volumes with it.
+        let most = if survey.shared_disks().is_empty() { spare_copies } else { 0 };
+        self.trouble.is_none().then(|| Warning::MetadataCopies {
+            off: self.is_off,
+            current: self.current,
+            needed: self.needed,
+            lag_millis: self.lag.as_millis() as u64,
+            further_disks: spare_volumes.min(most),
+        })
+    }
+}
+
+impl Survey {
+    /// The loss of how many volumes the stored objects and new ones are known to survive.
+    fn volumes_survived(&self) -> i32 {
+        let map = &self.map;
+        let default = map.policy(self.goals().resolve(&map.default_policy));
+        let parity = default.map_or(0, |policy| map.parity(map.encoding_for(policy))) as i32;
+        match self.health().verdict {
+            Verdict::Empty => parity,
+            Verdict::Whole { survives } | Verdict::Reduced { survives } => survives.min(parity),
+            Verdict::Lost { .. } | Verdict::Unknown { .. } => 0,
         }
     }
 }
 
-/// One sentence about the loss of the system disk.
-pub(crate) fn cost_of_loss(off: bool, current: u32, needed: u32, lag_millis: u64) -> String {
+/// One sentence about the loss of the system disk, from the fields of [`Warning::MetadataCopies`].
+pub(crate) fn cost_of_loss(
+    off: bool,
+    current: u32,
+    needed: u32,
+    lag_millis: u64,
+    further_disks: i32,
+) -> String {
     const SINCE_BACKUP: &str =
         "losing the system disk would cost the changes since the last backup";
+    if further_disks < 0 {
+        return "losing the system disk could cost objects, because too many of the volumes are on it".to_owned();
+    }
     if off {
         return format!("{SINCE_BACKUP}, because metadata_lag is off");
     }
@@ -47,20 +79,18 @@ pub(crate) fn cost_of_loss(off: bool, current: u32, needed: u32, lag_millis: u64
         0 => "no acknowledged change".to_owned(),
         _ => format!("at most the last {} s of changes", lag_millis as f64 / 1000.0),
     };
-    let remedy = match current.checked_sub(needed) {
-        None => format!(
+    let condition = if current < needed {
+        format!(
             "but would need `cairn rescue`: only {current} of the {needed} copies of the metadata \
              that a start needs are up to date"
-        ),
-        Some(0) => "if you have the secret and all data disks that work now".to_owned(),
-        Some(spare) => {
-            format!(
-                "if you have the secret, even together with {}",
-                format_count(spare.into(), "data disk")
-            )
-        }
+        )
+    } else if further_disks == 0 {
+        "if you have the secret and all data disks that work now".to_owned()
+    } else {
+        let disks = format_count(further_disks.unsigned_abs().into(), "data disk");
+        format!("if you have the secret, even together with {disks}")
     };
-    format!("losing the system disk would cost {cost}, {remedy}")
+    format!("losing the system disk would cost {cost}, {condition}")
 }
 
 #[cfg(test)]
@@ -68,22 +98,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sentence_promises_only_what_the_copies_allow() {
+    fn the_sentence_promises_only_what_copies_and_chunks_allow() {
         assert_eq!(
-            cost_of_loss(false, 6, 4, 1000),
+            cost_of_loss(false, 6, 4, 1000, 2),
             "losing the system disk would cost at most the last 1 s of changes, if you have the \
              secret, even together with 2 data disks"
         );
-        assert!(
-            cost_of_loss(false, 4, 4, 0)
-                .contains("no acknowledged change, if you have the secret and all")
-        );
-        assert!(
-            cost_of_loss(false, 3, 4, 250)
-                .contains("0.25 s of changes, but would need `cairn rescue`")
-        );
-        for unprotected in [cost_of_loss(true, 0, 0, 0), cost_of_loss(false, 0, 0, 0)] {
-            assert!(unprotected.contains("since the last backup"), "{unprotected}");
+        for (sentence, words) in [
+            (
+                cost_of_loss(false, 6, 4, 0, 0),
+                "no acknowledged change, if you have the secret and all",
+            ),
+            (cost_of_loss(false, 3, 4, 250, 0), "0.25 s of changes, but would need `cairn rescue`"),
+            (cost_of_loss(false, 1, 1, 0, -4), "could cost objects"),
+            (cost_of_loss(true, 0, 0, 0, 0), "since the last backup, because"),
+            (cost_of_loss(false, 0, 0, 0, 0), "since the last backup, until"),
+        ] {
+            assert!(sentence.contains(words), "{sentence}");
         }
     }
 }

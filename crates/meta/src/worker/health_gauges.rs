@@ -85,8 +85,7 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     warnings.extend(Warning::of_log_time(node.log_time_ahead(), node.directory().feature_level()));
     let steps = node.directory().clock_steps(node.now()).unwrap_or_default();
     warnings.extend(Warning::of_clock_steps(&steps));
-    warnings
-        .extend(node.copies.status().map(|copies| copies.warning()).filter(Warning::is_problem));
+    warnings.extend(node.copies.status().and_then(|copies| copies.problem()));
     if let Some(reason) = node.config.audit.problem() {
         warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
     }

@@ -51,11 +51,17 @@ impl Partition {
     }
 
     fn urgency_of_copy(&self, command: &state::Command) -> Urgency {
+        use state::Command;
         match command {
-            // An idle store records the date, and one that is only read records the use of keys.
-            state::Command::OutboxDelivered { indexes } if indexes.is_empty() => Urgency::Idle,
-            state::Command::RecordKeyUses(_) => Urgency::Idle,
-            // A takeover must bring back no deleted user or key, and reuse no volume's number.
+            // An idle store records the date and its workers' passes, and one that is only read the use of keys.
+            Command::OutboxDelivered { indexes } if indexes.is_empty() => Urgency::Idle,
+            Command::AdvanceWorker(_) | Command::RecordKeyUses(_) => Urgency::Idle,
+            // A chunk server sends no heartbeat while it registers a volume, and the other disks may have to spin up.
+            Command::RegisterVolume(_)
+            | Command::OpenVolume(_)
+            | Command::OpenKind { .. }
+            | Command::SetLiveness { .. } => Urgency::Background,
+            // A takeover must bring back no deleted user or key.
             _ if self.id() == PartitionId::DIRECTORY => Urgency::BeforeReply,
             _ => Urgency::WithinLag,
         }

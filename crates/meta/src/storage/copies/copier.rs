@@ -10,7 +10,7 @@ use super::{
     head::CutLabel,
     history::Position,
     record::CopyRecord,
-    slot::{Job, Outcome, Slot},
+    slot::{Job, Outcome, Slot, disk_name},
 };
 use crate::{Error, Seams};
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
@@ -56,7 +56,8 @@ pub struct Copier {
     settings: CopySettings,
     seams: Seams,
     dir: PathBuf,
-    file_system: Option<u64>,
+    /// See [`disk_name`].
+    disk_name: Option<String>,
     node: NodeId,
     fingerprints: Vec<String>,
     record: CopyRecord,
@@ -74,6 +75,8 @@ pub struct Copier {
     members_version: u64,
     is_off: bool,
     has_peers: bool,
+    /// The log sequence up to which replies did not wait, for lack of a quorum.
+    unguarded_until: u64,
 }
 
 impl Copier {
@@ -89,9 +92,11 @@ impl Copier {
         let mut record = CopyRecord::read(&*seams.disk, &dir)?.unwrap_or_default();
         record.history.generation = Some(generation);
         let mut copier = Self {
-            file_system: seams.disk.file_system(&dir).ok().flatten(),
+            disk_name: disk_name(&*seams.disk, &dir).ok().flatten(),
             is_off: settings.lag == Lag::Off,
             has_peers: source.has_peers(),
+            // The last process may have run without a quorum.
+            unguarded_until: gate.wal.synced(),
             source,
             gate,
             settings,
@@ -110,8 +115,12 @@ impl Copier {
         };
         if copier.record.history.has_boots() {
             let record = copier.with_this_boot();
-            record.save(&*copier.seams.disk, &copier.dir)?;
-            copier.adopt(record);
+            match record.save(&*copier.seams.disk, &copier.dir) {
+                Ok(()) => copier.adopt(record),
+                // A server must serve reads on a full disk. Until the save succeeds, no head is written.
+                Err(Error::Io { source, .. }) if disk::is_full(&source) => {}
+                Err(error) => return Err(error),
+            }
         }
         copier.follow_targets(false);
         copier.publish();
@@ -264,7 +273,12 @@ impl Copier {
     }
 
     fn position(&self, sequence: u64) -> Position {
-        Position { node: self.node, history: self.record.history.clone(), sequence }
+        Position {
+            node: self.node,
+            history: self.record.history.clone(),
+            sequence,
+            copied_to: Vec::new(),
+        }
     }
 
     fn start_jobs(&mut self, is_review: bool) {
@@ -276,14 +290,19 @@ impl Copier {
             demand.target
         };
         let has_quorum = self.has_working_quorum();
+        if !has_quorum || self.gate.progress.borrow().mode != Mode::Copying {
+            self.unguarded_until = self.gate.wal.synced();
+        }
         let mut cut = None;
         let mut slots = std::mem::take(&mut self.slots);
         for (identity, slot) in &mut slots {
             // Deletions wait for the copies, so full members must leave if too few others work.
             let may_stay_full = has_quorum && self.record.members.contains(identity);
             let has_to_leave = slot.is_full() && !may_stay_full && !slot.is_erased;
-            let is_registered = slot.target.cluster.is_some() && self.source.cluster().is_some();
-            let job = if (!slot.is_wanted && is_registered) || has_to_leave {
+            // The copy on a volume of another cluster may be all that is left of that cluster's metadata.
+            let is_own =
+                slot.target.cluster.is_some() && slot.target.cluster == self.source.cluster();
+            let job = if (!slot.is_wanted && is_own) || has_to_leave {
                 slot.erase_job()
             } else if slot.needs_round(target, self.version, is_review) {
                 cut = cut.or_else(|| self.take_cut());
@@ -312,9 +331,11 @@ impl Copier {
         let log = wal.synced_log();
         let purged =
             wal.groups().into_iter().filter_map(|group| Some((group, wal.purged(group)?.0)));
+        let is_guarded = self.gate.progress.borrow().copied >= self.unguarded_until;
+        let copied_to = if is_guarded { self.record.members.checksums() } else { Vec::new() };
         let label = CutLabel {
             cluster: self.source.cluster()?,
-            position: self.position(log.sequence),
+            position: Position { copied_to, ..self.position(log.sequence) },
             version: self.version,
             time: (self.seams.clock)(),
             members: self.record.members.clone(),
@@ -358,6 +379,9 @@ impl Drop for Copier {
         self.gate.progress.send_modify(|progress| {
             if progress.mode == Mode::Copying {
                 progress.mode = Mode::NoQuorum;
+            }
+            if let Some(status) = &mut progress.status {
+                status.trouble = Some("the copying has stopped: restart the server".to_owned());
             }
         });
     }

@@ -29,6 +29,8 @@ const ERASE_TIMEOUT: Duration = Duration::from_secs(3);
 pub enum Urgency {
     /// With the next other change. Such a command lets the disks sleep.
     Idle,
+    /// Within the lag, but the reply never waits.
+    Background,
     WithinLag,
     BeforeReply,
 }
@@ -151,7 +153,7 @@ impl CopyGate {
 
     /// Call when a command has been applied. Returns when its reply may be sent.
     pub async fn wait_before_reply(&self, urgency: Urgency) {
-        if urgency == Urgency::BeforeReply {
+        if matches!(urgency, Urgency::Background | Urgency::BeforeReply) {
             // The command may have added or given up a volume.
             self.request_review();
         }
@@ -163,7 +165,7 @@ impl CopyGate {
         let lag = progress.borrow().lag;
         self.demand.lock().add_change(sequence, Instant::now() + lag);
         self.request_round(sequence, Instant::now() + lag / 2);
-        while !CopyFault::NoReplyWait.is_planted() {
+        while urgency != Urgency::Background && !CopyFault::NoReplyWait.is_planted() {
             let needed = match urgency {
                 Urgency::WithinLag if !lag.is_zero() => self.demand.lock().overdue().min(sequence),
                 _ => sequence,

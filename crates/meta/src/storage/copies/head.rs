@@ -93,15 +93,20 @@ impl Head {
     /// The newer of a copy's intact heads.
     pub fn read_newest(disk: &dyn Disk, copy: &Path) -> io::Result<Option<Self>> {
         let mut heads = Vec::new();
+        let mut read_error = None;
         for number in 0..2 {
             match disk::read_file(disk, &Self::path(copy, number), MAX_BYTES) {
                 Ok(bytes) => heads.extend(Self::decode(&bytes)?),
                 Err(error)
                     if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidData) => {}
-                Err(error) => return Err(error),
+                Err(error) => read_error = Some(error),
             }
         }
-        Ok(heads.into_iter().max_by_key(|head| head.number))
+        match heads.into_iter().max_by_key(|head| head.number) {
+            None => read_error.map_or(Ok(None), Err),
+            // The next head overwrites an unreadable one.
+            newest => Ok(newest),
+        }
     }
 
     /// Overwrites the older head file, durably. Returns the bytes that were written.
@@ -141,8 +146,7 @@ impl Head {
                     .is_some_and(|dir| dir == Path::new("log") || dir.starts_with("snapshots"))
         };
         // Counters are incremented without further checks.
-        let counters = [self.number, self.label.position.history.takeovers];
-        let mut counters = self.all_files().map(|file| file.number).chain(counters);
+        let mut counters = self.all_files().map(|file| file.number).chain([self.number]);
         self.all_files().all(is_inside) && counters.all(|counter| counter < u64::MAX / 2)
     }
 }

@@ -21,8 +21,8 @@ struct ServedBoot {
 pub struct History {
     /// The cluster's generation. Unknown for a directory of a release without copies.
     pub generation: Option<u64>,
-    /// A takeover gives up the last uncopied changes on purpose, so its result wins over a copy that has them.
-    pub takeovers: u64,
+    /// For each takeover, the checksum of the list of members whose heads allowed it.
+    pub takeovers: Vec<u32>,
     /// The last boots, oldest first.
     boots: Vec<ServedBoot>,
 }
@@ -51,6 +51,9 @@ pub struct Position {
     pub history: History,
     /// The sequence of the log's last frame.
     pub sequence: u64,
+    /// The checksums of the lists of members that have all but the last changes of this state. Empty if replies did
+    /// not wait for the copies.
+    pub copied_to: Vec<u32>,
 }
 
 impl Position {
@@ -61,16 +64,21 @@ impl Position {
             let order = self.history.generation?.cmp(&other.history.generation?);
             return Some(order).filter(|order| order.is_ne());
         }
-        let takeovers = self.history.takeovers.cmp(&other.history.takeovers);
-        if takeovers.is_ne() && self.history.has_boots() && other.history.has_boots() {
-            return Some(takeovers);
-        }
         match (self.leads_to(other), other.leads_to(self)) {
             (true, true) => Some(Ordering::Equal),
             (true, false) => Some(Ordering::Less),
             (false, true) => Some(Ordering::Greater),
+            (false, false) if self.was_given_up_by(other) => Some(Ordering::Less),
+            (false, false) if other.was_given_up_by(self) => Some(Ordering::Greater),
             (false, false) => None,
         }
+    }
+
+    /// Whether this state's own changes are only the last ones, which a takeover in the history of `later` gave up on
+    /// purpose. That is certain only if the takeover asked the members that made this state's changes copied.
+    fn was_given_up_by(&self, later: &Self) -> bool {
+        let next_takeover = later.history.takeovers.get(self.history.takeovers.len());
+        next_takeover.is_some_and(|members| self.copied_to.contains(members))
     }
 
     /// Whether `later` has passed through this state, or is this state.
@@ -102,7 +110,7 @@ impl Position {
     /// A total order that agrees with [`Self::compare`] for the positions of copies.
     pub fn rank(&self) -> impl Ord + use<> {
         let history = &self.history;
-        (history.generation, history.takeovers, history.boot_number(), self.sequence)
+        (history.generation, history.takeovers.len(), history.boot_number(), self.sequence)
     }
 }
 
@@ -115,7 +123,7 @@ mod tests {
     fn state(boots: &[(u64, u64)], sequence: u64) -> Position {
         let mut history = History { generation: Some(0), ..History::default() };
         boots.iter().for_each(|(nonce, after)| history.add_boot(*nonce, *after));
-        Position { node: NodeId(1), history, sequence }
+        Position { node: NodeId(1), history, sequence, copied_to: Vec::new() }
     }
 
     fn assert_order(first: &Position, second: &Position, expected: Option<Ordering>) {
@@ -137,18 +145,31 @@ mod tests {
 
     #[test]
     fn a_takeover_wins_over_the_second_that_it_gave_up() {
-        let late_disk = state(&[(1, 10)], 60);
+        let mut late_disk = Position { copied_to: vec![7], ..state(&[(1, 10)], 60) };
         let mut taken_over = state(&[(1, 10), (2, 50)], 55);
         assert_order(&late_disk, &taken_over, None);
-        taken_over.history.takeovers = 1;
+        taken_over.history.takeovers.push(7);
         assert_order(&late_disk, &taken_over, Some(Less));
         assert!(!late_disk.is_ancestor_of(&taken_over));
+        // The takeover used disks that were given up long ago, or replies had not waited for the copies.
+        for copied_to in [vec![8], vec![]] {
+            late_disk.copied_to = copied_to;
+            assert_order(&late_disk, &taken_over, None);
+        }
+    }
+
+    #[test]
+    fn a_takeover_that_never_served_wins_over_nothing() {
+        let mut abandoned = state(&[(1, 10)], 50);
+        abandoned.history.takeovers.push(7);
+        let real = Position { copied_to: vec![7], ..state(&[(1, 10), (2, 50)], 900) };
+        assert_order(&abandoned, &real, Some(Less));
     }
 
     #[test]
     fn a_directory_of_an_older_release_is_older_only_if_it_has_not_run_since() {
         let mut copy = state(&[(1, 10)], 60);
-        copy.history.takeovers = 1;
+        copy.history.takeovers.push(7);
         let unrecorded =
             |sequence| Position { history: History::default(), ..state(&[], sequence) };
         assert_order(&unrecorded(10), &copy, Some(Less));

@@ -23,6 +23,11 @@ impl MemberLists {
         self.current().iter().any(|member| member == identity)
     }
 
+    /// A checksum of each list, the current one last.
+    pub fn checksums(&self) -> Vec<u32> {
+        self.0.iter().map(|list| crc32fast::hash(list.join(" ").as_bytes())).collect()
+    }
+
     /// The number of members whose heads a takeover needs.
     pub fn heads_needed(&self) -> usize {
         self.current().len() / 2 + 1

@@ -142,6 +142,8 @@ impl VolumeCopy {
         self.check_disk()?;
         if self.written.is_none() && !self.is_dir_synced {
             self.prepare_dir()?;
+            // A round that ran out of space has left files that no head lists.
+            self.remove_unused_files()?;
         }
         self.verify_some(cut.label.time)?;
         self.forget_files_outside(cut);

@@ -40,7 +40,7 @@ pub struct Held {
 pub type Job = Box<dyn FnOnce() -> io::Result<Outcome> + Send>;
 
 pub enum Outcome {
-    Opened { copy: Box<VolumeCopy>, file_system: Option<u64> },
+    Opened { copy: Box<VolumeCopy>, disk_name: Option<String> },
     Copied { copy: Box<VolumeCopy>, cut: Arc<Cut>, result: RoundResult, is_flash: Option<bool> },
     Erased,
 }
@@ -51,9 +51,9 @@ pub struct Slot {
     copy: Option<Box<VolumeCopy>>,
     busy_since: Option<Instant>,
     retry_at: Option<Instant>,
-    /// Whether the volume was examined, so that `file_system` is known.
+    /// Whether the volume was examined, so that `disk_name` is known.
     pub is_examined: bool,
-    pub file_system: Option<u64>,
+    pub disk_name: Option<String>,
     /// Whether the volume is to have a copy.
     pub is_wanted: bool,
     /// Whether the volume is known to have no head.
@@ -76,7 +76,7 @@ impl Slot {
             busy_since: None,
             retry_at: None,
             is_examined: false,
-            file_system: None,
+            disk_name: None,
             is_wanted: false,
             is_erased: false,
             is_behind: is_late,
@@ -146,9 +146,9 @@ impl Slot {
         let target = self.target.clone();
         let own = own();
         Some(Box::new(move || {
-            let file_system = target.dir.disk.file_system(&target.dir.path)?;
+            let disk_name = disk_name(&*target.dir.disk, &target.dir.path)?;
             let copy = VolumeCopy::open(&target.dir, &target.identity, &own)?;
-            Ok(Outcome::Opened { copy: Box::new(copy), file_system })
+            Ok(Outcome::Opened { copy: Box::new(copy), disk_name })
         }))
     }
 
@@ -181,12 +181,12 @@ impl Slot {
     pub fn finish(&mut self, outcome: io::Result<Outcome>) {
         self.busy_since = None;
         match outcome {
-            Ok(Outcome::Opened { copy, file_system }) => {
+            Ok(Outcome::Opened { copy, disk_name }) => {
                 self.is_erased = copy.is_empty();
                 self.is_behind |= copy.head().is_none();
                 self.has_more = true;
                 self.copy = Some(copy);
-                self.file_system = file_system;
+                self.disk_name = disk_name;
                 self.is_examined = true;
             }
             Ok(Outcome::Copied { copy, cut, result, is_flash }) => {
@@ -217,6 +217,15 @@ impl Slot {
             }
         }
     }
+}
+
+/// A name that is equal for paths that fail together: the serial number of their disk, or else their file system.
+pub fn disk_name(disk: &dyn Disk, path: &Path) -> io::Result<Option<String>> {
+    let hardware = disk.hardware(path);
+    if !hardware.serial.is_empty() {
+        return Ok(Some(format!("{} {}", hardware.model, hardware.serial)));
+    }
+    Ok(disk.file_system(path)?.map(|id| id.to_string()))
 }
 
 /// Virtual disks often deny that they rotate, so the time of a sync decides.

@@ -20,9 +20,6 @@ use std::{
     time::Duration,
 };
 
-/// How long a start waits for a disk. A slower disk is compared once the server has opened it.
-const READ_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// The directory, inside the node's own, in which a takeover builds the new state. The node's directory may be a mount
 /// point, so it cannot be renamed.
 const BUILDING: &str = "takeover";
@@ -44,13 +41,13 @@ pub struct FoundCopy {
     head: Head,
 }
 
-/// The copies on some volumes, newest first. A volume that cannot be read has none.
-pub async fn find_copies(volumes: Vec<VolumeDir>) -> Vec<FoundCopy> {
+/// The copies on some volumes, newest first. A volume that cannot be read within `patience` has none.
+pub async fn find_copies(volumes: Vec<VolumeDir>, patience: Duration) -> Vec<FoundCopy> {
     let find = async |volume: VolumeDir| {
         let dir = volume.path.join(DIRECTORY);
         let disk = volume.disk.clone();
         let reading = beside_queue(disk.clone(), move || Head::read_newest(&*disk, &dir));
-        let head = tokio::time::timeout(READ_TIMEOUT, reading).await.ok()?;
+        let head = tokio::time::timeout(patience, reading).await.ok()?;
         let path = volume.path.display();
         let head = head.inspect_err(
             |error| tracing::warn!(%path, %error, "cannot read a copy of the metadata"),
@@ -124,7 +121,7 @@ impl FoundCopy {
         dirs.iter().try_for_each(|dir| disk.sync_dir(dir)).map_err(failed)?;
         let label = &self.head.label;
         let mut history = label.position.history.clone();
-        history.takeovers += 1;
+        history.takeovers.push(label.members.checksums().pop().unwrap_or(0));
         let ended_at = Some(label.position.sequence);
         CopyRecord { history, ended_at, members: label.members.clone() }.save(disk, to)?;
         disk::replace_file(disk, &to.join(NodeIdentity::FILE), &label.identity).map_err(failed)?;
@@ -159,6 +156,8 @@ impl FoundCopy {
 pub enum Start {
     /// Nothing: no copy knows more than the directory.
     Ordinary,
+    /// The same, but all copies are of this other cluster.
+    OtherCluster(ClusterId),
     Takeover(Takeover),
 }
 
@@ -184,7 +183,9 @@ pub fn plan_start(disk: &dyn Disk, dir: &Path, mut copies: Vec<FoundCopy>) -> Re
         Ok(own) => own.identity.cluster,
         Err(_) => copies.iter().map(FoundCopy::cluster).max_by_key(|cluster| count(*cluster)),
     };
+    let other_cluster = copies.first().map(FoundCopy::cluster);
     copies.retain(|copy| Some(copy.cluster()) == cluster);
+    let other_cluster = other_cluster.filter(|_| copies.is_empty());
     if let Ok(OwnDirectory { identity, .. }) = &own
         && (identity.has_peers || identity.joining)
     {
@@ -199,7 +200,8 @@ pub fn plan_start(disk: &dyn Disk, dir: &Path, mut copies: Vec<FoundCopy>) -> Re
             };
             if !copies.first().is_some_and(is_older) || CopyFault::OlderWins.is_planted() {
                 check_no_fork(dir, &own.position, &copies)?;
-                return own.record_end(disk, dir).map(|()| Start::Ordinary);
+                own.record_end(disk, dir)?;
+                return Ok(other_cluster.map_or(Start::Ordinary, Start::OtherCluster));
             }
             own.damage.unwrap_or_else(|| "is older than its copies".to_owned())
         }
@@ -266,7 +268,10 @@ impl OwnDirectory {
             Err(error) => return Err(Error::Log { path, source: error.into() }),
         };
         let sequence = record.ended_at.map_or(sequence, |ended_at| ended_at.min(sequence));
-        let position = Position { node: identity.id, history: record.history.clone(), sequence };
+        // A directory that loses is only set aside.
+        let copied_to = record.members.checksums();
+        let position =
+            Position { node: identity.id, history: record.history.clone(), sequence, copied_to };
         Ok(Ok(Self { identity, record, position, damage }))
     }
 

@@ -51,6 +51,7 @@ pub(crate) fn copies_to_proto(status: diagnosis::CopyStatus) -> node_status::Cop
         off: status.is_off,
         current: status.current,
         needed: status.needed,
+        volumes_on_system_disk: status.volumes_on_system_disk,
         lag_millis: status.lag.as_millis() as u64,
         trouble: status.trouble.unwrap_or_default(),
     }

@@ -40,7 +40,7 @@ impl Copier {
         let unseen =
             members.current().iter().filter(is_unseen).filter(|id| !given_up.contains(*id));
         let mut places = MAX_MEMBERS.saturating_sub(unseen.count());
-        let mut file_systems = BTreeSet::from_iter(self.file_system);
+        let mut disks = BTreeSet::from_iter(self.disk_name.clone());
         let mut slots = Vec::from_iter(self.slots.iter_mut().filter(|(_, slot)| slot.is_examined));
         slots.sort_by_key(|(id, slot)| (!members.contains(id), slot.is_full(), !slot.is_wanted));
         for (identity, slot) in slots {
@@ -49,7 +49,7 @@ impl Copier {
                 && cluster.is_some()
                 && slot.target.cluster == cluster
                 && !given_up.contains(identity)
-                && slot.file_system.is_none_or(|id| file_systems.insert(id));
+                && slot.disk_name.clone().is_none_or(|name| disks.insert(name));
             places -= usize::from(slot.is_wanted);
         }
     }
@@ -58,13 +58,13 @@ impl Copier {
     pub(super) fn next_members(&self) -> MemberLists {
         let mut lists = self.record.members.clone();
         let is_erased = |id: &str| self.slots.get(id).is_some_and(|slot| slot.is_erased);
+        let given_up = self.source.given_up();
         if self.is_off {
-            if !lists.allows_takeover(|id| !is_erased(id)) {
+            if !lists.allows_takeover(|id| !is_erased(id) && !given_up.contains(id)) {
                 lists.change_to(Vec::new());
             }
             return lists;
         }
-        let given_up = self.source.given_up();
         let has_left = |id: &String| {
             let slot = self.slots.get(id);
             given_up.contains(id)

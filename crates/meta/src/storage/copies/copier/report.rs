@@ -22,9 +22,8 @@ impl Copier {
 
     pub(super) fn publish(&self) {
         let members = &self.record.members;
-        let has_other_disk = self.slots.values().any(|slot| {
-            slot.is_examined && (slot.file_system.is_none() || slot.file_system != self.file_system)
-        });
+        let has_other_disk =
+            self.slots.values().any(|slot| slot.is_examined && !self.is_on_own_disk(slot));
         let mode = if members.current().is_empty() {
             let may_have_head =
                 |slot: &Slot| slot.is_wanted || (slot.is_examined && !slot.is_erased);
@@ -51,6 +50,10 @@ impl Copier {
             };
             std::mem::replace(progress, next) != *progress
         });
+    }
+
+    fn is_on_own_disk(&self, slot: &Slot) -> bool {
+        slot.disk_name.is_some() && slot.disk_name == self.disk_name
     }
 
     fn oldest_snapshots(&self) -> Option<BTreeMap<u32, u64>> {
@@ -97,6 +100,11 @@ impl Copier {
             current: members.current().iter().filter(is_current).count() as u32,
             needed: if members.current().is_empty() { 0 } else { members.heads_needed() as u32 },
             lag: self.lag(),
+            volumes_on_system_disk: self
+                .slots
+                .values()
+                .filter(|slot| self.is_on_own_disk(slot))
+                .count() as u32,
             trouble: has_failed.then_some(trouble),
         }
     }

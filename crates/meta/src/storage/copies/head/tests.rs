@@ -5,13 +5,15 @@ use proptest::{collection::vec, prelude::*, sample::Index};
 
 fn sample() -> Head {
     let file = |path: &str, number| StoredFile { path: path.into(), number, length: 300, crc: 7 };
-    let mut history = History { generation: Some(2), ..History::default() };
+    let mut history = History::default();
     history.add_boot(9, 10);
+    history.generation = Some(2);
+    history.takeovers.push(11);
     let mut members = MemberLists::default();
     members.change_to(vec!["a".into(), "b".into()]);
     let label = CutLabel {
         cluster: ClusterId([1; 16]),
-        position: Position { node: NodeId(5), history, sequence: 20 },
+        position: Position { node: NodeId(5), history, sequence: 20, copied_to: vec![12] },
         version: 3,
         time: 4,
         members,
