@@ -4,14 +4,15 @@ use super::{
     auto_upgrade::shell_quote,
     data_dir::DataDir,
     lost_metadata::{is_served_elsewhere, rejoin_if_lost, rescue_command},
-    server_files::{SERVER_FILES, check_secret_of_copy},
+    server_files::{SERVER_FILES, check_secret_of_copy, has_node},
 };
 use crate::{config::ServerSettings, output::time};
 use anyhow::Context;
-use chunk::ChunkServer;
+use chunk::{ChunkServer, identity::VolumeIdentity};
 use disk::OsDisk;
 use meta::copies::{CopySettings, CopyTarget, Start, Takeover, VolumeDir, find_copies, plan_start};
-use std::{path::PathBuf, sync::Arc};
+use model::ClusterId;
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::task::spawn_blocking;
 
 /// An empty file that says that the credentials file may be lost or outdated, because the metadata was taken over.
@@ -41,61 +42,94 @@ pub fn local_volumes(config: &ServerSettings) -> Vec<PathBuf> {
     local.map(|volume| std::path::absolute(&volume.path).unwrap_or(volume.path.clone())).collect()
 }
 
-/// Replaces the metadata with its newest copy if it is missing, damaged or older.
+/// How long a start waits for a disk that does not sleep. A slower disk is compared once the server has opened it.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Replaces the metadata with its newest copy if it is missing, damaged or older. Returns whether it did.
 pub async fn take_over_if_needed(
     config: &mut ServerSettings,
     data: &DataDir,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<bool> {
+    if !config.metadata.join().is_empty() && !has_node(data) {
+        return Ok(false);
+    }
     let meta = data.path().join("meta");
-    let volumes = local_volumes(config).into_iter();
-    let copies =
-        find_copies(volumes.map(|path| VolumeDir { disk: Arc::new(OsDisk), path }).collect());
-    let mut copies = copies.await;
+    let volumes =
+        local_volumes(config).into_iter().map(|path| VolumeDir { disk: Arc::new(OsDisk), path });
+    let spin_up = config.chunk.disk_sleep_after.map_or(Duration::ZERO, |_| model::SPIN_UP_TIME);
+    let mut copies = find_copies(volumes.collect(), READ_TIMEOUT + spin_up).await;
     let dir = meta.clone();
     let plan = move || {
         copies.retain(|copy| !is_served_elsewhere(copy.volume()));
         plan_start(&OsDisk, &dir, copies)
     };
-    let Start::Takeover(takeover) = spawn_blocking(plan).await?? else { return Ok(()) };
+    let takeover = match spawn_blocking(plan).await?? {
+        Start::Ordinary => return Ok(false),
+        Start::OtherCluster(cluster) => {
+            return check_has_own_volume(config, data, cluster).map(|()| false);
+        }
+        Start::Takeover(takeover) => takeover,
+    };
     if !takeover.has_quorum() {
         // A server keeps a few copies if their disks were away when it got peers.
         let has_cluster = !config.peers.is_empty()
             || (rejoin_if_lost(config, data.path()).await.is_ok()
                 && !config.metadata.join().is_empty());
         anyhow::ensure!(has_cluster, too_few_copies(config, data, &takeover));
-        return Ok(());
+        return Ok(false);
     }
-    for copy in takeover.copies().iter().take(1) {
-        check_secret_of_copy(config, data, copy.fingerprints())?;
+    if let Some(newest) = takeover.copies().first() {
+        check_secret_of_copy(config, data, newest.fingerprints())?;
     }
-    let refusal = too_few_copies(config, data, &takeover);
     tracing::warn!(
         "the metadata in {} {}: taking over its newest copy",
         meta.display(),
         takeover.reason
     );
     let marker = data.path().join(TAKEN_OVER);
-    let run = move || {
-        disk::replace_file(&OsDisk, &marker, b"")
-            .with_context(|| format!("cannot write {}", marker.display()))?;
-        let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-        let aside = format!("replaced-{}", now.as_millis());
-        let copy = match takeover.run(&OsDisk, &meta, &aside, &SERVER_FILES) {
-            Err(meta::Error::TooFewCopies { .. }) => anyhow::bail!(refusal),
-            copy => copy?,
-        };
-        tracing::warn!(
-            "the metadata is back from {}, with the changes until {}",
-            copy.volume().display(),
-            time::rfc3339(copy.time())
-        );
-        let aside = meta.join(aside);
-        if aside.exists() {
-            tracing::warn!("{} has the replaced metadata, and can be deleted", aside.display());
+    disk::replace_file(&OsDisk, &marker, b"")
+        .with_context(|| format!("cannot write {}", marker.display()))?;
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let aside = format!("replaced-{}", now.as_millis());
+    let aside_path = meta.join(&aside);
+    let takeover = Arc::new(takeover);
+    let running = takeover.clone();
+    let run = move || running.run(&OsDisk, &meta, &aside, &SERVER_FILES).cloned();
+    let copy = match spawn_blocking(run).await? {
+        Err(meta::Error::TooFewCopies { .. }) => {
+            anyhow::bail!(too_few_copies(config, data, &takeover))
         }
-        Ok(())
+        copy => copy?,
     };
-    spawn_blocking(run).await?
+    tracing::warn!(
+        "the metadata is back from {}, with the changes until {}",
+        copy.volume().display(),
+        time::rfc3339(copy.time())
+    );
+    if aside_path.exists() {
+        tracing::warn!("{} has the replaced metadata, and can be deleted", aside_path.display());
+    }
+    Ok(true)
+}
+
+/// A start without metadata and before the data disks are mounted creates a new store in the mount points.
+fn check_has_own_volume(
+    config: &ServerSettings,
+    data: &DataDir,
+    other: ClusterId,
+) -> anyhow::Result<()> {
+    let cluster_of =
+        |path: PathBuf| VolumeIdentity::read(&OsDisk, &path.join("volume.json")).ok()??.cluster;
+    let has_own =
+        local_volumes(config).into_iter().filter_map(cluster_of).any(|cluster| cluster != other);
+    let [meta, record] = ["meta", "volumes.json"].map(|name| shell_quote(&data.path().join(name)));
+    anyhow::ensure!(
+        has_own,
+        "the data disks belong to another store ({other}) than the metadata in {meta}. To start the \
+         store of the data disks, run `mv {meta} {meta}-other && rm -f {record}`, and start again \
+         with that store's secret"
+    );
+    Ok(())
 }
 
 fn too_few_copies(config: &ServerSettings, data: &DataDir, takeover: &Takeover) -> String {

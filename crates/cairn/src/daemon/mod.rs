@@ -156,13 +156,25 @@ pub async fn server(
     let is_quiet = crate::output::stderr_is_terminal() || minio.is_some_and(|minio| minio.quiet);
     let log = if is_quiet { QUIET_LOG_FILTER } else { DEFAULT_LOG_FILTER };
     let (file, _log) = load_settings(global, &args.common, log)?;
-    let (mut config, declared) = match minio {
-        Some(minio) => load_minio_server(minio, &mut args, file, variables)?,
-        None => load_server(&args, file, variables)?,
+    let given = args.clone();
+    let mut open = |file| {
+        args = given.clone();
+        let (mut config, declared) = match minio {
+            Some(minio) => load_minio_server(minio, &mut args, file, variables)?,
+            None => load_server(&args, file, variables)?,
+        };
+        listen::fix_ports_of_member(&mut config);
+        if declared.has_s3_key {
+            config.listeners.require_s3();
+        }
+        let data = server::open_store(&mut config, &declared)?;
+        anyhow::Ok((config, declared, data))
     };
-    listen::fix_ports_of_member(&mut config);
-    if declared.has_s3_key {
-        config.listeners.require_s3();
+    let (mut config, mut declared, mut data) = open(file)?;
+    if Box::pin(copies::take_over_if_needed(&mut config, &data)).await? {
+        // The files that have come back decide some of the settings.
+        drop(data);
+        (config, declared, data) = open(SettingsFile::load(given.common.config.as_deref())?)?;
     }
     let reload = VolumeReloader::new(move || {
         Ok(config::ServerSettings::new(
@@ -172,7 +184,7 @@ pub async fn server(
         .chunk
         .volumes)
     })?;
-    Box::pin(server::run(config, declared, reload, output)).await
+    Box::pin(server::run(config, declared, data, reload, output)).await
 }
 
 /// `cairn meta`.

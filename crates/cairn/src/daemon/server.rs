@@ -45,22 +45,27 @@ use transport::{App, Connect, Health, HttpPool, LocalConnector};
 /// How long startup waits for all volumes to register before it continues without the rest.
 const VOLUMES_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Runs all roles until stopped, then shuts them down gracefully.
-pub async fn run(
-    mut config: ServerSettings,
-    declared: Declared,
-    reload: VolumeReloader,
-    output: Output,
-) -> anyhow::Result<()> {
+/// Makes the last checks that must precede the first write, and locks the data directory.
+pub fn open_store(config: &mut ServerSettings, declared: &Declared) -> anyhow::Result<DataDir> {
     if config.listeners.console_key_is_operator {
         config.gateway.operator_pair = Some(declared.operator_pair()?);
     }
     reject_minio_data(&config.data)?;
     let data = DataDir::open(&config.data)?;
-    data.exit_if_replaced()?;
     data.restore_private_modes(&["secret", Credentials::FILE]);
-    minio::prepare_store(&config)?;
-    Box::pin(copies::take_over_if_needed(&mut config, &data)).await?;
+    minio::prepare_store(config)?;
+    Ok(data)
+}
+
+/// Runs all roles until stopped, then shuts them down gracefully.
+pub async fn run(
+    mut config: ServerSettings,
+    declared: Declared,
+    data: DataDir,
+    reload: VolumeReloader,
+    output: Output,
+) -> anyhow::Result<()> {
+    data.exit_if_replaced()?;
     let has_started = has_node(&data) || data.path().join(Credentials::FILE).exists();
     if !has_started && config.metadata.join().is_empty() {
         data.check_private_files()?;

@@ -85,19 +85,18 @@ async fn back_up_offline(dirs: &[PathBuf], out: &mut File) -> anyhow::Result<()>
     }
 }
 
-/// Turns a single server's copy of its metadata into a backup file in `scratch`; `None` if the copy is damaged.
-pub async fn of_copy(copy: FoundCopy, scratch: &Path) -> anyhow::Result<Option<NamedTempFile>> {
+/// Turns a single server's copy of its metadata into a backup file in `scratch`.
+pub async fn of_copy(copy: FoundCopy, scratch: &Path) -> anyhow::Result<NamedTempFile> {
     let dir = tempfile::tempdir_in(scratch)?.keep();
     let config = config(dir.clone(), "", "EC42")?;
     // The recovery looks for what has changed since the time of the backup.
     let time = copy.time();
-    if !tokio::task::spawn_blocking(move || copy.extract(&OsDisk, &dir)).await?? {
-        return Ok(None);
-    }
+    let is_intact = tokio::task::spawn_blocking(move || copy.extract(&OsDisk, &dir)).await??;
+    anyhow::ensure!(is_intact, "it is damaged");
     let seams = meta::Seams { clock: Arc::new(move || time), ..node_environment() };
     let mut file = NamedTempFile::new_in(scratch)?;
     Box::pin(backup::offline(&[config], &seams, file.as_file_mut())).await?;
-    Ok(Some(file))
+    Ok(file)
 }
 
 pub async fn check(path: &Path) -> anyhow::Result<VerifiedBackup> {

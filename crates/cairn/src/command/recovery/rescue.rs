@@ -115,20 +115,22 @@ async fn newest_source(
         Err(_) => 0,
     };
     let volume = |path: &PathBuf| VolumeDir { disk: Arc::new(disk::OsDisk), path: path.clone() };
-    let mut copies = find_copies(dirs.iter().map(volume).collect()).await;
+    let mut copies = find_copies(dirs.iter().map(volume).collect(), REQUEST_TIMEOUT).await;
     copies.retain(|copy| copy.cluster() == cluster && copy.time() >= stored_at);
     for copy in copies {
         let volume = copy.volume().display().to_string();
         let time = time::rfc3339(copy.time());
-        if let Some(file) = backup::of_copy(copy, scratch).await? {
-            scanner.output.note(&format!(
-                "using the copy of the metadata on {volume}, with the changes until {time}"
-            ));
-            return Ok(file);
+        match backup::of_copy(copy, scratch).await {
+            Ok(file) => {
+                scanner.output.note(&format!(
+                    "using the copy of the metadata on {volume}, with the changes until {time}"
+                ));
+                return Ok(file);
+            }
+            Err(error) => scanner
+                .output
+                .note(&format!("skipping the copy of the metadata on {volume}: {}", chain(&error))),
         }
-        scanner
-            .output
-            .note(&format!("skipping the copy of the metadata on {volume}: it is damaged"));
     }
     stored
 }
