@@ -81,7 +81,12 @@ pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::stall::{STALL_SECONDS, StallDetector, listing_stall_trouble, stall_trouble};
-pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
+pub use rules::writable::{
+    MAX_NAMED_BUCKETS, PolicyUse, reached_quota, unwritable_after_lock, unwritable_policy,
+};
+pub use rules::{
+    StatusResponse, problems, problems_naming_buckets, unwritable_reason, write_problems,
+};
 pub use space::{SpaceSample, forecast, forecast_text, space_notes};
 pub use speed::{SpeedCause, clients::across_accounts};
 pub use status::{

@@ -2,6 +2,7 @@
 
 pub(crate) mod nodes;
 pub(crate) mod stall;
+pub(crate) mod writable;
 
 use crate::{
     Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus, leaders,
@@ -12,6 +13,7 @@ use model::{
     Administrative, ClusterMap, Liveness, NodeId, PartitionId, Policy, PolicyName, Volume,
 };
 use std::collections::BTreeSet;
+use writable::PolicyUse;
 
 /// A metadata node's response to a status request.
 #[derive(Debug, Clone)]
@@ -29,6 +31,15 @@ pub(crate) const SET_WITHOUT_MAJORITY: &str = "its replica set has no majority: 
 /// Finds all problems of a cluster that the nodes in `reports` know of. With only one node's report, the result has the
 /// problems of the cluster map and of the partitions which that node leads.
 pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem> {
+    problems_naming_buckets(map, reports, &[])
+}
+
+/// Like [`problems`], but names the buckets in `uses` whose policy cannot be written. Only for operators.
+pub fn problems_naming_buckets(
+    map: &ClusterMap,
+    reports: &[StatusResponse<'_>],
+    uses: &[PolicyUse],
+) -> Vec<Problem> {
     let nodes: Vec<&NodeStatus> =
         reports.iter().filter_map(|report| report.status.as_ref().ok().copied()).collect();
     let mut finder = ProblemFinder {
@@ -48,7 +59,7 @@ pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem
     finder.check_leaders();
     finder.check_volumes();
     finder.check_unserved_volumes();
-    finder.check_policies();
+    finder.check_policies(uses);
     finder.check_repairs();
     finder.problems.extend(crate::packing::problem(&finder.leaders));
     finder.problems
@@ -58,7 +69,7 @@ pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem
 pub fn write_problems(map: &ClusterMap) -> Vec<Problem> {
     let (nodes, queried, problems) = (Vec::new(), BTreeSet::new(), Vec::new());
     let mut finder = ProblemFinder { map, nodes, queried, leaders: Leaders::new(), problems };
-    finder.check_policies();
+    finder.check_policies(&[]);
     finder.problems
 }
 
@@ -192,7 +203,7 @@ impl ProblemFinder<'_> {
 
     /// Checks that the policies in use are writable: the default, the containers' policies, and their
     /// small-object policies.
-    fn check_policies(&mut self) {
+    fn check_policies(&mut self, uses: &[PolicyUse]) {
         let map = self.map;
         if map.volumes.iter().all(|v| v.administrative == Administrative::Out) {
             self.report(Kind::NoVolumes, "there are no volumes".to_owned());
@@ -213,19 +224,16 @@ impl ProblemFinder<'_> {
         let used = used.into_iter().filter_map(|name| map.policy(name).ok());
         let mut checked = BTreeSet::new();
         for policy in [default].into_iter().chain(used) {
-            let (role, alternative) = match policy.name == default.name {
-                true => (
-                    "the default policy",
-                    "choose another default with `cairn storage-policy set POLICY --default`",
-                ),
-                false => (
-                    "a bucket's policy",
-                    "choose another with `cairn bucket set BUCKET -a ACCOUNT --policy POLICY`",
-                ),
+            let (role, alternative) = if policy.name == default.name {
+                let remedy =
+                    "choose another default with `cairn storage-policy set POLICY --default`";
+                ("the default policy".to_owned(), remedy.to_owned())
+            } else {
+                writable::role_and_remedy(&policy.name, uses)
             };
             let small = policy.small.as_ref().and_then(|small| map.policy(&small.policy).ok());
             let small = small.map(|small| ("the small-object policy", small));
-            for (role, policy) in [(role, policy)].into_iter().chain(small) {
+            for (role, policy) in [(role.as_str(), policy)].into_iter().chain(small) {
                 if checked.insert(&policy.name)
                     && let Some(why) = unwritable_reason(policy, &map.pool_of(&policy.name))
                 {

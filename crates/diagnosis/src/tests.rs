@@ -226,6 +226,16 @@ fn unwritable_policy_is_a_problem_once_a_container_uses_it() {
         "{reported:?}"
     );
     assert!(reported[0].text.contains("--policy POLICY`"), "{reported:?}");
+
+    let bucket = |policy: &str, bucket: &str| crate::PolicyUse {
+        policy: policy.parse().unwrap(),
+        account: "acme".parse().unwrap(),
+        bucket: bucket.parse().unwrap(),
+    };
+    let uses = [bucket("WIDE", "my films"), bucket("WIDE", "logs"), bucket("EC42", "fine")];
+    let named = crate::problems_naming_buckets(&map, &reports(&nodes), &uses).remove(0).text;
+    assert!(named.starts_with("uploads to buckets acme/my films, acme/logs fail"), "{named}");
+    assert!(named.ends_with("bucket set 'my films' -a acme --policy POLICY`"), "{named}");
     nodes[0].replicas[2].policies = name("EC42");
     nodes[0].replicas[1].policies = name("GONE");
     assert_eq!(kinds(&map, &nodes), []);

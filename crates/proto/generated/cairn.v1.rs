@@ -4796,6 +4796,9 @@ pub struct NodeStatus {
     /// an expiry by over a day; otherwise empty.
     #[prost(string, tag = "30")]
     pub overdue_bucket: ::prost::alloc::string::String,
+    /// Some containers for each of the `policies` of the replicas.
+    #[prost(message, repeated, tag = "23")]
+    pub policy_uses: ::prost::alloc::vec::Vec<PolicyUse>,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {
@@ -4948,6 +4951,16 @@ pub mod node_status {
         #[prost(bool, tag = "4")]
         pub hangs: bool,
     }
+}
+/// A container that has a storage policy of its own.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PolicyUse {
+    #[prost(string, tag = "1")]
+    pub policy: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub account: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub container: ::prost::alloc::string::String,
 }
 pub mod directory_client {
     use crate::rpc::client::{self, Transport, UnaryCall};

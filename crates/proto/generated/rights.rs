@@ -1380,9 +1380,9 @@ static TABLE: &[(&str, &[Rpc])] = &[
             },
             Rpc {
                 name: "LookUpAliases",
-                right: Right::Daemon,
-                action: "cairn:LookUpAliases",
-                effect: Effect::Step,
+                right: Right::Read,
+                action: "s3:ListBucketVersions",
+                effect: Effect::Read,
                 decode: decode::<crate::v1::LookUpAliasesRequest>,
             },
         ],
@@ -1954,7 +1954,14 @@ impl ResourceNames for crate::v1::LockObjectRequest {
     }
 }
 impl ResourceNames for crate::v1::LoginRequest {}
-impl ResourceNames for crate::v1::LookUpAliasesRequest {}
+impl ResourceNames for crate::v1::LookUpAliasesRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+}
 impl ResourceNames for crate::v1::MakeCurrentRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)

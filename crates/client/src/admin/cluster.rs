@@ -7,8 +7,8 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{
-    DiskStatus, GatewayWorker, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus,
-    Survey, VaultStatus, WaitingStatus, Warning,
+    DiskStatus, GatewayWorker, Kind, NodeStatus, PolicyUse, Problem, RepairStatus, ReplicaStatus,
+    SearchStatus, Survey, VaultStatus, WaitingStatus, Warning,
 };
 use futures::{StreamExt, stream};
 use model::{
@@ -60,11 +60,27 @@ pub struct NodeReport {
 
 /// Returns all problems that the cluster map and the nodes' reports reveal.
 pub fn problems(map: &ClusterMap, reports: &[NodeReport]) -> Vec<Problem> {
+    problems_naming_buckets(map, reports, &[])
+}
+
+fn problems_naming_buckets(
+    map: &ClusterMap,
+    reports: &[NodeReport],
+    uses: &[PolicyUse],
+) -> Vec<Problem> {
     let reports = reports.iter().map(|report| diagnosis::StatusResponse {
         node: report.node.id,
         status: report.status.as_ref().map_err(ToString::to_string),
     });
-    diagnosis::problems(map, &reports.collect::<Vec<_>>())
+    diagnosis::problems_naming_buckets(map, &reports.collect::<Vec<_>>(), uses)
+}
+
+fn policy_use(message: &v1::PolicyUse) -> Option<PolicyUse> {
+    Some(PolicyUse {
+        policy: message.policy.parse().ok()?,
+        account: message.account.parse().ok()?,
+        bucket: message.container.parse().ok()?,
+    })
 }
 
 /// An object version that is unreadable because too few of its chunks remain.
@@ -136,6 +152,26 @@ impl Cluster {
             Some(Err(error)) => Err(error),
             _ => Ok(reports),
         }
+    }
+
+    /// Like [`problems`], but names the buckets whose policy cannot be written. [`NodeStatus`] cannot hold those, so the
+    /// nodes are then asked again.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn problems(&self, map: &ClusterMap, reports: &[NodeReport]) -> Vec<Problem> {
+        let found = problems(map, reports);
+        if found.iter().all(|problem| problem.kind != Kind::PolicyUnwritable) {
+            return found;
+        }
+        let mut uses = BTreeSet::new();
+        for report in reports {
+            let Ok(status) = &report.status else { continue };
+            let has_uses = status.replicas.iter().any(|replica| !replica.policies.is_empty());
+            if has_uses && let Ok(status) = self.fetch_node_status(&report.node).await {
+                uses.extend(status.policy_uses.iter().filter_map(policy_use));
+            }
+        }
+        problems_naming_buckets(map, reports, &Vec::from_iter(uses))
     }
 
     /// The warnings about access control, links, gateways, log time, replication and replica sets, and about the audit

@@ -3,7 +3,6 @@
 use crate::{
     Cluster, Error,
     admin::cluster::MAX_CONCURRENT_NODES,
-    problems,
     rpc::metadata::{MAX_MESSAGE_BYTES, explain_older_release, with_level},
 };
 use boxed::boxed;
@@ -166,7 +165,7 @@ impl Cluster {
         {
             survey.partitions.values_mut().for_each(|report| report.goals = (*goals).clone());
         }
-        survey.problems = problems(&survey.map, &statuses);
+        survey.problems = self.problems(&survey.map, &statuses).await;
         survey.nodes = statuses.into_iter().filter_map(|report| report.status.ok()).collect();
         Ok(survey)
     }

@@ -1,6 +1,7 @@
 //! Finds the policies that a partition's containers use. There is no counter for this, so each status
 //! request scans a few more containers. The node's own gauges request the status every second.
 
+use diagnosis::{MAX_NAMED_BUCKETS, PolicyUse};
 use kvstore::Read;
 use model::{ContainerId, PartitionId, PolicyName};
 use parking_lot::Mutex;
@@ -25,9 +26,10 @@ pub(crate) struct PoliciesInUse {
 struct PolicyScan {
     /// The last container that was scanned.
     cursor: Option<ContainerId>,
-    current_policies: BTreeSet<PolicyName>,
-    /// The policies found by the previous complete scan.
-    previous_policies: BTreeSet<PolicyName>,
+    /// Some containers of each policy: one more than a problem names, so that it can say "and more".
+    current: BTreeSet<PolicyUse>,
+    /// The result of the previous complete scan.
+    previous: BTreeSet<PolicyUse>,
 }
 
 impl PoliciesInUse {
@@ -39,23 +41,46 @@ impl PoliciesInUse {
     ) -> Result<Vec<PolicyName>, state::Failure> {
         let mut scans = self.scans.lock();
         let scan = scans.entry(partition).or_default();
-        let (policies, next) = read::policies_in_use(view, scan.cursor.as_ref(), STEP_CONTAINERS)?;
-        Ok(scan.add(policies, next))
+        let (found, next) = read::policies_in_use(view, scan.cursor.as_ref(), STEP_CONTAINERS)?;
+        let uses = found.into_iter().map(|(policy, account, bucket)| PolicyUse {
+            policy,
+            account,
+            bucket,
+        });
+        Ok(scan.add(uses, next))
+    }
+
+    /// Some of a partition's containers for each policy that [`Self::scan`] has returned last.
+    pub(crate) fn examples(&self, partition: PartitionId) -> Vec<PolicyUse> {
+        let scans = self.scans.lock();
+        scans.get(&partition).into_iter().flat_map(PolicyScan::known).cloned().collect()
     }
 }
 
 impl PolicyScan {
     fn add(
         &mut self,
-        policies: BTreeSet<PolicyName>,
+        uses: impl Iterator<Item = PolicyUse>,
         next: Option<ContainerId>,
     ) -> Vec<PolicyName> {
-        self.current_policies.extend(policies);
+        for found in uses {
+            let kept = self.current.iter().filter(|kept| kept.policy == found.policy).count();
+            if kept <= MAX_NAMED_BUCKETS {
+                self.current.insert(found);
+            }
+        }
         self.cursor = next;
         if self.cursor.is_none() {
-            self.previous_policies = take(&mut self.current_policies);
+            self.previous = take(&mut self.current);
         }
-        self.current_policies.union(&self.previous_policies).cloned().collect()
+        let mut policies = Vec::from_iter(self.known().map(|found| found.policy.clone()));
+        policies.dedup();
+        policies
+    }
+
+    /// Sorted by policy.
+    fn known(&self) -> impl Iterator<Item = &PolicyUse> {
+        self.current.union(&self.previous)
     }
 }
 
@@ -63,12 +88,28 @@ impl PolicyScan {
 mod tests {
     use super::*;
 
+    fn bucket_with(policy: &str, number: usize) -> PolicyUse {
+        PolicyUse {
+            policy: policy.parse().unwrap(),
+            account: "a".parse().unwrap(),
+            bucket: number.to_string().parse().unwrap(),
+        }
+    }
+
+    #[test]
+    fn only_a_few_containers_of_each_policy_are_kept() {
+        let mut scan = PolicyScan::default();
+        let uses = (0..100).map(|number| bucket_with("EC63", number));
+        assert_eq!(scan.add(uses.chain([bucket_with("EC84", 0)]), None).len(), 2);
+        assert_eq!(scan.known().count(), MAX_NAMED_BUCKETS + 2);
+    }
+
     #[test]
     fn a_policy_is_in_use_until_a_complete_scan_has_not_found_it() {
         let mut scan = PolicyScan::default();
         let mut add = |policies: &[&str], is_last: bool| {
-            let policies = policies.iter().map(|name| name.parse().unwrap()).collect();
-            let known = scan.add(policies, (!is_last).then_some(ContainerId([1; 32])));
+            let uses = policies.iter().map(|policy| bucket_with(policy, 0));
+            let known = scan.add(uses, (!is_last).then_some(ContainerId([1; 32])));
             known.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(add(&["EC63"], false), "EC63");

@@ -15,6 +15,7 @@ use diagnosis::{
     WaitingStatus,
 };
 use model::{ClusterMap, Error, Liveness, NodeId, PartitionId, PartitionTable, PolicyName, level};
+use proto::v1;
 use state::read::{self, VolumeScan};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -130,6 +131,19 @@ impl Node {
         let goals = self.registry.goals().unwrap_or_default();
         let resolved: BTreeSet<_> = names.iter().map(|name| goals.resolve(name).clone()).collect();
         Ok(Vec::from_iter(resolved))
+    }
+
+    /// Some buckets of each policy in the partitions that this node leads, as of the last status.
+    pub(crate) fn policy_uses(&self) -> Vec<v1::PolicyUse> {
+        let goals = self.registry.goals().unwrap_or_default();
+        let led = self.partitions.values().filter(|partition| partition.is_leader());
+        let uses = led.flat_map(|partition| self.policies.examples(partition.id()));
+        uses.map(|found| v1::PolicyUse {
+            policy: goals.resolve(&found.policy).to_string(),
+            account: found.account.to_string(),
+            container: found.bucket.to_string(),
+        })
+        .collect()
     }
 
     fn repair_status(&self, partition: PartitionId) -> RepairStatus {

@@ -22,10 +22,7 @@ use model::{
     AccountName, BucketUsage, Container, ContainerId, ContainerName, Frozen, JobId, ListQuery,
     Listing, ObjectEntry, PolicyName, Properties, level,
 };
-use std::{
-    collections::BTreeSet,
-    ops::{Bound, Range},
-};
+use std::ops::{Bound, Range};
 
 /// The buckets in a page of [`bucket_usages`]. Each costs a second read, for its quota.
 const USAGE_PAGE: usize = 1000;
@@ -103,20 +100,23 @@ pub fn find_containers(
     Ok((matching, None))
 }
 
-/// Scans up to `limit` of this partition's containers after `after`, and returns the policies of the writable ones.
+/// A policy, and the account and the name of a container that has it.
+type ContainerPolicy = (PolicyName, AccountName, ContainerName);
+
+/// Scans up to `limit` of this partition's containers after `after`, and returns the writable ones that have a policy.
 /// Also returns the next cursor, if there may be more.
 pub fn policies_in_use(
     view: &dyn Read,
     after: Option<&ContainerId>,
     limit: usize,
-) -> Result<(BTreeSet<PolicyName>, Option<ContainerId>), Failure> {
-    let mut used = BTreeSet::new();
+) -> Result<(Vec<ContainerPolicy>, Option<ContainerId>), Failure> {
+    let mut used = Vec::new();
     for (visited, pair) in (1..).zip(containers_after(view, after)) {
         let (key, value) = pair?;
         let container: ContainerRecord = kv::decode(&key, &value)?;
         let is_writable = !container.is_hidden() && container.frozen != Frozen::Forever;
         if is_writable && let Some(policy) = container.policy {
-            used.insert(policy);
+            used.push((policy, container.account.clone(), container.name.clone()));
         }
         if visited >= limit {
             return Ok((used, Some(ContainerId::of(&container.account, &container.name))));

@@ -244,9 +244,11 @@ fn policies_in_use_are_those_of_writable_containers() {
         partition.apply_ok(Command::CreateContainer(CreateContainer { policy, ..create }));
     }
     let (collected, next) = read::policies_in_use(&partition.memory, None, 5).unwrap();
-    assert_eq!(collected.iter().map(|p| p.as_str()).collect::<Vec<_>>(), ["EC63", "EC84"]);
+    let texts =
+        collected.iter().map(|(policy, account, name)| format!("{policy} {account}/{name}"));
+    assert_eq!(Vec::from_iter(BTreeSet::from_iter(texts)), ["EC63 a/a", "EC63 a/d", "EC84 a/c"]);
     assert_eq!(next, None);
-    let (mut paged_policies, mut after, mut pages) = (BTreeSet::new(), None, 0);
+    let (mut paged_policies, mut after, mut pages) = (Vec::new(), None, 0);
     loop {
         let (page, next) = read::policies_in_use(&partition.memory, after.as_ref(), 2).unwrap();
         paged_policies.extend(page);

@@ -9,7 +9,7 @@ use crate::{
     output::{Output, Table, time, words},
 };
 use client::{Client, Cluster, Levels, NodeId, NodeReport, ReplicaStatus, Warning};
-use diagnosis::{Kind, Leaders, WaitingStatus, leaders};
+use diagnosis::{Kind, Leaders, Problem, WaitingStatus, leaders};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -228,7 +228,8 @@ async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
     let responding = reports.iter().filter(|report| report.status.is_ok());
     let responding: Vec<_> = responding.map(|report| report.node.id).collect();
     let links = client.cluster().link_warnings(&map, &responding).await;
-    let mut status = StatusOutput::new(&map, &reports, &links);
+    let problems = client.cluster().problems(&map, &reports).await;
+    let mut status = StatusOutput::new(&map, &reports, problems, &links);
     // The status must not wait for a partition that has no leader.
     if !status.problem_kinds.contains(&Kind::NoLeader.name()) {
         for warning in client.declaration_warnings(now_micros(client)).await {
@@ -242,8 +243,12 @@ async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
 }
 
 impl StatusOutput {
-    fn new(map: &ClusterMap, reports: &[NodeReport], links: &[Warning]) -> Self {
-        let mut problems = client::problems(map, reports);
+    fn new(
+        map: &ClusterMap,
+        reports: &[NodeReport],
+        mut problems: Vec<Problem>,
+        links: &[Warning],
+    ) -> Self {
         diagnosis::remove_link_symptoms(&mut problems, links);
         let (broken, slow): (Vec<_>, Vec<_>) = links.iter().partition(|link| link.is_problem());
         let describe = |link: &&Warning| {

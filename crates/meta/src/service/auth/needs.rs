@@ -126,7 +126,7 @@ impl<'a> Needs<'a> {
                 ("StagePage" | "Abort" | "GenerateDataKey" | "KeepContent" | "ReportDamage", _) => {
                     Scope::Any
                 }
-                ("ResolveContent", _) => Scope::Listing(""),
+                ("ResolveContent" | "LookUpAliases", _) => Scope::Listing(""),
                 (_, Some(object)) => Scope::Object(object, Which::Current),
                 (_, None) => Scope::Bucket,
             };

@@ -398,6 +398,7 @@ impl Services {
             let partition = self.node.partition(model::PartitionId(replica.partition));
             replica.stalled = partition.is_ok_and(|partition| partition.is_stalled());
         }
+        message.policy_uses = self.node.policy_uses();
         message.probed_links = probed_links;
         if let Ok(map) = self.node.registry.map() {
             message.asleep = self.node.registry.sleep.asleep(&map).iter().map(|id| id.0).collect();

@@ -31,6 +31,7 @@ pub(crate) fn status_to_proto(
         offers_to_lead: false,
         gateways: Vec::new(),
         asleep: Vec::new(),
+        policy_uses: Vec::new(),
         links: Vec::new(),
         probed_links: None,
         slow_syncs: None,
