@@ -8,30 +8,13 @@ import time
 
 import pytest
 
-from support.console import ConsoleSession, is_marked
+from support.console import ConsoleSession, confirm, hidden_fields, is_marked, submit
 from support.store import User, raises_s3_error
 from support.webhooks import INBOXES, webhook
 
 KINDS = ["lifecycle", "cors", "notifications", "encryption", "lock"]
 EXPIRY = {"Status": "Enabled", "Filter/Prefix": "logs/", "Expiration/Days": "7"}
 ALGORITHM = "ApplyServerSideEncryptionByDefault/SSEAlgorithm"
-
-
-def hidden_fields(page):
-    found = re.findall(r'<input type="hidden" name="([^"]+)" value="([^"]*)"', page.text)
-    return [(html.unescape(name), html.unescape(value)) for name, value in found]
-
-
-def submit(browser, kind, fields, status=303):
-    """Opens the page of a configuration, and posts its form."""
-    seen = dict(hidden_fields(browser.get(f"settings?show={kind}")))["seen"]
-    page = browser.post(f"settings?show={kind}", {"do": "rule", "seen": seen} | fields)
-    assert page.status_code == status, page.text
-    return page
-
-
-def confirm(browser, question):
-    assert browser.post("settings?sure=yes", hidden_fields(question)).status_code == 303
 
 
 def test_the_plan_counts_a_month_of_objects_versions_and_uploads(s3, bucket, browser):

@@ -1,5 +1,6 @@
 """The console over plain HTTP."""
 
+import html
 import re
 from typing import Any
 
@@ -41,3 +42,20 @@ def is_marked(browser: ConsoleSession, bucket: str) -> bool:
     row = re.search(rf"{bucket}.*?<td", page)
     assert row, page
     return row[0].count(">public<") == 1
+
+
+def hidden_fields(page: requests.Response) -> list[tuple[str, str]]:
+    found = re.findall(r'<input type="hidden" name="([^"]+)" value="([^"]*)"', page.text)
+    return [(html.unescape(name), html.unescape(value)) for name, value in found]
+
+
+def submit(browser: ConsoleSession, kind: str, fields: dict[str, Any], status: int = 303) -> requests.Response:
+    """Opens the page of a configuration, and posts its form."""
+    seen = dict(hidden_fields(browser.get(f"settings?show={kind}")))["seen"]
+    page = browser.post(f"settings?show={kind}", {"do": "rule", "seen": seen} | fields)
+    assert page.status_code == status, page.text
+    return page
+
+
+def confirm(browser: ConsoleSession, question: requests.Response) -> None:
+    assert browser.post("settings?sure=yes", hidden_fields(question)).status_code == 303

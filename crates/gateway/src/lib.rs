@@ -44,7 +44,7 @@ pub use config::{
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};
 pub use objects::{
-    bucket::check_no_archive,
+    bucket::{check_no_archive, unworkable_rules},
     gateway::Gateway,
     internal_metadata, resolve,
     shared::level::{NotReadyError, query_level},

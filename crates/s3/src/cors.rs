@@ -54,6 +54,19 @@ impl CorsConfig {
         xml.finish()
     }
 
+    /// A sentence for each origin and request header that no browser sends. S3 accepts these, so a request may set them.
+    pub fn unmatchable_values(&self) -> Vec<String> {
+        let origins = self.rules.iter().flat_map(|rule| &rule.origins);
+        let headers = self.rules.iter().flat_map(|rule| &rule.headers);
+        let headers = headers.filter(|name| name.parse::<HeaderName>().is_err());
+        origins
+            .filter_map(|origin| unmatchable_origin(origin))
+            .chain(headers.map(|name| {
+                format!("the request header {name:?} never matches: write only its name")
+            }))
+            .collect()
+    }
+
     /// Sets the CORS headers of a response, and returns whether a rule allows the request.
     pub fn apply(&self, method: &Method, request: &HeaderMap, response: &mut HeaderMap) -> bool {
         // Set `Vary` even if the request has no Origin: a cache would otherwise serve this response to a later request
@@ -147,6 +160,24 @@ impl DefaultCors {
         response.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
         response.insert(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
     }
+}
+
+fn unmatchable_origin(origin: &str) -> Option<String> {
+    let without_default_port = match origin.split_once("://") {
+        Some(("http", _)) => origin.strip_suffix(":80"),
+        Some(("https", _)) => origin.strip_suffix(":443"),
+        _ => None,
+    };
+    // Sandboxed pages send `null`. A wildcard can stand for the scheme, as in `http*`.
+    let has_origin_form = is_origin_pattern(origin)
+        || origin == "null"
+        || origin.to_ascii_lowercase().starts_with("http*");
+    let advice = match without_default_port {
+        Some(meant) => format!("browsers leave out the default port: write {meant:?}"),
+        None if has_origin_form => return None,
+        None => "write * or https://HOST[:PORT], with the host in ASCII".to_owned(),
+    };
+    Some(format!("the origin {origin:?} never matches; {advice}"))
 }
 
 fn is_origin_pattern(pattern: &str) -> bool {
@@ -330,6 +361,19 @@ mod tests {
         };
         assert_eq!(send(2).unwrap()[header::ACCESS_CONTROL_ALLOW_HEADERS], "a, a");
         assert_eq!(send(MAX_REQUESTED_HEADERS + 1).unwrap_err().code, Code::AccessForbidden);
+    }
+
+    #[test]
+    fn origins_that_no_browser_sends_are_found() {
+        for origin in
+            ["*", "null", "*.a.test", "http*://a.test", "https://*", "app://a", "http://a:443"]
+        {
+            assert_eq!(unmatchable_origin(origin), None, "{origin}");
+        }
+        for origin in ["a.test", "localhost:3000", "https://a.test:443", "https://bücher.test", ""]
+        {
+            assert!(unmatchable_origin(origin).is_some(), "{origin}");
+        }
     }
 
     #[test]

@@ -3,8 +3,11 @@
 import json
 
 import pytest
+from servers import Console
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("chromium", "fonts")]
+
+ISSUER = "https://127.0.0.1:1"
 
 
 def policy(action):
@@ -16,6 +19,14 @@ def submit(tab, button, fields):
         tab.page.get_by_role("textbox", name=label, exact=True).fill(text)
     with tab.page.expect_navigation():
         tab.press(button)
+
+
+@pytest.fixture
+def server(tmp_path):
+    settings = tmp_path / "cairn.toml"
+    settings.write_text(f'[[oidc]]\nissuer = "{ISSUER}"\n')
+    with Console(tmp_path / "data", "--config", str(settings)) as server:
+        yield server
 
 
 def test_policy_reaches_a_user_through_a_group(tab, server):
@@ -46,8 +57,8 @@ def test_policy_reaches_a_user_through_a_group(tab, server):
     submit(tab, "Delete the group", {})
     assert not tab.control("readers").count()
 
-    submit(tab, "Create the role", {"Name of the role": "analyst", "Trusted OIDC issuer": "https://sso.test",
+    submit(tab, "Create the role", {"Name of the role": "analyst", "Trusted OIDC issuer": ISSUER,
                                     "Audience": "cairn", "Required claim": "groups=data"})
     submit(tab, "Attach", {"Policy": "read"})
-    assert "sso.test:groups" in tab.page.get_by_label("Trust policy").input_value()
+    assert "127.0.0.1:1:groups" in tab.page.get_by_label("Trust policy").input_value()
     tab.check("identity")

@@ -93,6 +93,10 @@ impl<'a> UserBucket<'a> {
             Err(error) if !has_rights && error.kind() == ErrorKind::NotFound => {
                 return Err(denial());
             }
+            Err(client::Error::NoSuchContainer(_)) => {
+                let text = format!("there is no bucket {name} in account {account}");
+                return Err(ConsoleError::new(ErrorKind::NotFound, &text));
+            }
             container => container?,
         };
         let settings = Box::pin(gateway.settings(&container)).await?;
@@ -100,6 +104,11 @@ impl<'a> UserBucket<'a> {
             return Err(denial());
         }
         Ok(Self { request, caller, container, role, settings })
+    }
+
+    /// The same bucket with the rights of another user.
+    pub fn for_caller(self, caller: S3Caller) -> Self {
+        Self { caller, ..self }
     }
 
     /// Whether the user may do an action.

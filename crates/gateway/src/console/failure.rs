@@ -8,6 +8,7 @@ use crate::{
     },
 };
 use client::ErrorKind;
+use diagnosis::words::in_bucket_terms;
 use http::StatusCode;
 use model::{ErrorCondition, PartitionId};
 use std::fmt::Display;
@@ -32,6 +33,11 @@ impl ConsoleError {
     /// An invalid request.
     pub fn invalid(text: impl Display) -> Self {
         Self::new(ErrorKind::Invalid, &text)
+    }
+
+    /// The refusal of a change after which a storage policy could not be written. `why` begins with the policy's name.
+    pub fn stops_uploads(why: &str) -> Self {
+        Self::invalid(format!("nothing was changed, because uploads would fail: policy {why}"))
     }
 
     /// The error for a form that was filled in for an earlier state of a setting.
@@ -94,7 +100,14 @@ impl From<Error> for ConsoleError {
             (Some(cause), _) => cause.clone().into(),
             // `Unavailable` makes the browser retry the upload.
             (_, client::Error::Source(reason)) => Self::new(ErrorKind::Unavailable, reason),
-            _ => Self::new(error.kind(), &error),
+            // The metadata nodes name only the bucket's ID.
+            (_, client::Error::NoSuchContainer(_)) => {
+                Self::new(ErrorKind::NotFound, "the bucket does not exist")
+            }
+            _ => {
+                let text = in_bucket_terms(&error.to_string(), client_error.condition());
+                Self::new(error.kind(), &text)
+            }
         }
     }
 }
@@ -107,7 +120,7 @@ fn is_outage(error: &client::Error) -> bool {
 
 impl From<model::Error> for ConsoleError {
     fn from(error: model::Error) -> Self {
-        Self::new(error.kind, &error)
+        Self::new(error.kind, &in_bucket_terms(&error.message, error.condition()))
     }
 }
 

@@ -5,7 +5,7 @@ use crate::objects::{
     shared::level::query_level,
 };
 use client::{AccountName, Container, ContainerName, DocumentKind, SYSTEM_ACCOUNT};
-use model::{IdentityKind, IdentityName};
+use model::{ClusterMap, Goals, IdentityKind, IdentityName};
 use s3::{
     Code,
     access::{Policy, Principal, S3Caller},
@@ -177,6 +177,18 @@ impl ClusterAccess {
         }
         Ok(self.client().put_document(container, kind, encoded).await.map_err(Error::from)?)
     }
+}
+
+/// A sentence for each value in a bucket's rules that S3 accepts, but that cannot work. The console refuses these
+/// values, and `cairn apply` warns.
+pub fn unworkable_rules(settings: &BucketSettings, map: &ClusterMap, goals: &Goals) -> Vec<String> {
+    let mut reasons = Vec::from_iter(settings.cors.iter().flat_map(|it| it.unmatchable_values()));
+    for policy in settings.lifecycle.iter().flat_map(|rules| rules.transition_policies()) {
+        let why = diagnosis::unwritable_policy(map, goals, policy);
+        reasons.extend(why.map(|why| format!("no version will move, because policy {why}")));
+    }
+    reasons.dedup();
+    reasons
 }
 
 /// Rejects a container that has a Swift archive container.

@@ -240,6 +240,17 @@ impl Gateway {
         }
     }
 
+    /// Why no upload through this gateway can use a key, if none can.
+    pub(crate) fn unusable_kms_key(&self, key: &KmsKey) -> Option<String> {
+        let name = format!("{}:{}", key.account, key.name);
+        if !key.enabled {
+            return Some(format!(
+                "KMS key {name} is disabled: an operator enables it with `cairn kms enable {name}`"
+            ));
+        }
+        key.vault.as_ref().and_then(|_| self.vaults.transit_key(key).err())
+    }
+
     fn transit_key<'a>(&'a self, key: &'a KmsKey) -> Result<TransitKey<'a>, Error> {
         self.vaults.transit_key(key).map_err(|reason| self.key_unavailable(reason))
     }

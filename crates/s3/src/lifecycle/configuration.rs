@@ -11,7 +11,7 @@ use crate::{
     time,
     xml::{XmlElement, XmlWriter, malformed},
 };
-use model::{PolicyName, Tags, level};
+use model::{PolicyName, Tags, Versioning, level};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
@@ -83,6 +83,21 @@ impl LifecycleConfig {
             }
         }
         Ok(())
+    }
+
+    /// The storage policies to which enabled rules move versions, apart from the bucket's own.
+    pub fn transition_policies(&self) -> impl Iterator<Item = &PolicyName> {
+        let classes = self.enabled().flat_map(|rule| &rule.transitions).map(|it| &it.class);
+        classes.filter(|class| class.as_str() != STANDARD)
+    }
+
+    /// Why the rules for old versions have no effect in a bucket with this versioning, if they have none.
+    pub fn lacks_versions(&self, versioning: Versioning) -> Option<&'static str> {
+        let expects_versions = self.enabled().any(|rule| rule.noncurrent.is_some());
+        (expects_versions && !versioning.has_ids()).then_some(
+            "the bucket keeps no versions, so deleted and replaced objects are gone at once, \
+             whatever the rules say about old versions",
+        )
     }
 
     /// Whether an enabled rule deletes versions or delete markers.

@@ -15,7 +15,7 @@ use client::{
     ClusterMap, Error, GoalStatus, ListedName, MemberReport, Method, Policy, PolicyName,
     SYSTEM_ACCOUNT,
 };
-use model::BACKUPS_CONTAINER;
+use model::{BACKUPS_CONTAINER, Goals, Right};
 
 /// The maximum number of backups listed.
 const MAX_BACKUPS: u32 = 10;
@@ -145,10 +145,26 @@ fn policy_row(
     (policy.name.clone(), method, notes.into_iter().flatten().collect::<Vec<_>>().join("; "))
 }
 
+fn check_usable(map: &ClusterMap, goals: &Goals, policy: &Policy, is_new: bool) -> Result<()> {
+    let why = if is_new {
+        if !goals.allows_encoding(map, map.encoding_for(policy)) {
+            return Err(ConsoleError::invalid(format!(
+                "the cluster's minimum parity is {}: add more parity chunks",
+                goals.min_parity
+            )));
+        }
+        diagnosis::unwritable_reason(policy, &map.pool(None))
+    } else {
+        diagnosis::unwritable_policy(map, goals, &policy.name)
+    };
+    why.map_or(Ok(()), |why| Err(ConsoleError::stops_uploads(&why)))
+}
+
 /// Adds a policy, or makes one the default.
 pub async fn set_policy(request: &UserRequest) -> HandlerResult {
     let (cluster, name) = (request.cluster(), request.required::<PolicyName>("name")?);
-    let (map, is_new) = (cluster.map().await?, request.text("do") == "add");
+    let is_new = request.text("do") == "add";
+    let (map, goals) = request.client().map_and_goals().await?;
     let policy = match (map.policy(&name), is_new) {
         (Ok(_), true) => {
             return Err(ConsoleError::invalid(
@@ -167,12 +183,9 @@ pub async fn set_policy(request: &UserRequest) -> HandlerResult {
         }
         (policy, false) => policy?.clone(),
     };
-    let volume_count = map.pool_of(&name).iter().filter(|volume| volume.exists()).count();
-    if !is_new && policy.method.width() > volume_count {
-        return Err(ConsoleError::invalid(format!(
-            "{name} needs {} volumes, and there are {volume_count}",
-            policy.method.width()
-        )));
+    // The metadata nodes reject a user who is no operator, and write the audit line.
+    if request.may(Right::Cluster) {
+        check_usable(&map, &goals, &policy, is_new)?;
     }
     cluster.set_policy(policy, !is_new).await?;
     request.state.health_cache.invalidate().await;

@@ -1,4 +1,4 @@
-//! The question before a bucket's setting deletes, publishes or locks objects, and the counts in it.
+//! The question before a bucket's setting deletes, publishes or locks objects, or stops uploads, and the counts in it.
 
 use crate::{
     console::{
@@ -16,6 +16,7 @@ use crate::{
 };
 use askama::Template;
 use client::{ContainerLock, ListedName, LockMode, ObjectEntry, Period, Versioning};
+use model::{Quota, Sizes, Usage};
 use s3::{access::Policy, settings::BucketSettings};
 
 /// A count reads at most this many pages of versions, and then says "at least".
@@ -85,11 +86,30 @@ pub fn for_policy(
         let older = format_count(bucket.objects - bucket.live_objects, "old version");
         effect += &format!(" and {older}");
     }
+    let mut effects = vec![effect + "."];
+    if bucket.settings.default_kms_key().is_some() {
+        effects.push(
+            "This bucket encrypts with a KMS key. Such objects stay closed to everybody outside the account."
+                .to_owned(),
+        );
+    }
     Some(Question {
         heading: "Make the objects public?",
-        effects: vec![effect + "."],
+        effects,
         note: "The same holds for objects that are added later.",
         button: "Make public",
+    })
+}
+
+/// The question for a new quota; `None` if it leaves room for uploads.
+pub fn for_quota(bucket: &UserBucket<'_>, bytes: u64) -> Option<Question> {
+    let used = Usage { bytes: Sizes::of(bucket).total_bytes(), objects: 0 };
+    let reached = diagnosis::reached_quota(used, Quota(Usage { bytes, objects: u64::MAX }))?;
+    Some(Question {
+        heading: "Stop all uploads?",
+        effects: vec![format!("The bucket then {reached}.")],
+        note: "Uploads fail until enough objects are deleted. No object is deleted now.",
+        button: "Set the quota",
     })
 }
 

@@ -43,6 +43,13 @@ impl From<Advice> for GoalText {
     }
 }
 
+/// Puts the form's fields in place of the flags that a refusal names.
+fn with_labels(refusal: &str) -> String {
+    refusal
+        .replace("pass --force to count volumes as disks", "tick \"Count volumes as disks\"")
+        .replace("raise --disk-failures", "raise \"Further lost disks\"")
+}
+
 fn requested_goal(request: &UserRequest) -> Result<GoalRequest> {
     let mut goal = GoalRequest::default();
     if let Some(hosts) = request.optional("hosts")? {
@@ -70,7 +77,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         is_recommended: goal.failures.is_none(),
         refusal: plan
             .as_ref()
-            .and_then(|plan| Some(prose(&sentence(&plan.as_ref().err()?.message)))),
+            .and_then(|plan| Some(prose(&sentence(&with_labels(&plan.as_ref().err()?.message))))),
         plan: plan.and_then(|plan| plan.ok()).map(render),
     };
     reply::page(Section::Redundancy, "Redundancy", &page)

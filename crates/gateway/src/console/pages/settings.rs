@@ -25,7 +25,8 @@ use crate::{
     objects::{bucket::check_no_archive, write::quota},
 };
 use askama::Template;
-use client::{Container, DocumentKind, ErrorKind, Versioning};
+use client::{Container, DocumentKind, ErrorKind, PolicyName, Versioning};
+use diagnosis::unwritable_policy;
 use http::StatusCode;
 use model::{Right, Sizes, units};
 use s3::settings::kind_of;
@@ -124,7 +125,10 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     if !may("s3:GetBucketPolicy") {
         container.require("s3:GetBucketLocation", Scope::Bucket)?;
     }
-    let (settings, map) = (&container.settings, request.gateway.map().await?);
+    let settings = &container.settings;
+    let classes = request.gateway.storage_classes().await?;
+    let map = &classes.map;
+    let is_writable = |name: &PolicyName| unwritable_policy(map, &classes.goals, name).is_none();
     let policy = container.policy.as_ref();
     let publicity = match public_apis(&container, settings, request.context().bind).as_slice() {
         [] => "no".to_owned(),
@@ -192,10 +196,10 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .quota
             .map(|bytes| (bytes as f64 / GIB as f64).to_string())
             .unwrap_or_default(),
-        policies: map
-            .policies
-            .iter()
-            .map(|option| (option.name.to_string(), Some(&option.name) == policy))
+        policies: classes
+            .available()
+            .filter(|option| Some(*option) == policy || is_writable(option))
+            .map(|option| (option.to_string(), Some(option) == policy))
             .collect(),
         configs,
         offers_key: request.user.caller.session().is_none()
@@ -208,7 +212,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     reply::page(Section::Files, "Settings", &page)
 }
 
-/// Changes one setting, or asks first if that would delete, publish or lock objects.
+/// Changes one setting, or asks first if that would delete, publish or lock objects, or fill the quota.
 pub async fn change(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?;
     let bucket = UserBucket::open(request, &folder).await?;
@@ -263,8 +267,25 @@ async fn update_container(
             }
             update.versioning(chosen)
         }
-        "quota" => update.quota(request.query.non_empty("quota").map(parse_quota).transpose()?),
-        _ => update.policy(request.optional("storage")?),
+        "quota" => {
+            let quota = request.query.non_empty("quota").map(parse_quota).transpose()?;
+            if request.may(Right::Manage)
+                && !confirm::is_confirmed(request)
+                && let Some(question) = quota.and_then(|bytes| confirm::for_quota(bucket, bytes))
+            {
+                return Ok(Some(question));
+            }
+            update.quota(quota)
+        }
+        _ => {
+            let chosen: Option<PolicyName> = request.optional("storage")?;
+            let classes = request.gateway.storage_classes_uncached().await?;
+            let effective = chosen.as_ref().unwrap_or(&classes.map.default_policy);
+            if let Some(why) = unwritable_policy(&classes.map, &classes.goals, effective) {
+                return Err(ConsoleError::stops_uploads(&why));
+            }
+            update.policy(chosen)
+        }
     };
     update.await?;
     Ok(None)

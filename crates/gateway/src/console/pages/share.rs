@@ -87,6 +87,12 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
     let origin = origin(request.text("host")).ok_or_else(|| {
         ConsoleError::invalid("the address must look like https://s3.example:9000")
     })?;
+    let is_s3 = request.s3_url().as_deref().and_then(self::origin).as_ref() == Some(&origin);
+    if !is_s3 && self::origin(&request.base_url).as_ref() == Some(&origin) {
+        return Err(ConsoleError::invalid(format!(
+            "{origin} is the console's address, so the link would not work: enter the address of S3"
+        )));
+    }
     let path = path(container.as_str(), object.as_str());
     let path = path.ok_or_else(|| {
         ConsoleError::invalid(

@@ -197,7 +197,15 @@ pub async fn plan_rebuild(request: &UserRequest) -> HandlerResult {
 pub async fn change(request: &UserRequest) -> HandlerResult {
     let (cluster, id) = (request.cluster(), VolumeId(request.required("volume")?));
     match request.text("do") {
-        "lock" => cluster.lock_volume(id).await?,
+        "lock" => {
+            if request.may_see_cluster()
+                && let Ok(snapshot) = request.cluster_snapshot().await
+                && let Some(why) = diagnosis::unwritable_after_lock(&snapshot.survey, &[id])
+            {
+                return Err(ConsoleError::stops_uploads(&why));
+            }
+            cluster.lock_volume(id).await?;
+        }
         "unlock" => cluster.unlock_volume(id).await?,
         "drain" => drop(Box::pin(cluster.drain_volumes(&[id])).await?),
         "remove" => Box::pin(cluster.remove_volume(id)).await?,

@@ -2,7 +2,7 @@
 
 use super::{NewAccessKeyPage, s3_url};
 use crate::console::{
-    bucket::UserBucket,
+    bucket::{PUT_OBJECT, Scope, UserBucket},
     failure::{ConsoleError, Result},
     format::{sentence, timestamp_seconds},
     links::{Folder, link},
@@ -12,7 +12,8 @@ use crate::console::{
 };
 use askama::Template;
 use client::{AccessKeyId, ErrorKind, SecretKey, UserName};
-use s3::access::{BucketAccess, bucket_key_policy};
+use model::{IdentityName, Right};
+use s3::access::{BucketAccess, S3Caller, bucket_key_policy};
 
 const DAY_SECONDS: u64 = 24 * 3600;
 const SUGGESTED_DAYS: &str = "90";
@@ -73,6 +74,38 @@ fn expiry(request: &UserRequest) -> Result<Option<u64>> {
     }
 }
 
+/// Rejects rights that the key's user lacks in the bucket. A role that has them is enough, because the conditions of a
+/// Deny may hold for this request only.
+async fn check_rights(
+    request: &UserRequest,
+    bucket: UserBucket<'_>,
+    user: &UserName,
+    access: BucketAccess,
+) -> Result<()> {
+    let (verb, action, right) = match access {
+        BucketAccess::Read => ("read", "s3:GetObject", Right::Read),
+        BucketAccess::ReadWrite => ("write", PUT_OBJECT, Right::Write),
+    };
+    if right == Right::Write && bucket.role.replica {
+        return Err(ConsoleError::invalid(format!(
+            "bucket {} is a read-only replica: choose \"list and read\"",
+            bucket.name
+        )));
+    }
+    // The metadata nodes reject a key for an unknown user, or for somebody else.
+    let may_create = *user == request.user.name || request.may(Right::Cluster);
+    let owner = request.gateway.principal_uncached(&IdentityName::of_user(user)).await?;
+    let Some(owner) = owner.filter(|_| may_create) else { return Ok(()) };
+    let bucket = bucket.for_caller(S3Caller::logged_in(&owner));
+    if owner.base_role.reach() >= right || bucket.may(action, Scope::Any) {
+        return Ok(());
+    }
+    Err(ConsoleError::invalid(format!(
+        "{user} may not {verb} in bucket {}, and a key never has more rights than its user",
+        bucket.name
+    )))
+}
+
 async fn create_key(request: &UserRequest) -> HandlerResult {
     let user = owner(request)?;
     let expires = expiry(request)?;
@@ -89,7 +122,8 @@ async fn create_key(request: &UserRequest) -> HandlerResult {
     let bucket = folder.container.as_str();
     s3::route::check_bucket_name(bucket)?;
     // A mistyped name would give a key that reaches nothing.
-    UserBucket::open(request, &folder).await?;
+    let opened = UserBucket::open(request, &folder).await?;
+    Box::pin(check_rights(request, opened, &user, access)).await?;
     let policy = bucket_key_policy(&folder.container, access)?;
     let id = AccessKeyId::generate(request.gateway.env.random_bytes());
     let secret = SecretKey::generate(request.gateway.env.random_bytes());

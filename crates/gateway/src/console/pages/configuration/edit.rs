@@ -156,6 +156,7 @@ async fn ask_or_save(
     change: &ConfigChange,
 ) -> Result<Option<Question>> {
     change.check(bucket)?;
+    Box::pin(change.check_workable(request, bucket)).await?;
     if !confirm::is_confirmed(request) {
         let question = change.question(request, bucket).await?;
         if question.is_some() {

@@ -6,7 +6,7 @@ use crate::{
     console::{
         bucket::UserBucket,
         failure::Result,
-        format::{format_bytes, format_count},
+        format::{format_bytes, format_count, sentence},
         pages::confirm::{Question, bounded_count, visit_versions},
         request::UserRequest,
     },
@@ -69,6 +69,7 @@ pub async fn question(
         let read = cut_short.join(" and ");
         effects.push(format!("Only the first {read} were read. The rules may delete far more."));
     }
+    effects.extend(rules.lacks_versions(bucket.versioning).map(sentence));
     let note = if bucket.versioning.keeps_versions() {
         "The counts are for all rules together. A deleted object becomes an old version, and is counted \
          again if a rule then deletes that version. Deleting an old version cannot be undone."

@@ -82,6 +82,40 @@ impl RuleForm {
         (shown == tree::count_leaves(&values)).then_some(values)
     }
 
+    /// Puts the form's labels in place of the XML elements that an error of the S3 parsers names.
+    pub fn with_labels(&self, message: &str) -> String {
+        let elements = self.fields.iter().flat_map(|field| field.path.split('/'));
+        let mut unquoted = message.to_owned();
+        for name in elements.chain([self.rule]) {
+            unquoted = unquoted.replace(&format!("\"{name}\""), name);
+        }
+        let mut text = String::new();
+        for piece in unquoted.split_inclusive([' ', ',', '.']) {
+            let word = piece.trim_end_matches([' ', ',', '.']);
+            text += &self.label_of(word, text.is_empty()).unwrap_or_else(|| word.to_owned());
+            text += &piece[word.len()..];
+        }
+        text
+    }
+
+    /// An element that has others in it stands for the rule if it begins the message, and else for its first field.
+    fn label_of(&self, element: &str, is_first: bool) -> Option<String> {
+        if element == self.rule {
+            return Some(if is_first { "the rule" } else { "rule" }.to_owned());
+        }
+        let has_element = |field: &&Field| field.path.split('/').any(|name| name == element);
+        let field = self.fields.iter().find(has_element)?;
+        let is_parent = field.path.rsplit('/').next() != Some(element);
+        let is_plain_word = element.starts_with(char::is_lowercase) || element == "ID";
+        if is_plain_word {
+            None
+        } else if is_parent && is_first {
+            Some("the rule".to_owned())
+        } else {
+            Some(format!("\"{}\"", field.label))
+        }
+    }
+
     /// The values of the fields in a request.
     pub fn sent_values(&self, query: &Query) -> XmlElement {
         let mut values = tree::element(self.rule);

@@ -170,8 +170,8 @@ pub fn render(
         page.text = request.text("text").to_owned();
         page.document_error = rejection.map(message);
         page.is_document_open = true;
-    } else if form.is_some() {
-        page.form_error = rejection.map(message);
+    } else if let Some(form) = form {
+        page.form_error = rejection.map(|error| prose(&sentence(&form.with_labels(&error.text))));
     } else if rejection.is_some() {
         page.document_error = rejection.map(message);
     }

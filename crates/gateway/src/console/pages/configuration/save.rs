@@ -4,19 +4,19 @@ use super::{expiry, kinds::ConfigKind};
 use crate::{
     console::{
         bucket::{Scope, UserBucket},
-        failure::Result,
+        failure::{ConsoleError, Result},
         pages::confirm::{self, Question},
         request::UserRequest,
     },
     objects::{
-        bucket::{check_lockable, check_policy_author},
+        bucket::{check_lockable, check_policy_author, unworkable_rules},
         cluster_access::ClusterAccess,
     },
     s3::jobs::webhook,
 };
-use client::{ContainerLock, DocumentKind};
+use client::{ContainerLock, DocumentKind, KmsKeyRef};
 use http::HeaderMap;
-use s3::settings::S3BucketConfig;
+use s3::settings::{BucketSettings, S3BucketConfig};
 
 /// A parsed change of a configuration.
 pub enum ConfigChange {
@@ -47,6 +47,37 @@ impl ConfigChange {
             },
             Self::Lock(_) => Ok(check_lockable(bucket)?),
             Self::Delete(_) => Ok(()),
+        }
+    }
+
+    /// Rejects a value that S3 would accept, but that cannot work. Values that the bucket has already may stay, so that
+    /// one such rule does not block changes of the others.
+    pub async fn check_workable(
+        &self,
+        request: &UserRequest,
+        bucket: &UserBucket<'_>,
+    ) -> Result<()> {
+        let Self::Put(config) = self else { return Ok(()) };
+        let gateway = &request.gateway;
+        if let S3BucketConfig::Encryption(encryption) = &**config
+            && let Some(name) = encryption.kms_key()
+            && let Ok(Some(key)) = request
+                .gateway_client()
+                .iam()
+                .kms_key(&bucket.account, &KmsKeyRef::Name(name.to_owned()))
+                .await
+            && let Some(why) = gateway.unusable_kms_key(&key)
+        {
+            return Err(ConsoleError::invalid(format!("uploads would fail: {why}")));
+        }
+        let mut after = BucketSettings::default();
+        after.load(config.kind(), config.to_stored_form(&bucket.account)?.as_deref());
+        let classes = gateway.storage_classes_uncached().await?;
+        let before = unworkable_rules(&bucket.settings, &classes.map, &classes.goals);
+        let mut reasons = unworkable_rules(&after, &classes.map, &classes.goals).into_iter();
+        match reasons.find(|reason| !before.contains(reason)) {
+            Some(reason) => Err(ConsoleError::invalid(reason)),
+            None => Ok(()),
         }
     }
 

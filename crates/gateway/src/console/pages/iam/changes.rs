@@ -31,6 +31,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         ("create", Role) => {
             trust = web_trust(request)?;
             let text = trust.as_ref().map_or(Ok(text), |trust| trust.policy(Some(&account)))?;
+            trust.as_ref().map(|trust| check_issuer(request, trust)).transpose()?;
             ("Create*", Change::Create(vec![Edit::Trust(text)]))
         }
         ("delete", Policy | Group | Role) => ("Delete*", Change::Delete),
@@ -83,6 +84,19 @@ fn web_trust(request: &UserRequest) -> Result<Option<WebTrust>> {
             "give either an issuer, an audience and a claim like groups=data, or a trust policy",
         )),
     }
+}
+
+/// Rejects an issuer whose tokens this gateway does not verify.
+fn check_issuer(request: &UserRequest, trust: &WebTrust) -> Result<()> {
+    let name = issuer_name(&trust.issuer);
+    if request.gateway.config.oidc.iter().any(|known| issuer_name(&known.issuer) == name) {
+        return Ok(());
+    }
+    Err(ConsoleError::invalid(format!(
+        "nobody could assume the role, because the gateway's settings have no [[oidc]] with the issuer \
+         {}: check the spelling, or have an operator add the issuer",
+        trust.issuer
+    )))
 }
 
 /// Makes the account accept the issuer's tokens for the audience.
