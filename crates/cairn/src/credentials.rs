@@ -1,5 +1,6 @@
 //! Writes the [`Credentials`] file, and creates access keys and console login URLs for its user.
 
+use crate::config::{ClusterTls, ServerSettings};
 use anyhow::Context;
 use client::{AccessKeyId, Client, Credentials, SecretKey, UserName};
 use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt, path::Path, time::Duration};
@@ -28,6 +29,17 @@ pub fn update(credentials: &Credentials, path: &Path) -> anyhow::Result<()> {
     }
     write(credentials, &temporary)?;
     std::fs::rename(&temporary, path).with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Logs the command that replaces the missing credentials file of the server at `address`.
+pub fn log_replacement(file: &Path, config: &ServerSettings, address: &str) {
+    let secret = config.secret.clone().unwrap_or_else(|| file.with_file_name("secret"));
+    let command = Credentials::command_to_replace(file, Some(&secret), address);
+    let tls = if config.tls == ClusterTls::Offered { "" } else { " --cluster-tls used" };
+    tracing::warn!(
+        "{} is missing. Unless you moved it, create another operator with `{command}{tls}`",
+        file.display()
+    );
 }
 
 /// Generates an access key ID and a secret key.

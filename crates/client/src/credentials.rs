@@ -1,17 +1,21 @@
 //! The credentials file, `credentials.toml`: cluster addresses, a user and its key.
 
 use crate::{Client, ClientBuilder, Error};
-use model::{AccessKeyId, AccountName, SecretKey, UserKey, UserName};
+use model::{AccessKeyId, AccountName, SecretKey, UserKey, UserName, text::shell_word};
 use serde::{Deserialize, Serialize};
 use std::{
     ffi::OsString,
     fmt,
     path::{Path, PathBuf},
+    time::UNIX_EPOCH,
 };
 use transport::PublicKey;
 
 /// The environment variable with the file's path.
 const PATH_VARIABLE: &str = "CAIRN_CREDENTIALS";
+
+/// Where `cairn server` listens by default.
+const DEFAULT_ADDRESS: &str = "127.0.0.1:7800";
 
 /// The cluster's addresses, a user and its key. `cairn server` and `cairn user create --out` write them to a file that
 /// only its owner can read. `Debug` never prints the key.
@@ -168,13 +172,51 @@ impl Credentials {
             Some(path) => Self::read(path),
             None => {
                 let paths: Vec<_> = defaults.iter().map(|p| p.display().to_string()).collect();
+                let advice = defaults.iter().find_map(|path| Self::advice_if_lost(path));
+                let advice = advice.unwrap_or_else(|| {
+                    let command = Self::command_to_replace(Path::new("FILE"), None, "HOST:PORT");
+                    format!(
+                        "start `cairn server` here, or specify a file with {PATH_VARIABLE} (on the \
+                         command line also with --credentials FILE). To replace a lost file, run \
+                         `{command}`"
+                    )
+                });
                 Err(Error::Invalid(model::Error::invalid(format!(
-                    "no credentials: there is no {}; start `cairn server` here, or specify a \
-                     file with {PATH_VARIABLE} (on the command line also with --credentials FILE)",
+                    "no credentials: there is no {}; {advice}",
                     paths.join(" and no ")
                 ))))
             }
         }
+    }
+
+    /// How to get credentials again, if `file` is missing from the data directory of a store.
+    #[doc(hidden)]
+    pub fn advice_if_lost(file: &Path) -> Option<String> {
+        let parent = file.parent().filter(|_| !file.exists())?;
+        let directories =
+            [parent.to_owned(), parent.join(Self::MINIO_DATA), parent.join(Self::HIDDEN_DATA)];
+        let data = directories.into_iter().find(|data| data.join("meta/node.json").exists())?;
+        let secret = Some(data.join("secret")).filter(|secret| secret.exists());
+        let out = if data == parent { file.to_owned() } else { data.join(Self::FILE) };
+        let command = Self::command_to_replace(&out, secret.as_deref(), DEFAULT_ADDRESS);
+        Some(format!(
+            "the server does not write this file again. While it runs, create another operator with \
+             `{command}`. If it listens elsewhere, its start prints this command with its address"
+        ))
+    }
+
+    /// The command that creates another operator with the cluster secret, and writes its credentials to `file`.
+    #[doc(hidden)]
+    pub fn command_to_replace(file: &Path, secret: Option<&Path>, address: &str) -> String {
+        let word = |path: &Path| shell_word(&path.to_string_lossy());
+        // The first operator still exists, and so may the one that replaced an earlier file.
+        let seconds = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        format!(
+            "cairn user create operator-{seconds} --role operator --secret-file {} --meta {} --out {}",
+            secret.map_or_else(|| "SECRET_FILE".to_owned(), word),
+            shell_word(address),
+            word(file)
+        )
     }
 
     /// Parses a credentials file. Errors never quote the text, because it contains the key.

@@ -248,6 +248,9 @@ pub async fn run(
             let console_url = gateway_tasks.console_link_url();
             operator::ensure_exists(&client, &address, public_key, console_url, &file).await?
         };
+        if !has_file {
+            crate::credentials::log_replacement(&file, &config, &address);
+        }
         operator::save_console_url(gateway_tasks.console_link_url(), &file);
         let apply = async |is_new| declared.apply(&client, &keys, &config.gateway, is_new).await;
         Box::pin(apply_declarations(&data, is_new_store, apply)).await?;
