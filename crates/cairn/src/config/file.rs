@@ -75,7 +75,6 @@ impl SettingsFile {
     }
 
     /// The name of each section that has flags, with its keys and their flags.
-    #[cfg(test)]
     pub fn flags() -> Vec<(&'static str, Vec<(&'static str, clap::Arg)>)> {
         vec![
             ("log", LogSection::flags()),

@@ -30,7 +30,6 @@ macro_rules! section {
             $(pub $file_key: $file_type,)*
         }
 
-        #[cfg(test)]
         impl $section {
             /// The keys that have a flag, each with its flag.
             pub fn flags() -> Vec<(&'static str, clap::Arg)> {

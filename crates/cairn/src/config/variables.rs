@@ -1,5 +1,6 @@
 //! Checks the `CAIRN_` variables as strictly as the settings file, and undoes what `.env` files leave in their values.
 
+use super::SettingsFile;
 use clap::{
     Arg, ArgMatches, Command,
     error::{ContextKind, ContextValue},
@@ -7,7 +8,7 @@ use clap::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 const PREFIX: &str = "CAIRN_";
@@ -51,6 +52,10 @@ pub struct VariableUse {
     accepted: BTreeSet<String>,
     /// The variables that no flag overrides, with the names of their flags.
     in_effect: BTreeMap<String, String>,
+    /// The flags that neither the command line nor a variable sets.
+    unset_flags: BTreeSet<String>,
+    /// The settings file.
+    file: Option<PathBuf>,
     command: String,
 }
 
@@ -138,6 +143,8 @@ impl Variables {
             known: known.map(str::to_owned).collect(),
             accepted: BTreeSet::new(),
             in_effect: BTreeMap::new(),
+            unset_flags: BTreeSet::new(),
+            file: None,
             command: matches.subcommand_name().unwrap_or_default().to_owned(),
         };
         let mut command = root;
@@ -146,6 +153,11 @@ impl Variables {
                 let Some(name) = variable_of(arg) else { continue };
                 used.accepted.insert(name.to_owned());
                 let source = matches.value_source(arg.get_id().as_str());
+                if source.is_none() {
+                    used.unset_flags.extend(arg.get_long().map(str::to_owned));
+                } else if name == "CAIRN_CONFIG" {
+                    used.file = matches.get_one::<PathBuf>(arg.get_id().as_str()).cloned();
+                }
                 if used.set.contains_key(name) && source != Some(ValueSource::CommandLine) {
                     let flag = arg.get_long().unwrap_or_default();
                     used.in_effect.insert(name.to_owned(), flag.to_owned());
@@ -195,22 +207,66 @@ impl VariableUse {
         self.set.iter().filter_map(note).map(|text| format!("note: {text}")).collect()
     }
 
-    /// Adds to an error in a daemon's settings the variables whose flag or value it mentions.
+    /// Adds to a daemon's error the variables and the keys of the settings file that it is about.
     pub fn name_in(&self, error: anyhow::Error) -> anyhow::Error {
-        let message = format!("{error:#}");
+        let message = without_commands(&format!("{error:#}"));
+        // A plain message describes the store. Its paths and addresses say where, and are not the fault.
+        let is_plain = error.chain().count() == 1 && (error.is::<String>() || error.is::<&str>());
         let is_mentioned = |name: &str, flag: &str| {
-            mentions(&message, flag, self.set.get(name).map_or("", |value| cleaned(value)))
+            let value = self.set.get(name).map_or("", |value| cleaned(value));
+            names_flag(&message, flag) || !is_plain && mentions(&message, flag, value)
         };
         let unnamed = self.in_effect.iter().filter(|(name, _)| !message.contains(*name));
-        let names: Vec<_> = unnamed
+        let mut names: Vec<_> = unnamed
             .filter(|(name, flag)| is_mentioned(name, flag))
-            .map(|(name, _)| name.as_str())
+            .map(|(name, _)| name.clone())
             .collect();
+        names.extend(self.keys_in(&message));
         if names.is_empty() { error } else { error.context(names.join(", ")) }
+    }
+
+    /// The keys in effect in the settings file whose flags a message names in their place.
+    fn keys_in(&self, message: &str) -> Vec<String> {
+        let Some(path) = &self.file else { return Vec::new() };
+        // A pipe has been read already, and would block.
+        let text = path.is_file().then(|| std::fs::read(path).ok()).flatten();
+        let text = text.and_then(|bytes| model::text::decode(&bytes).ok()).unwrap_or_default();
+        let file: toml::Table = text.parse().unwrap_or_default();
+        let mut keys = Vec::new();
+        for (section, flags) in SettingsFile::flags() {
+            let is_for_another_daemon =
+                ["server", "meta", "chunk"].contains(&section) && section != self.command;
+            let Some(table) = file.get(section).filter(|_| !is_for_another_daemon) else {
+                continue;
+            };
+            for (key, arg) in flags {
+                let flag = arg.get_long().unwrap_or_default();
+                let is_in_effect = table.get(key).is_some() && self.unset_flags.contains(flag);
+                let is_named =
+                    message.contains(&format!("({key})")) || message.contains(&format!("`{key}`"));
+                if is_in_effect && names_flag(message, flag) && !is_named {
+                    keys.push(format!("`{key}` in [{section}] of {}", path.display()));
+                }
+            }
+        }
+        keys
     }
 }
 
-/// Whether an error is about a setting. The settings are validated without knowing where their values came from.
+/// A message without the commands that it advises, whose flags and values are not the daemon's.
+fn without_commands(message: &str) -> String {
+    let is_command = |text: &&str| text.trim_start().starts_with("cairn ");
+    let lines = Vec::from_iter(message.lines().filter(|line| !is_command(line))).join("\n");
+    Vec::from_iter(lines.split('`').filter(|part| !is_command(part))).join("`")
+}
+
+fn names_flag(message: &str, flag: &str) -> bool {
+    let mut words = message.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
+    words.any(|word| word.strip_prefix("--") == Some(flag))
+}
+
+/// Whether an error has a setting's name or value. The settings are validated without knowing where their values came
+/// from.
 fn mentions(message: &str, flag: &str, value: &str) -> bool {
     let lowercase = message.to_lowercase();
     let words: BTreeSet<_> = lowercase.split([' ', '\n', '(', ')', '`', ',', ';']).collect();
@@ -218,14 +274,16 @@ fn mentions(message: &str, flag: &str, value: &str) -> bool {
     let has_item = |item: &str| {
         // Several listeners can have the address that picks a free port.
         let is_distinct = item.len() > 3 && item.contains([':', '/', '.']) && !item.ends_with(":0");
+        // The port 900 is not the port 9000, and /disks/a is not /disks/ab.
+        let ends_there = |(at, _): (usize, &str)| {
+            !message[at + item.len()..].starts_with(char::is_alphanumeric) || item.ends_with('/')
+        };
         let is_set_off = [format!("{item:?}"), format!(" {item}:"), format!(" {item};")];
         is_set_off.iter().any(|text| message.contains(text))
-            || is_distinct && message.contains(item)
+            || is_distinct && message.match_indices(item).any(ends_there)
             || has_name && words.contains(item)
     };
-    words.contains(format!("--{flag}").as_str())
-        || has_name && flag.contains('-')
-        || value.split(',').map(str::trim).any(has_item)
+    has_name && flag.contains('-') || value.split(',').map(str::trim).any(has_item)
 }
 
 /// Whether the command line has a flag, under any of its long names.
@@ -315,7 +373,33 @@ fn edit_distance(one: &str, other: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::is_for_others;
+    use super::*;
+    use crate::failure::{chain, usage};
+
+    fn blamed(error: anyhow::Error) -> String {
+        let set = [("CAIRN_LISTEN", "listen", "127.0.0.1:780"), ("CAIRN_DATA", "data", "/store")];
+        let variables = VariableUse {
+            set: set.map(|(name, _, value)| (name.to_owned(), value.to_owned())).into(),
+            known: BTreeSet::new(),
+            accepted: BTreeSet::new(),
+            in_effect: set.map(|(name, flag, _)| (name.to_owned(), flag.to_owned())).into(),
+            unset_flags: BTreeSet::new(),
+            file: None,
+            command: "server".to_owned(),
+        };
+        let message = chain(&error);
+        chain(&variables.name_in(error)).replace(&message, "")
+    }
+
+    #[test]
+    fn only_a_variable_at_fault_is_named() {
+        let advice = "run `cairn restore FILE --data /store/meta --address 127.0.0.1:780`";
+        assert_eq!(blamed(usage!("there is no metadata: {advice}")), "");
+        assert_eq!(blamed(anyhow::anyhow!("the metadata in /store/meta is missing: {advice}")), "");
+        assert_eq!(blamed(usage!("127.0.0.1:7800 is in use")), "");
+        assert_eq!(blamed(usage!("127.0.0.1:780 is in use")), "CAIRN_LISTEN: ");
+        assert_eq!(blamed(anyhow::anyhow!("choose another with --data.")), "CAIRN_DATA: ");
+    }
 
     #[test]
     fn variables_of_commands_and_tests_are_not_unknown() {
