@@ -22,6 +22,7 @@ def test_old_ids_work_in_all_calls_and_appear_in_events(minio):
     with webhook("plain") as settings, Store(settings=settings) as store:
         s3, version = store.user().s3, AT | {"VersionId": first}
         Import(store, minio.url).finish()
+        assert store.cairn("object", "get", BUCKET, "k", "-", "-a", "main", "--version", first) == b"1"
         inbox = notify(s3, BUCKET)
         with raises_s3_error(405) as response:
             s3.get_object(**AT, VersionId=marker)

@@ -56,7 +56,7 @@ pub use members::{
 };
 pub use object::{
     DeleteArgs, LinkArgs, LocateArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand,
-    ObjectListArgs, TrustLevel,
+    ObjectListArgs, TrustLevel, TypedVersion,
 };
 pub use ready::ReadyCommand;
 pub use recovery::{

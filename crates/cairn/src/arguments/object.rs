@@ -5,7 +5,7 @@ use super::lock::{LockArgs, UnlockArgs, VersionLockArgs};
 use super::transfer::{GetArgs, PutArgs};
 use crate::config::{ByteSize, TimeSpan};
 use clap::{Args, Subcommand, ValueEnum};
-use std::ffi::OsString;
+use std::{ffi::OsString, slice::from_ref};
 
 /// `cairn object`.
 #[derive(Debug, Args)]
@@ -236,6 +236,37 @@ impl ObjectAction {
         }
     }
 
+    /// The version that the user has typed, if any.
+    pub fn typed_version(&mut self) -> Option<TypedVersion<'_>> {
+        let (id, objects, number) = match self {
+            Self::Put(_) | Self::Purge { .. } => return None,
+            Self::Get(args) => (&args.version_id, from_ref(&args.object), &mut args.version),
+            Self::Link(args) => (&args.version_id, from_ref(&args.object), &mut args.version),
+            Self::List(args) => {
+                (&args.version_marker_id, args.list.marker.as_slice(), &mut args.version_marker)
+            }
+            Self::Delete(args) => (&args.version_id, &args.objects[..], &mut args.version),
+            Self::Drain { args, .. } | Self::Touch(args) => {
+                (&args.version_id, &args.objects[..], &mut args.version)
+            }
+            Self::Show(object)
+            | Self::Truncate { object, .. }
+            | Self::Head { object, .. }
+            | Self::Locate(LocateArgs { object, .. })
+            | Self::Explain(object)
+            | Self::Repair { object, .. }
+            | Self::MakeCurrent { object, .. }
+            | Self::ChangePolicy { object, .. }
+            | Self::Lock(LockArgs { object, .. })
+            | Self::Unlock(UnlockArgs { object, .. })
+            | Self::Set { object, .. }
+            | Self::Unset { object, .. } => {
+                (&object.version_id, from_ref(&object.object), &mut object.version)
+            }
+        };
+        Some(TypedVersion { id: id.as_deref()?, objects, number })
+    }
+
     /// The container argument of the action.
     pub fn container_mut(&mut self) -> &mut OsString {
         match self {
@@ -260,6 +291,16 @@ impl ObjectAction {
             | Self::Unset { object, .. } => &mut object.container,
         }
     }
+}
+
+/// A version on the command line.
+pub struct TypedVersion<'a> {
+    /// Its number, or its ID in S3.
+    pub id: &'a str,
+    /// The objects that the command names.
+    pub objects: &'a [OsString],
+    /// Where the command expects the version's number.
+    pub number: &'a mut Option<u64>,
 }
 
 /// `cairn object locate`.
@@ -302,7 +343,10 @@ pub struct ObjectListArgs {
     #[arg(long)]
     pub versions: bool,
     /// With --versions and --marker: start with the marker's versions that are older than this one
-    #[arg(long, value_name = "VERSION", requires_all = ["versions", "marker"])]
+    #[arg(long = "version-marker", value_name = "VERSION", requires_all = ["versions", "marker"])]
+    pub version_marker_id: Option<String>,
+    /// The number that `version_marker_id` stands for.
+    #[arg(skip)]
     pub version_marker: Option<u64>,
     /// List only the delete markers of deleted objects that still have versions
     #[arg(long)]
@@ -327,8 +371,11 @@ pub struct DeleteArgs {
     /// Object names
     #[arg(value_name = "OBJECT", required = true)]
     pub objects: Vec<OsString>,
-    /// Permanently delete this version
+    /// Permanently delete the version with this number or S3 version ID
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
+    pub version_id: Option<String>,
+    /// The number that `version_id` or a content ID stands for.
+    #[arg(skip)]
     pub version: Option<u64>,
     /// Delete the version despite a governance-mode retention (admins only)
     #[arg(long)]
@@ -344,8 +391,11 @@ pub struct ObjectBatchArgs {
     /// Object names
     #[arg(value_name = "OBJECT", required = true)]
     pub objects: Vec<OsString>,
-    /// Version to use, for a single object [default: the current version]
+    /// Version of a single object to use, as its number or S3 version ID [default: the current version]
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
+    pub version_id: Option<String>,
+    /// The number that `version_id` or a content ID stands for.
+    #[arg(skip)]
     pub version: Option<u64>,
 }
 
@@ -372,8 +422,11 @@ pub struct LinkArgs {
     /// Destination account [default: the source account]
     #[arg(long, value_name = "ACCOUNT")]
     pub to_account: Option<OsString>,
-    /// Version to use [default: the current version]
+    /// Version to use, as its number or S3 version ID [default: the current version]
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
+    pub version_id: Option<String>,
+    /// The number that `version_id` or a content ID stands for.
+    #[arg(skip)]
     pub version: Option<u64>,
     /// Use the properties given with --property instead of the source's
     #[arg(long)]
@@ -405,7 +458,10 @@ pub struct ObjectArgs {
     pub container: OsString,
     /// Object name
     pub object: OsString,
-    /// Version to use [default: the current version]
+    /// Version to use, as its number or S3 version ID [default: the current version]
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
+    pub version_id: Option<String>,
+    /// The number that `version_id` or a content ID stands for.
+    #[arg(skip)]
     pub version: Option<u64>,
 }

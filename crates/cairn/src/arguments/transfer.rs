@@ -128,13 +128,16 @@ pub struct GetArgs {
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub tree: TreeArgs,
-    /// Version to use [default: the current version]
+    /// Version to use, as its number or S3 version ID [default: the current version]
     #[arg(
         long = "version",
         id = "object_version",
         value_name = "VERSION",
         conflicts_with = "recursive"
     )]
+    pub version_id: Option<String>,
+    /// The number that `version_id` or a content ID stands for.
+    #[arg(skip)]
     pub version: Option<u64>,
     /// Download only this byte range: FIRST-LAST, FIRST- or -COUNT (the last COUNT bytes); several
     /// ranges are concatenated

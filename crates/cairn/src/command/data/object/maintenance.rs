@@ -4,7 +4,7 @@ use super::ObjectContext;
 use crate::{
     arguments::ObjectBatchArgs,
     command::common::{batch::BatchResults, confirm, input},
-    failure::{Exit, usage},
+    failure::Exit,
     output::{printable, words},
 };
 use model::{ContainerName, ObjectName, Version};
@@ -76,9 +76,6 @@ fn discard_warning(context: &ObjectContext, args: &ObjectBatchArgs) -> anyhow::R
 fn checked_names(args: &ObjectBatchArgs) -> anyhow::Result<(ContainerName, Vec<ObjectName>)> {
     let container = input::container(&args.container)?;
     let names = input::parse_all(&args.objects, input::object)?;
-    if args.version.is_some() && names.len() > 1 {
-        return Err(usage!("--version applies to one object, not to {}", names.len()));
-    }
     Ok((container, names))
 }
 

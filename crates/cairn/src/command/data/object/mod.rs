@@ -19,6 +19,7 @@ mod sink;
 mod source;
 mod tree;
 mod truncate;
+mod version_id;
 mod view;
 
 use crate::{
@@ -62,6 +63,10 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
         account = session::resolve_container_ids(&client, &account, ids).await?;
     }
     let context = ObjectContext { client, account, output };
+    if content && action.typed_version().is_some() {
+        return Err(usage!("a content ID already identifies a version: leave out --version"));
+    }
+    version_id::resolve(&context, &mut action).await?;
     if content {
         context.resolve_content_id(&mut action).await?;
     }
@@ -241,9 +246,6 @@ impl ObjectContext {
                 _ => usage!("--content applies only to commands on one existing object"),
             });
         };
-        if version.is_some() {
-            return Err(usage!("a content ID already identifies a version: leave out --version"));
-        }
         let id = input::content_id(input::text(object, "the content ID")?)?;
         let (name, resolved_version) =
             self.client.resolve_content(&self.account, &container, &id).await?;
