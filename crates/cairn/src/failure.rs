@@ -126,9 +126,41 @@ pub fn chain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
+/// Whether the user has typed `cairn container`, and not `cairn bucket`.
+pub fn says_container() -> bool {
+    std::env::args_os().any(|word| word == "container")
+}
+
+/// A cause's message, with "bucket" where the metadata nodes say "container".
+fn in_bucket_terms(cause: &(dyn std::error::Error + 'static)) -> String {
+    let message = cause.to_string();
+    let condition = match cause.downcast_ref::<client::Error>() {
+        Some(client::Error::NoSuchContainer(_)) => {
+            return message.replacen("there is no container", "there is no bucket with the ID", 1);
+        }
+        Some(error) => error.condition(),
+        None => cause.downcast_ref().and_then(model::Error::condition),
+    };
+    diagnosis::words::in_bucket_terms(&message, condition)
+}
+
+/// Whether the store has rejected a login for its key, and not for a suspension or for too many attempts.
+fn is_rejected_login(cause: &(dyn std::error::Error + 'static)) -> bool {
+    let Some(client::Error::Denied(denial)) = cause.downcast_ref() else { return false };
+    denial.kind == ErrorKind::Unauthenticated && denial.message.contains("the key is wrong")
+}
+
 impl From<anyhow::Error> for ErrorReport {
     fn from(error: anyhow::Error) -> Self {
-        let message = chain(&error);
+        let mut message = if says_container() {
+            chain(&error)
+        } else {
+            Vec::from_iter(error.chain().map(in_bucket_terms)).join(": ")
+        };
+        if error.chain().any(is_rejected_login) {
+            message += "; check the credentials file, or create another user with `cairn user create \
+                        USER --role ROLE --secret-file SECRET_FILE --meta HOST:PORT --out FILE`";
+        }
         let (kind, exit) = if error.is::<InterruptedError>() {
             ("interrupted", Exit::Interrupted)
         } else if let Some(kind) = error.chain().find_map(data_error_kind) {

@@ -404,7 +404,7 @@ fn content_and_container_ids_select_their_target() {
     };
     ok(&format!("object link {} o {to} l --cid", id("c")));
     assert_eq!(ok("object get to l - -a friends").stdout, b"some bytes");
-    cli(&format!("object link {} o to l --cid", id("c"))).assert_error(2, &["container id"]);
+    cli(&format!("object link {} o to l --cid", id("c"))).assert_error(2, &["bucket ID"]);
     cli(&format!("object link {} o {to} l --cid --to-account x", id("c")))
         .assert_error(2, &["account"]);
     cli("container list --cid").assert_error(2, &["--cid"]);

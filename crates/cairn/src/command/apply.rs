@@ -1,14 +1,15 @@
 //! `cairn apply`.
 
-use super::common::session;
+use super::common::{session, unworkable};
 use crate::{
-    apply::{self, Declarations, PlanOptions, Step},
+    apply::{self, Declarations, DeclaredBucket, PlanOptions, Step},
     arguments::ApplyCommand,
     failure::usage,
     output::{Output, words},
 };
 use client::Client;
-use model::ContainerName;
+use model::{ClusterMap, ContainerName, Goals, Properties, Quota, Versioning};
+use s3::settings::BucketSettings;
 
 pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
     let declarations = apply::read_file(&command.file, &|name| std::env::var_os(name))?;
@@ -23,7 +24,7 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
     }
     let client = session::open_for_users(&command.connection)?.client;
     let steps = apply::plan(&client, &declarations, &options).await?;
-    warn_of_unwritable_policies(&client, &declarations, output).await?;
+    warn_of_unworkable_values(&client, &declarations, output).await?;
     let mut count = 0;
     let mut print = |step: &Step| {
         count += 1;
@@ -47,26 +48,81 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A policy that needs more volumes is no error, because the disks may be added later.
-async fn warn_of_unwritable_policies(
+/// Such a value is no error, because disks may be added or objects deleted later.
+async fn warn_of_unworkable_values(
     client: &Client,
     declarations: &Declarations,
     output: Output,
 ) -> anyhow::Result<()> {
     let (map, goals) = client.map_and_goals().await?;
-    for bucket in &declarations.buckets {
-        if let Some(Some(name)) = &bucket.storage_policy
-            && let Ok(policy) = map.policy(goals.resolve(name))
-            && let Some(why) = diagnosis::unwritable_reason(policy, &map.pool_of(&policy.name))
+    for declared in &declarations.accounts {
+        let limits = [declared.quota, declared.max_objects];
+        if limits.iter().any(|limit| limit.flatten().is_some())
+            && let Ok(mut account) = client.show_account(&declared.name).await
         {
-            output.note(&format!(
-                "warning: {}: uploads to bucket {} will fail, because policy {why}",
-                bucket.origin,
-                bucket.path()
-            ));
+            for (key, limit) in Quota::ACCOUNT_PROPERTIES.into_iter().zip(limits) {
+                set_limit(&mut account.properties, key, limit);
+            }
+            if let Some(warning) = unworkable::full_account(&account) {
+                output.warning(&format!("{}: {warning}", declared.origin));
+            }
+        }
+    }
+    for bucket in &declarations.buckets {
+        for warning in bucket_warnings(client, bucket, &map, &goals).await {
+            output.warning(&format!("{}: {warning}", bucket.origin));
         }
     }
     Ok(())
+}
+
+async fn bucket_warnings(
+    client: &Client,
+    bucket: &DeclaredBucket,
+    map: &ClusterMap,
+    goals: &Goals,
+) -> Vec<String> {
+    let mut settings = BucketSettings::default();
+    for (kind, config) in &bucket.configs {
+        settings.load(*kind, config.as_ref().and_then(|config| config.stored.as_deref()));
+    }
+    let mut warnings = gateway::unworkable_rules(&settings, map, goals);
+    if let Some(policy) = &bucket.storage_policy
+        && let policy = policy.as_ref().unwrap_or(&map.default_policy)
+        && let Some(why) = diagnosis::unwritable_policy(map, goals, policy)
+    {
+        warnings
+            .push(format!("uploads to bucket {} will fail, because policy {why}", bucket.path()));
+    }
+
+    let has_quota = bucket.quota.flatten().is_some() || bucket.max_objects.flatten().is_some();
+    if !has_quota && settings.lifecycle.is_none() {
+        return warnings;
+    }
+    let existing = client.show_container(&bucket.account, &bucket.name).await.ok();
+    let gets_versions = bucket.versioning == Some(true)
+        || bucket.lock.flatten().is_some()
+        || bucket.replica.is_some();
+    if let Some(rules) = settings.lifecycle.as_ref().filter(|_| !gets_versions) {
+        let versioning = existing.as_ref().map_or(Versioning::OFF, |it| it.versioning);
+        warnings.extend(rules.lacks_versions(versioning).map(str::to_owned));
+    }
+    if let Some(mut container) = existing.filter(|_| has_quota) {
+        let [_, count_key] = Quota::CONTAINER_PROPERTIES;
+        container.quota = bucket.quota.unwrap_or(container.quota);
+        set_limit(&mut container.properties, count_key, bucket.max_objects);
+        warnings.extend(unworkable::full_bucket(&container));
+    }
+    warnings
+}
+
+/// Changes the properties as a declared limit will.
+fn set_limit(properties: &mut Properties, key: &str, declared: Option<Option<u64>>) {
+    match declared {
+        Some(Some(limit)) => drop(properties.insert(key.to_owned(), limit.to_string())),
+        Some(None) => drop(properties.remove(key)),
+        None => {}
+    }
 }
 
 /// The declared bucket that `BUCKET` or `ACCOUNT/BUCKET` refers to.

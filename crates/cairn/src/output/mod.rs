@@ -91,7 +91,7 @@ impl Output {
         }
     }
 
-    /// Says on standard error that a result is incomplete, also with `--json`.
+    /// Says on standard error that a result is incomplete or a setting cannot work, also with `--json`.
     pub fn warning(self, message: &str) {
         if self.json {
             let _ = self.show_on_stderr(&serde_json::json!({ "warning": { "message": message } }));

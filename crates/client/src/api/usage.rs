@@ -25,6 +25,8 @@ pub struct FolderSizes {
     pub folders: Vec<FolderSize>,
     /// The number of folders, listed or not.
     pub folder_count: u64,
+    /// The number of delete markers with the prefix.
+    pub delete_markers: u64,
     /// False if the caller may not list versions. The old versions are then unknown, not zero.
     pub has_versions: bool,
     /// False if the listing stopped at `max_entries`. The figures are then lower bounds.
@@ -81,7 +83,9 @@ impl Client {
         let mut next = first?;
         for _ in 0..max_entries.unwrap_or(u64::MAX) {
             let Some(entry) = &next else { break };
-            if !entry.marker {
+            if entry.marker {
+                sizes.delete_markers += 1;
+            } else {
                 sizes.add(prefix, entry.name.as_str(), sizes_of(entry));
             }
             next = entries.try_next().await?;

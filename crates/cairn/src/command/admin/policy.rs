@@ -2,7 +2,7 @@
 
 use crate::{
     arguments::{PolicyAction, PolicyCommand},
-    command::common::session,
+    command::common::{session, unworkable},
     failure::usage,
     output::{Output, Table, words},
 };
@@ -86,6 +86,12 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
                     format!("{policy_label} {} is now {}{class_suffix}", policy.name, policy.method)
                 },
             )?;
+            let effect = if default {
+                "uploads to buckets without a policy of their own will fail"
+            } else {
+                "uploads with this policy will fail"
+            };
+            unworkable::warn_of_policy(&client, Some(&policy.name), effect, output).await;
         }
     }
     Ok(())

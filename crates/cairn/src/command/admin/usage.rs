@@ -2,15 +2,20 @@
 
 use crate::{
     arguments::{AccountArgs, UsageCommand},
-    command::common::session,
+    command::common::{
+        delete_markers::{MarkerCount, MarkerCounter},
+        session,
+    },
     output::{
-        Output, Table,
+        Output, Table, printable,
         words::{format_bytes, format_count, format_duration, format_number},
     },
 };
 use anyhow::bail;
-use client::{Cluster, Error};
-use model::{Sizes, SpaceMeasurement, SpaceReport, SpaceTerm, UsageReport};
+use client::{Client, Cluster, Error};
+use model::{
+    AccountName, ContainerName, Sizes, SpaceMeasurement, SpaceReport, SpaceTerm, UsageReport,
+};
 use serde::Serialize;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -30,6 +35,16 @@ struct UsageView {
     /// Empty without a measurement.
     terms: Vec<SpaceTerm>,
     sum: Option<i64>,
+    /// Of the listed buckets in which they were counted.
+    delete_markers: Vec<BucketMarkers>,
+}
+
+#[derive(Serialize)]
+struct BucketMarkers {
+    account: AccountName,
+    bucket: ContainerName,
+    #[serde(flatten)]
+    markers: MarkerCount,
 }
 
 pub async fn run(command: UsageCommand, output: Output) -> anyhow::Result<()> {
@@ -40,7 +55,7 @@ pub async fn run(command: UsageCommand, output: Output) -> anyhow::Result<()> {
     if !is_for_cluster {
         let usage = client.account_usage(&account, limit).await;
         let usage = usage.map_err(|error| session::advise_account_option(error, &account))?;
-        return Ok(output.show(&UsageView::new(usage, None), UsageView::text)?);
+        return Ok(output.show(&UsageView::new(&client, usage, None).await, UsageView::text)?);
     }
     let cluster = client.cluster();
     let usage = match cluster.usage(limit).await {
@@ -56,7 +71,7 @@ pub async fn run(command: UsageCommand, output: Output) -> anyhow::Result<()> {
     } else {
         output.note("`cairn usage --measure` measures the files on the disks now");
     }
-    Ok(output.show(&UsageView::new(usage, Some(space)), UsageView::text)?)
+    Ok(output.show(&UsageView::new(&client, usage, Some(space)).await, UsageView::text)?)
 }
 
 fn is_small(total: Sizes) -> bool {
@@ -86,15 +101,17 @@ async fn measure_and_wait(cluster: &Cluster, output: Output) -> anyhow::Result<S
 }
 
 impl UsageView {
-    fn new(usage: UsageReport, space: Option<SpaceReport>) -> Self {
+    async fn new(client: &Client, usage: UsageReport, space: Option<SpaceReport>) -> Self {
+        let delete_markers = count_markers(client, &usage).await;
         let measurement = space.as_ref().and_then(|space| space.measurement.as_ref());
         let terms = measurement.map(SpaceMeasurement::terms).unwrap_or_default();
         let sum = measurement.map(SpaceMeasurement::sum);
-        Self { usage, space, terms, sum }
+        Self { usage, space, terms, sum, delete_markers }
     }
 
     fn text(&self) -> String {
         let mut sections = vec![accounts_text(&self.usage), buckets_text(&self.usage)];
+        sections.extend(markers_text(&self.delete_markers));
         if let Some(space) = &self.space {
             if let Some(measurement) = &space.measurement {
                 sections.push(measurement_text(measurement, space.time));
@@ -108,6 +125,35 @@ impl UsageView {
         }
         sections.join("\n")
     }
+}
+
+async fn count_markers(client: &Client, usage: &UsageReport) -> Vec<BucketMarkers> {
+    let mut counter = MarkerCounter::default();
+    let mut counted = Vec::new();
+    for row in &usage.buckets {
+        if let Ok(container) = client.show_container(&row.account, &row.bucket).await
+            && let Some(markers) = counter.count(client, &container).await
+        {
+            counted.push(BucketMarkers {
+                account: container.account,
+                bucket: container.name,
+                markers,
+            });
+        }
+    }
+    counted
+}
+
+fn markers_text(buckets: &[BucketMarkers]) -> Option<String> {
+    let mut text = String::new();
+    for BucketMarkers { account, bucket, markers } in buckets {
+        let name = printable(&format!("{account}/{bucket}"));
+        text.extend(markers.text().map(|markers| format!("{name} has {markers}.\n")));
+    }
+    if buckets.iter().any(|bucket| !bucket.markers.is_complete) {
+        text += "`cairn bucket du BUCKET` counts all delete markers.\n";
+    }
+    (!text.is_empty()).then_some(text)
 }
 
 fn accounts_text(usage: &UsageReport) -> String {

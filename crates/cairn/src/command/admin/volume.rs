@@ -35,11 +35,17 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
             }
         }
         VolumeAction::Lock { volumes } => {
-            for volume in existing_ids(&client, volumes).await? {
+            let volumes = existing_ids(&client, volumes).await?;
+            let survey = client.cluster().survey().await.ok();
+            let why = survey.and_then(|survey| diagnosis::unwritable_after_lock(&survey, &volumes));
+            for volume in volumes {
                 client.cluster().lock_volume(volume).await?;
                 let state_view = VolumeStateView { volume, administrative: Administrative::Locked };
                 output
                     .show(&state_view, |d| format!("volume {} accepts no new chunks", d.volume))?;
+            }
+            if let Some(why) = why {
+                output.warning(&format!("uploads will fail, because policy {why}"));
             }
         }
         VolumeAction::Unlock { volumes } => {

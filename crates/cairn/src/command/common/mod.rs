@@ -2,6 +2,7 @@
 
 pub mod batch;
 pub mod confirm;
+pub mod delete_markers;
 pub mod encryption;
 pub mod input;
 pub mod jobs;
@@ -11,4 +12,5 @@ pub mod session;
 pub mod swift_properties;
 pub mod timestamp;
 pub mod unused_account;
+pub mod unworkable;
 pub mod waiting;

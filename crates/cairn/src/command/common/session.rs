@@ -4,7 +4,7 @@ use super::input;
 use crate::{
     arguments::{AccountArgs, ConnectionArgs, UserAccess},
     config::ClusterTls,
-    failure::usage,
+    failure::{says_container, usage},
     output::{Output, printable},
 };
 use client::{Client, Credentials};
@@ -20,6 +20,8 @@ use transport::{PublicKey, Secret};
 
 /// The account of commands that specify none.
 const DEFAULT_ACCOUNT: &str = "default";
+
+const CREDENTIALS_VARIABLE: &str = "CAIRN_CREDENTIALS";
 
 /// How long a command waits for a response before it prints a note.
 const SLOW_RESPONSE_NOTICE: Duration = Duration::from_secs(1);
@@ -50,9 +52,14 @@ pub fn open_without_waiting(access: &ConnectionArgs) -> anyhow::Result<Client> {
 
 /// Reads the credentials file that the user named, or else the first that exists in the default locations.
 pub fn credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
-    Ok(match &access.credentials {
-        Some(path) => Credentials::read(path)?,
-        None => Credentials::from_env()?,
+    let Some(path) = &access.credentials else { return Ok(Credentials::from_env()?) };
+    Credentials::read(path).map_err(|error| {
+        let mut error = anyhow::Error::new(error);
+        if let Some(advice) = Credentials::advice_if_lost(path) {
+            error = anyhow::anyhow!("no credentials: there is no {}; {advice}", path.display());
+        }
+        let is_from_variable = std::env::var_os(CREDENTIALS_VARIABLE).is_some_and(|it| it == *path);
+        if is_from_variable { error.context(CREDENTIALS_VARIABLE) } else { error }
     })
 }
 
@@ -115,7 +122,10 @@ pub async fn resolve_container_ids(
 ) -> anyhow::Result<AccountName> {
     let mut common_account: Option<AccountName> = None;
     for argument in ids {
-        let id: ContainerId = input::text(argument, "the bucket ID")?.parse()?;
+        let text = input::text(argument, "the bucket ID")?;
+        let id: ContainerId = text.parse().map_err(|_| {
+            usage!("{text:?} is not a bucket ID: with --cid, pass the 64 hexadecimal digits that `cairn bucket show BUCKET` prints")
+        })?;
         let (account, container) = client.resolve_container(&id).await?;
         if common_account.as_ref().is_some_and(|other| *other != account) {
             return Err(usage!(
@@ -193,9 +203,11 @@ pub async fn name_missing_container(
     }
     let name = printable(&container.to_string_lossy());
     let account = printable(account.as_str());
-    // Scripts written for earlier releases match "no such bucket" or "no container".
-    let message =
-        format!("no such bucket: {name} in account {account} (in Swift's words, no container)");
+    let mut message = format!("no such bucket: {name} in account {account}");
+    if says_container() {
+        // Scripts written for earlier releases match these words.
+        message += " (in Swift's words, no container)";
+    }
     anyhow::Error::new(model::Error::not_found(Subject::Container, message))
 }
 

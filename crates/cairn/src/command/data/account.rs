@@ -5,7 +5,7 @@ use crate::{
     arguments::{AccountAction, AccountCommand},
     command::common::{
         batch::{BatchResults, merge_output_error},
-        input, session, swift_properties,
+        input, session, swift_properties, unworkable,
     },
     config::ByteSize,
     failure::{Exit, usage},
@@ -67,6 +67,9 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                     let view = CreatedAccountView { account: account.as_str(), created };
                     output.show(&view, |view| creation_text("account", view.account, view.created))
                 });
+                if result.is_ok() && has_quota(&properties) {
+                    unworkable::warn_of_account_quota(&client, &account, output).await;
+                }
                 batch.record(merge_output_error(result))?;
             }
             return Ok(batch.exit());
@@ -163,8 +166,12 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                     client.create_account(&account).await?;
                 }
             }
+            let sets_quota = has_quota(&properties);
             if has_properties {
                 set_properties(&client, &account, properties, change.replace).await?;
+            }
+            if sets_quota {
+                unworkable::warn_of_account_quota(&client, &account, output).await;
             }
             report_change(&client, &account, output).await?;
         }
@@ -238,6 +245,10 @@ async fn create(
         return Err(client::Error::AlreadyExists(error));
     }
     Ok(created)
+}
+
+fn has_quota(properties: &Properties) -> bool {
+    Quota::of(properties, Quota::ACCOUNT_PROPERTIES).is_some()
 }
 
 fn quota_of(account: &Account) -> Option<u64> {

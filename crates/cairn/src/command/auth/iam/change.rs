@@ -68,6 +68,10 @@ pub async fn role(client: &Client, args: RoleArgs, is_new: bool, output: Output)
     let stored = client.iam().put(&role).await?;
     if let Some(trust) = &trust {
         register_provider(client, trust, account).await?;
+        output.note(&format!(
+            "note: the role works only at gateways whose settings have an [[oidc]] with the issuer {}",
+            trust.issuer
+        ));
         if trust.claims.is_empty() {
             output.note("note: without --claim, everybody who gets a token for this audience can assume the role");
         }

@@ -1,7 +1,7 @@
 //! `cairn bucket du`.
 
 use crate::{
-    command::common::{input, session},
+    command::common::input,
     output::{Output, Table, words},
 };
 use client::{Client, FolderSizes};
@@ -17,12 +17,8 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     let name = input::container(container)?;
     let prefix = input::text(prefix, "the prefix")?;
-    match client.folder_sizes(account, &name, prefix, None).await {
-        Ok(sizes) => Ok(output.show(&sizes, text)?),
-        Err(error) => {
-            Err(session::name_missing_container(error.into(), client, account, container).await)
-        }
-    }
+    let sizes = client.folder_sizes(account, &name, prefix, None).await?;
+    Ok(output.show(&sizes, text)?)
 }
 
 fn text(all: &FolderSizes) -> String {
@@ -52,6 +48,10 @@ fn text(all: &FolderSizes) -> String {
     if omitted > 0 {
         let folders = words::format_count(omitted, "smaller folder");
         text += &format!("The last row includes {folders}; give a prefix to see more.\n");
+    }
+    if all.delete_markers > 0 {
+        let markers = words::format_count(all.delete_markers, "delete marker");
+        text += &format!("Besides the versions: {markers}.\n");
     }
     if !all.has_versions {
         text += "Counting old versions needs the right s3:ListBucketVersions.\n";

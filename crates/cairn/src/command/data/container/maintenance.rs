@@ -2,7 +2,7 @@
 
 use crate::{
     arguments::{ContainerAction, SnapshotArgs},
-    command::common::{batch::BatchResults, confirm, input, session, swift_properties},
+    command::common::{batch::BatchResults, confirm, input, session, swift_properties, unworkable},
     failure::Exit,
     output::{Output, printable, words},
 };
@@ -279,6 +279,7 @@ impl MaintenanceContext<'_> {
             Ok(snapshot) => snapshot,
             Err(error) => return Err(self.name_missing_container(error, &args.container).await),
         };
+        unworkable::warn_of_name(&to_container, self.output);
         let manifests = self.count_manifests(&to_account, &to_container).await.ok();
         if let Some(manifests @ 1..) = manifests {
             self.output.note(&format!(

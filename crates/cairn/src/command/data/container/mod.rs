@@ -9,8 +9,12 @@ use super::account::properties_text;
 use crate::{
     arguments::{ContainerAction, ContainerCommand, ListArgs},
     command::common::{
-        batch::BatchResults, encryption::DefaultEncryption, input, jobs::JobTotals, listing, locks,
-        session,
+        batch::BatchResults,
+        delete_markers::{MarkerCount, MarkerCounter},
+        encryption::DefaultEncryption,
+        input,
+        jobs::JobTotals,
+        listing, locks, session,
     },
     failure::{Exit, usage},
     output::{Output, printable, time, words},
@@ -59,6 +63,8 @@ struct ContainerView<'a> {
     bytes: u64,
     live_objects: u64,
     live_bytes: u64,
+    /// Null if they were not counted.
+    delete_markers: Option<MarkerCount>,
     /// Whether writes are rejected: `no`, `snapshot` (until a running snapshot finishes) or `yes`.
     frozen: &'static str,
     /// For a snapshot, the ID of its source container.
@@ -86,32 +92,46 @@ pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Ex
         account =
             session::resolve_container_ids(&client, &account, action.containers_mut()).await?;
     }
+    let only_bucket = match action.containers_mut() {
+        [name] => Some(name.clone()),
+        _ => None,
+    };
+    match (Box::pin(run_action(&client, &account, action, output)).await, only_bucket) {
+        (Err(error), Some(name)) => {
+            Err(session::name_missing_container(error, &client, &account, &name).await)
+        }
+        (result, _) => result,
+    }
+}
+
+async fn run_action(
+    client: &Client,
+    account: &AccountName,
+    action: ContainerAction,
+    output: Output,
+) -> anyhow::Result<Exit> {
     match action {
         ContainerAction::Create { containers, settings, properties } => {
-            return settings::create(&client, &account, &containers, settings, &properties, output)
+            return settings::create(client, account, &containers, settings, &properties, output)
                 .await;
         }
         ContainerAction::Show { container } => {
             let name = input::container(&container)?;
-            if let Err(error) = show(&client, &account, &name, output).await {
-                return Err(
-                    session::name_missing_container(error, &client, &account, &container).await
-                );
-            }
+            show(client, account, &name, output).await?;
         }
-        ContainerAction::List(args) => list(&client, &account, &args, output).await?,
+        ContainerAction::List(args) => list(client, account, &args, output).await?,
         ContainerAction::Du { container, prefix } => {
-            du::run(&client, &account, &container, &prefix.unwrap_or_default(), output).await?;
+            du::run(client, account, &container, &prefix.unwrap_or_default(), output).await?;
         }
         ContainerAction::Delete { containers } => {
             let names = input::parse_all(&containers, input::container)?;
             let mut batch = BatchResults::new(output, names.len());
             for (container, argument) in names.iter().zip(&containers) {
-                batch.record(match client.delete_container(&account, container).await {
+                batch.record(match client.delete_container(account, container).await {
                     Err(error) => Err(session::name_missing_container(
                         error.into(),
-                        &client,
-                        &account,
+                        client,
+                        account,
                         argument,
                     )
                     .await),
@@ -132,25 +152,11 @@ pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Ex
         | ContainerAction::Refresh { .. }
         | ContainerAction::Touch { .. }
         | ContainerAction::Snapshot(_) => {
-            return maintenance::run(&client, &account, action, output).await;
+            return maintenance::run(client, account, action, output).await;
         }
-        ContainerAction::Rewind(args) => return rewind::run(&client, &account, args, output).await,
-        ContainerAction::Set(args) => {
-            let container = args.container.clone();
-            if let Err(error) = settings::set(&client, &account, args, output).await {
-                return Err(
-                    session::name_missing_container(error, &client, &account, &container).await
-                );
-            }
-        }
-        ContainerAction::Unset(args) => {
-            let container = args.container.clone();
-            if let Err(error) = settings::unset(&client, &account, args, output).await {
-                return Err(
-                    session::name_missing_container(error, &client, &account, &container).await
-                );
-            }
-        }
+        ContainerAction::Rewind(args) => return rewind::run(client, account, args, output).await,
+        ContainerAction::Set(args) => settings::set(client, account, args, output).await?,
+        ContainerAction::Unset(args) => settings::unset(client, account, args, output).await?,
     }
     Ok(Exit::Ok)
 }
@@ -164,7 +170,9 @@ async fn show(
     let details = client.show_container(account, container).await?;
     let jobs = JobTotals::fetch_for_container(client, &details).await?;
     let encryption = DefaultEncryption::fetch(client, &details).await;
-    Ok(output.show(&ContainerView::of(&details, jobs, encryption), ContainerView::text)?)
+    let mut view = ContainerView::of(&details, jobs, encryption);
+    view.delete_markers = MarkerCounter::default().count(client, &details).await;
+    Ok(output.show(&view, ContainerView::text)?)
 }
 
 async fn list(
@@ -236,6 +244,7 @@ impl<'a> ContainerView<'a> {
             bytes: container.bytes,
             live_objects: container.live_objects,
             live_bytes: container.live_bytes,
+            delete_markers: None,
             frozen: match container.frozen {
                 Frozen::No => "no",
                 Frozen::Lease { .. } => "snapshot",
@@ -268,13 +277,15 @@ impl<'a> ContainerView<'a> {
                 )
             }
         };
+        let markers = self.delete_markers.and_then(MarkerCount::text);
+        let markers = markers.map(|text| format!("deleted     {text}\n")).unwrap_or_default();
         let lock = self.lock.map_or("off".to_owned(), locks::container_text);
         let encryption = self.encryption.as_ref().map(DefaultEncryption::text).unwrap_or_default();
         format!(
             "bucket      {}\naccount     {}\nid          {}\npolicy      {policy}\n\
              versioning  {versioning}\nlock        {lock}\n{encryption}quota       {quota}\n\
              frozen      {}\nobjects     {} in all versions\n\
-             bytes       {} ({}) in all versions\nlive        {} ({}) current\n{uploading}\
+             bytes       {} ({}) in all versions\nlive        {} ({}) current\n{markers}{uploading}\
              created     {}\nmodified    {}\n{}{}",
             printable(self.container),
             printable(self.account),

@@ -4,7 +4,7 @@ use super::show;
 use crate::{
     arguments::{ContainerChange, ContainerRemoval, ContainerSettings},
     command::{
-        common::{batch::BatchResults, input, locks, swift_properties},
+        common::{batch::BatchResults, input, locks, swift_properties, unworkable},
         data::account::creation_text,
     },
     failure::{Exit, usage},
@@ -12,8 +12,8 @@ use crate::{
 };
 use client::Client;
 use model::{
-    AccountName, ContainerLock, ContainerName, ErrorKind, PolicyName, Subject, Versioning,
-    text::shell_word,
+    AccountName, ContainerLock, ContainerName, ErrorKind, PolicyName, Properties, Quota, Subject,
+    Versioning, text::shell_word,
 };
 use serde::Serialize;
 use std::ffi::OsString;
@@ -64,6 +64,11 @@ pub async fn create(
     let properties = input::properties(properties)?;
     let ValidatedSettings { policy, versioning, quota, lock } = ValidatedSettings::of(settings)?;
     let containers = input::parse_all(containers, input::container)?;
+    let has_settings =
+        policy.is_some() || versioning.is_some() || quota.is_some() || !properties.is_empty();
+    if quota == Some(0) {
+        output.warning("--quota 0 sets no quota");
+    }
     let create_one = async |container: &ContainerName| -> anyhow::Result<()> {
         let mut create = client.create_container(account, container).properties(properties.clone());
         if let Some(policy) = &policy {
@@ -92,6 +97,31 @@ pub async fn create(
                 model::Error::new(ErrorKind::AlreadyExists, Subject::Container, message).into()
             );
         }
+        if created {
+            unworkable::warn_of_name(container, output);
+            if policy.is_some() {
+                warn_of_policy(client, container, policy.as_ref(), output).await;
+            }
+            if has_quota(&properties) {
+                unworkable::warn_of_bucket_quota(client, account, container, output).await;
+            }
+        } else if has_settings && let Ok(existing) = client.show_container(account, container).await
+        {
+            let has_all = policy.as_ref().is_none_or(|name| existing.policy.as_ref() == Some(name))
+                && versioning.is_none_or(|mode| existing.versioning == mode)
+                && quota.is_none_or(|bytes| existing.quota.unwrap_or(0) == bytes)
+                && properties
+                    .iter()
+                    .all(|(key, value)| existing.properties.get(key) == Some(value));
+            if !has_all {
+                output.warning(&format!(
+                    "bucket {container} exists, and keeps its other settings: change them with \
+                     `cairn bucket set {} -a {}`",
+                    shell_word(container.as_str()),
+                    shell_word(account.as_str())
+                ));
+            }
+        }
         let view = CreatedContainerView {
             account: account.as_str(),
             container: container.as_str(),
@@ -107,6 +137,20 @@ pub async fn create(
         warn_if_single_clock(client, output).await;
     }
     Ok(batch.exit())
+}
+
+async fn warn_of_policy(
+    client: &Client,
+    container: &ContainerName,
+    policy: Option<&PolicyName>,
+    output: Output,
+) {
+    let effect = format!("uploads to bucket {container} will fail");
+    unworkable::warn_of_policy(client, policy, &effect, output).await;
+}
+
+fn has_quota(properties: &Properties) -> bool {
+    Quota::of(properties, Quota::CONTAINER_PROPERTIES).is_some()
 }
 
 /// A thaw does not lift a fence. A user who may not see the bucket can still thaw it.
@@ -162,7 +206,7 @@ pub async fn set(
             swift_properties::user_keys(&current.properties).fold(update, |u, key| u.remove(key));
     }
     if policy.is_some() {
-        update = update.policy(policy);
+        update = update.policy(policy.clone());
     }
     if let Some(versioning) = versioning {
         update = update.versioning(versioning);
@@ -170,8 +214,15 @@ pub async fn set(
     if quota.is_some() {
         update = update.quota(quota);
     }
+    let sets_quota = quota.is_some() || has_quota(&properties);
     if needs_update {
         update.set_all(properties).await?;
+    }
+    if policy.is_some() {
+        warn_of_policy(client, &name, policy.as_ref(), output).await;
+    }
+    if sets_quota {
+        unworkable::warn_of_bucket_quota(client, account, &name, output).await;
     }
     // Set the lock after the versioning mode, because object lock requires versioning.
     if let Some(lock) = lock {
@@ -216,6 +267,9 @@ pub async fn unset(
     }
     if needs_update {
         keys.into_iter().fold(update, |update, key| update.remove(key)).await?;
+    }
+    if policy {
+        warn_of_policy(client, &name, None, output).await;
     }
     // In a container without object lock, `lock_container` would turn object lock on.
     if retention && client.show_container(account, &name).await?.lock.is_some() {

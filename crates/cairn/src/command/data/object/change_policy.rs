@@ -1,7 +1,9 @@
 //! `cairn object change-policy`.
 
 use super::{ObjectContext, parse_names};
-use crate::{arguments::ObjectArgs, config::TimeSpan, output::printable};
+use crate::{
+    arguments::ObjectArgs, command::common::unworkable, config::TimeSpan, output::printable,
+};
 use client::PolicyChange;
 use model::{PolicyName, Version};
 
@@ -13,6 +15,8 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     let ((container, object), version) = (parse_names(args)?, args.version.map(Version));
     context.require_own_data(&container, &object, version).await?;
+    let effect = "the version cannot be re-encoded yet";
+    unworkable::warn_of_policy(&context.client, Some(&policy), effect, context.output).await;
     let mut call = context.client.change_policy(&context.account, &container, &object, policy);
     if let Some(version) = version {
         call = call.version(version);

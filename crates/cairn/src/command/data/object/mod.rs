@@ -67,10 +67,10 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
         return Err(usage!("a content ID already identifies a version: leave out --version"));
     }
     version_id::resolve(&context, &mut action).await?;
-    if content {
-        context.resolve_content_id(&mut action).await?;
-    }
     let container = action.container_mut().clone();
+    if content && let Err(error) = context.resolve_content_id(&mut action).await {
+        return Err(context.name_missing_container(error, &container).await);
+    }
     let result = match action {
         ObjectAction::Put(args) if args.tree.recursive => tree::up(&context, args).await,
         ObjectAction::Get(args) if args.tree.recursive => tree::down(&context, args).await,

@@ -1,0 +1,67 @@
+//! Warnings about settings that stop uploads. They are no errors, because disks may be added or objects deleted later.
+//! A look-up that fails causes no warning.
+
+use crate::output::Output;
+use client::Client;
+use model::{
+    Account, AccountName, BucketUsage, Container, ContainerName, PolicyName, Quota, Usage,
+};
+
+/// Warns if a policy cannot be written; `None` is the default policy. `effect` says what fails.
+pub async fn warn_of_policy(
+    client: &Client,
+    policy: Option<&PolicyName>,
+    effect: &str,
+    output: Output,
+) {
+    let Ok((map, goals)) = client.map_and_goals().await else { return };
+    let policy = policy.unwrap_or(&map.default_policy);
+    if let Some(why) = diagnosis::unwritable_policy(&map, &goals, policy) {
+        output.warning(&format!("{effect}, because policy {why}"));
+    }
+}
+
+/// Warns of a new bucket's name that Swift and the libraries allow, but S3 does not. Such a bucket works for a
+/// script, so `--json` prints nothing.
+pub fn warn_of_name(container: &ContainerName, output: Output) {
+    if let Err(rule) = s3::route::check_bucket_name(container.as_str()) {
+        output.note(&format!("warning: S3 cannot reach bucket {container}. {}", rule.message));
+    }
+}
+
+/// Warns if a bucket's quota leaves no room.
+pub async fn warn_of_bucket_quota(
+    client: &Client,
+    account: &AccountName,
+    name: &ContainerName,
+    output: Output,
+) {
+    let Ok(container) = client.show_container(account, name).await else { return };
+    full_bucket(&container).iter().for_each(|warning| output.warning(warning));
+}
+
+/// Warns if an account's quota leaves no room.
+pub async fn warn_of_account_quota(client: &Client, name: &AccountName, output: Output) {
+    let Ok(account) = client.show_account(name).await else { return };
+    full_account(&account).iter().for_each(|warning| output.warning(warning));
+}
+
+/// The warning for a bucket whose quota leaves no room.
+pub fn full_bucket(container: &Container) -> Option<String> {
+    let usage = BucketUsage::of(container);
+    let used = Usage { bytes: usage.sizes.total_bytes(), objects: container.live_objects };
+    let limit = Usage {
+        bytes: usage.quota_bytes.unwrap_or(u64::MAX),
+        objects: usage.quota_objects.unwrap_or(u64::MAX),
+    };
+    let reached = diagnosis::reached_quota(used, Quota(limit))?;
+    Some(format!("uploads will fail, because bucket {} {reached}", container.name))
+}
+
+/// The warning for an account whose quota leaves no room.
+pub fn full_account(account: &Account) -> Option<String> {
+    let used = Usage { bytes: account.bytes, objects: account.live_objects };
+    let quota = Quota::of(&account.properties, Quota::ACCOUNT_PROPERTIES)?;
+    let reached = diagnosis::reached_quota(used, quota)?;
+    Some(format!("uploads will fail, because account {} {reached}", account.name))
+}
