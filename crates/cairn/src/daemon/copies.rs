@@ -10,9 +10,15 @@ use crate::{config::ServerSettings, output::time};
 use anyhow::Context;
 use chunk::{ChunkServer, identity::VolumeIdentity};
 use disk::OsDisk;
-use meta::copies::{CopySettings, CopyTarget, Start, Takeover, VolumeDir, find_copies, plan_start};
+use meta::copies::{
+    CopySettings, CopyTarget, FoundCopy, Start, Takeover, VolumeDir, find_copies, plan_start,
+};
 use model::ClusterId;
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::task::spawn_blocking;
 
 /// An empty file that says that the credentials file may be lost or outdated, because the metadata was taken over.
@@ -110,6 +116,19 @@ pub async fn take_over_if_needed(
         tracing::warn!("{} has the replaced metadata, and can be deleted", aside_path.display());
     }
     Ok(true)
+}
+
+/// Completes the data directory of a server whose `meta` directory was restored from a copy.
+pub fn restore_server_files(copy: &FoundCopy, meta: &Path) -> anyhow::Result<()> {
+    let meta = std::path::absolute(meta)?;
+    if !meta.ends_with("meta") {
+        return Ok(());
+    }
+    let missing =
+        Vec::from_iter(SERVER_FILES.into_iter().filter(|name| !meta.with_file_name(name).exists()));
+    copy.write_server_files(&OsDisk, &meta, &missing)
+        .and_then(|()| disk::replace_file(&OsDisk, &meta.with_file_name(TAKEN_OVER), b""))
+        .with_context(|| format!("cannot write the server's files beside {}", meta.display()))
 }
 
 /// A start without metadata and before the data disks are mounted creates a new store in the mount points.

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     arguments::RescueCommand,
     config::fitting_policy,
-    daemon::backups_place,
+    daemon::{backups_place, restore_server_files},
     failure::{chain, usage},
     output::{Output, time, words},
 };
@@ -21,7 +21,7 @@ use client::Client;
 use futures::TryStreamExt;
 use meta::{
     backup::RestoreSource,
-    copies::{VolumeDir, find_copies},
+    copies::{FoundCopy, VolumeDir, find_copies},
 };
 use model::{
     BlobId, ChunkName, ClusterId, ContainerId, Error, ErrorKind, Label, Remains, Slot, VolumeId,
@@ -89,7 +89,7 @@ pub async fn run(command: RescueCommand, output: Output) -> anyhow::Result<()> {
     if let Some(server) = local {
         server.close().await;
     }
-    let file = file?;
+    let (file, copy) = file?.unzip();
     let origin = file
         .as_ref()
         .map_or(RestoreSource::Nothing(cluster), |file| RestoreSource::Backup(file.path()));
@@ -99,16 +99,17 @@ pub async fn run(command: RescueCommand, output: Output) -> anyhow::Result<()> {
         (fitting_policy(scanner.volumes.len()), command.partitions),
         output,
     )
-    .await
+    .await?;
+    copy.flatten().map_or(Ok(()), |copy| restore_server_files(&copy, &command.node.data))
 }
 
-/// A backup file with the newest state that the volumes have.
+/// A backup file with the newest state that the volumes have, and the copy from which the file was made, if any.
 async fn newest_source(
     scanner: &VolumeScanner,
     dirs: &[PathBuf],
     cluster: ClusterId,
     scratch: &Path,
-) -> anyhow::Result<NamedTempFile> {
+) -> anyhow::Result<(NamedTempFile, Option<FoundCopy>)> {
     let stored = scanner.newest_backup(scratch).await;
     let stored_at = match &stored {
         Ok(file) => backup::check(file.path()).await?.header.time,
@@ -120,19 +121,19 @@ async fn newest_source(
     for copy in copies {
         let volume = copy.volume().display().to_string();
         let time = time::rfc3339(copy.time());
-        match backup::of_copy(copy, scratch).await {
+        match backup::of_copy(copy.clone(), scratch).await {
             Ok(file) => {
                 scanner.output.note(&format!(
                     "using the copy of the metadata on {volume}, with the changes until {time}"
                 ));
-                return Ok(file);
+                return Ok((file, Some(copy)));
             }
             Err(error) => scanner
                 .output
                 .note(&format!("skipping the copy of the metadata on {volume}: {}", chain(&error))),
         }
     }
-    stored
+    Ok((stored?, None))
 }
 
 async fn serve(
