@@ -155,3 +155,19 @@ def test_a_new_container_without_the_first_disk(home: Path) -> None:
             cairn(f"volume rebuild {lost}")
             eventually_true((home / "disk1/_cairn-volume/volume.json").exists)
             check(server)
+
+
+@pytest.mark.needs("mounts")
+def test_the_metadata_leaves_a_first_disk_that_has_turned_read_only(home: Path) -> None:
+    with contextlib.ExitStack() as disks:
+        for number in (1, 2, 3, 4):
+            disks.enter_context(tmpfs(home / f"disk{number}", "size=1g"))
+        with serve(home, DISKS, KEY) as server:
+            server.ready()
+        subprocess.run(["mount", "-o", "remount,ro", home / "disk1"], check=True)
+        with serve(home, DISKS, KEY) as server:
+            fill(server)
+            assert "disk1 cannot be written" in server.log()
+        subprocess.run(["mount", "-o", "remount,rw", home / "disk1"], check=True)
+        with serve(home, DISKS, KEY) as server:
+            check(server)

@@ -57,7 +57,7 @@ pub use node::Node;
 pub use seams::{OpenStores, PartitionStores, Seams};
 pub use service::Services;
 pub use storage::{
-    identity::{has_peers, is_new, partitions_of},
+    identity::{cluster_of, has_peers, is_new, partitions_of},
     pre_upgrade_copy::copy_before_upgrade,
     state_stores::FjallStores,
 };

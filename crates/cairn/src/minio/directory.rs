@@ -9,7 +9,13 @@ use crate::{
 };
 use anyhow::Result;
 use client::Credentials;
-use std::path::{Path, PathBuf};
+use disk::OsDisk;
+use rustix::fs::{Access, access};
+use std::{
+    cmp::Reverse,
+    path::{Path, PathBuf},
+    time::SystemTime,
+};
 
 const DEFAULT: &str = "/data";
 const BITNAMI: &str = "/bitnami/minio/data";
@@ -36,27 +42,52 @@ impl DataDirectory {
         Ok(Self { path, store, is_new, disks: Vec::new() })
     }
 
-    /// Finds the metadata on any disk, because disks may change their order. If none has it, it belongs on the first.
+    /// The metadata is on the disk that had it at the last start. If that disk is lost, the start takes a copy over to
+    /// the first disk that works.
     pub fn inspect_disks(disks: Vec<PathBuf>) -> Result<Self> {
         disks.iter().try_for_each(|disk| reject_minio_data(disk))?;
-        // A disk that cannot be read must not keep the others from being served.
-        let with_store = |disk| {
-            let found = Self::inspect(PathBuf::clone(disk)).ok()?;
-            (!found.is_new).then_some(found)
-        };
-        let mut stores: Vec<_> = disks.iter().filter_map(with_store).collect();
-        if let [one, other, ..] = stores.as_slice() {
-            return Err(usage!(
-                "there are two stores, in {} and in {}: leave out the disk of another store, or move \
-                 the older of these directories away",
-                one.store.display(),
-                other.store.display()
-            ));
-        }
-        let found = stores.pop().map_or_else(|| Self::inspect(disks[0].clone()), Ok)?;
+        let mut found: Vec<_> =
+            disks.iter().filter_map(|disk| Self::inspect(disk.clone()).ok()).collect();
+        reject_two_stores(&found)?;
+        // The sort is stable, so the disks without metadata keep their order.
+        found.sort_by_key(|disk| Reverse(disk.last_start()));
         let has_volume = disks.iter().any(|disk| is_volume(&disk.join(chunk::DISK_VOLUME)));
-        Ok(Self { is_new: found.is_new && !has_volume, disks, ..found })
+        let best = found.first().filter(|disk| !disk.is_new).map_or(&disks[0], |disk| &disk.path);
+        let working = found.iter().find(|disk| has_volume && is_writable(&disk.store));
+        let path = working.map_or(best, |disk| &disk.path);
+        if path != best {
+            let path = path.display();
+            tracing::warn!("{} cannot be written, so the metadata is on {path}", best.display());
+        }
+        let chosen = Self::inspect(path.clone())?;
+        Ok(Self { is_new: chosen.is_new && !has_volume, disks, ..chosen })
     }
+
+    fn last_start(&self) -> Option<SystemTime> {
+        self.store.join("meta/node.json").metadata().ok()?.modified().ok()
+    }
+}
+
+/// A disk that returns may have older metadata of the same store. That of another store would not be served.
+fn reject_two_stores(disks: &[DataDirectory]) -> Result<()> {
+    let cluster = |disk: &DataDirectory| meta::cluster_of(&OsDisk, &disk.store.join("meta"));
+    let mut stores = disks.iter().filter(|disk| !disk.is_new);
+    let Some(first) = stores.next() else { return Ok(()) };
+    match stores.find(|other| cluster(other).is_none() || cluster(other) != cluster(first)) {
+        None => Ok(()),
+        Some(other) => Err(usage!(
+            "there are two stores, in {} and in {}: leave out the disk of one, or move its store away",
+            first.store.display(),
+            other.store.display()
+        )),
+    }
+}
+
+/// `path` need not exist yet.
+fn is_writable(path: &Path) -> bool {
+    let Ok(path) = std::path::absolute(path) else { return false };
+    let existing = path.ancestors().find(|ancestor| ancestor.exists());
+    existing.is_some_and(|existing| access(existing, Access::WRITE_OK).is_ok())
 }
 
 pub(super) fn is_volume(path: &Path) -> bool {

@@ -58,6 +58,11 @@ pub fn is_new(disk: &dyn Disk, dir: &Path) -> bool {
     })
 }
 
+/// The cluster of an existing data directory.
+pub fn cluster_of(disk: &dyn Disk, dir: &Path) -> Option<ClusterId> {
+    NodeIdentity::read(disk, dir).ok()??.cluster
+}
+
 /// Whether the node of a data directory has had peers, or is joining some.
 pub fn has_peers(disk: &dyn Disk, dir: &Path) -> bool {
     let identity = NodeIdentity::read(disk, dir).ok().flatten();
