@@ -40,15 +40,15 @@ impl RemoteFixture {
         Self { dir: tempfile::tempdir().unwrap(), provider, endpoint }
     }
 
+    fn bucket(&self, url: &str) -> ProviderBucket {
+        let settings = ProviderSettings::new(url, Some(&self.endpoint), None).unwrap();
+        let key = || Ok(ProviderKey { key_id: "id".into(), key: "key".into(), token: None });
+        ProviderBucket::new(settings, Arc::new(key), Arc::new(transport::TcpConnector))
+    }
+
     /// Starts a server with one remote volume, and its directories under `machine`.
     async fn start(&self, machine: &str) -> RemoteServer {
-        let settings = ProviderSettings::new("s3://cloud", Some(&self.endpoint), None).unwrap();
-        let key = || Ok(ProviderKey { key_id: "id".into(), key: "key".into(), token: None });
-        let bucket = Arc::new(ProviderBucket::new(
-            settings,
-            Arc::new(key),
-            Arc::new(transport::TcpConnector),
-        ));
+        let bucket = Arc::new(self.bucket("s3://cloud"));
         let mut config = support::config(&self.dir.path().join(machine), &["bucket"]);
         config.volumes[0].remote = Some(RemoteConfig {
             bucket,
@@ -145,6 +145,15 @@ async fn a_provider_without_versions_stores_lists_and_deletes_chunks() {
         assert_eq!(server.engine().list("", 100).await.unwrap(), [name(2)]);
         server.wait_until_healthy().await;
     }
+}
+
+#[tokio::test]
+async fn the_files_to_delete_are_found_below_a_prefix_at_a_provider_without_versions() {
+    let fixture = RemoteFixture::new().await;
+    fixture.provider.lock().versions = VersionListing::Unsupported;
+    fixture.provider.lock().put("cairn/chunks/a", "chunk");
+    let (files, _) = fixture.bucket("s3://cloud/cairn").versions("chunks/a").await.unwrap();
+    assert_eq!(Vec::from_iter(files.iter().map(|file| &*file.name)), ["chunks/a"]);
 }
 
 #[tokio::test]

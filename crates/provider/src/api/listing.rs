@@ -100,6 +100,8 @@ impl ListQuery {
             false => request.query("list-type", "2"),
         };
         let limit = self.limit.map(|limit| limit.to_string()).unwrap_or_default();
+        // Garage lists nothing after a name that sorts before the prefix.
+        let start_after = if self.start_after < self.prefix { "" } else { &*self.start_after };
         let parameters = [
             ("encoding-type", "url"),
             ("prefix", &*self.prefix),
@@ -107,9 +109,9 @@ impl ListQuery {
             ("metadata", if self.metadata { "true" } else { "" }),
             match (self.versions, &self.marker) {
                 (true, Some(marker)) => ("key-marker", &*marker.key),
-                (true, None) => ("key-marker", &*self.start_after),
+                (true, None) => ("key-marker", start_after),
                 (false, Some(marker)) => ("continuation-token", &*marker.key),
-                (false, None) => ("start-after", &*self.start_after),
+                (false, None) => ("start-after", start_after),
             },
             ("version-id-marker", self.marker.as_ref().map_or("", |marker| &*marker.version)),
         ];

@@ -141,6 +141,10 @@ impl FakeProvider {
         };
         let [prefix, after] =
             ["prefix", "start-after"].map(|name| parameter(request, name).unwrap_or_default());
+        // Like Garage.
+        if !after.is_empty() && after < prefix {
+            return (200, "<List><IsTruncated>false</IsTruncated></List>".into());
+        }
         let marker = parameter(request, marker_parameter);
         if self.has_empty_pages && marker.is_none() {
             return (
