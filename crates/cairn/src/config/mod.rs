@@ -57,7 +57,7 @@ pub use units::{ByteSize, RateSetting, TimeSpan};
 pub use validate::{base_url, check_tilde};
 pub use variables::{VariableUse, Variables, cleaned, unquoted};
 pub use volume::{Volume, VolumeSpec, host_location, host_name, resolve as resolve_volumes};
-pub use volume_patterns::expand as expand_volumes;
+pub use volume_patterns::{MAX_EXPANDED, expand as expand_volumes};
 
 #[cfg(test)]
 mod tests;

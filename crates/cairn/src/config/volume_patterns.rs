@@ -6,7 +6,10 @@ use anyhow::Result;
 use std::path::Path;
 
 /// The most volumes that one setting expands to. More are a typing error.
-const MAX_EXPANDED: usize = 1024;
+pub const MAX_EXPANDED: usize = 1024;
+
+/// Linux's limit for a path. It also bounds the recursion over the ranges, and the padding of their numbers.
+const MAX_PATH_BYTES: usize = 4096;
 
 /// Expands each volume that is not a directory of that very name.
 pub fn expand(specs: &[VolumeSpec]) -> Result<Vec<VolumeSpec>> {
@@ -25,6 +28,9 @@ pub fn expand(specs: &[VolumeSpec]) -> Result<Vec<VolumeSpec>> {
             paths.extend(
                 expand_ranges(word).map_err(|cause| usage!("the volume {text:?} {cause}"))?,
             );
+            if paths.len() > MAX_EXPANDED {
+                return Err(usage!("the volume {text:?} has more than {MAX_EXPANDED} directories"));
+            }
         }
         if paths.len() > 1 && spec.location.is_some() {
             return Err(usage!(
@@ -91,6 +97,9 @@ fn split(text: &str) -> Result<Vec<&str>> {
 
 /// Expands each `{FIRST...LAST}`. A leading zero pads the numbers. The error completes a sentence.
 fn expand_ranges(text: &str) -> Result<Vec<String>, String> {
+    if text.len() > MAX_PATH_BYTES {
+        return Err(format!("is longer than {MAX_PATH_BYTES} bytes"));
+    }
     let malformed = || {
         "has a brace that is no range: write three dots between rising numbers, as in \
          /disk{1...4}, and commas only between whole paths"
@@ -120,6 +129,7 @@ fn expand_ranges(text: &str) -> Result<Vec<String>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     fn paths(text: &str) -> Result<String> {
         let specs = expand(&[text.parse()?])?;
@@ -138,6 +148,46 @@ mod tests {
         ] {
             assert_eq!(paths(text).unwrap(), expected);
         }
+    }
+
+    #[test]
+    fn every_pattern_expands_within_the_limits_or_is_named() {
+        let zeros = format!("{{{}1...2}}", "0".repeat(70_000));
+        let nested = "{1...1}".repeat(20_000);
+        let pieces = [
+            "{1...3}",
+            "{08...11}",
+            "{1...1000}",
+            "{0...4294967295}",
+            "{+1...2}",
+            "{",
+            "}",
+            "...",
+            "7",
+            "é",
+            " ./d",
+            "/",
+            &zeros,
+            &nested,
+        ];
+        let mut accepted = 0;
+        for seed in 0..1000 {
+            let mut random = StdRng::seed_from_u64(seed);
+            let chosen = (0..=seed % 5).map(|_| pieces[random.random_range(0..pieces.len())]);
+            let text = format!("./d{}", String::from_iter(chosen));
+            let spec = VolumeSpec { path: text.clone().into(), location: None, class: None };
+            match expand(&[spec]) {
+                Ok(specs) => {
+                    accepted += 1;
+                    assert!((1..=MAX_EXPANDED).contains(&specs.len()), "seed {seed}");
+                    let mut paths = specs.iter().map(|spec| spec.path.to_string_lossy());
+                    assert!(paths.all(|path| !path.contains(['{', '}'])), "seed {seed}");
+                }
+                Err(error) => assert!(error.to_string().contains(&text), "seed {seed}"),
+            }
+        }
+        assert!((100..900).contains(&accepted), "{accepted} patterns were accepted");
+        assert!(paths("./a{1...1000} ./b{1...1000}").is_err());
     }
 
     #[test]

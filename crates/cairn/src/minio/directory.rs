@@ -3,7 +3,8 @@
 use super::{arguments::MinioArgs, variables::MinioVariables};
 use crate::{
     config::{
-        VolumeSpec, expand_volumes, has_minio_data, is_store, reject_minio_data, store_directory,
+        MAX_EXPANDED, VolumeSpec, expand_volumes, has_minio_data, is_store, reject_minio_data,
+        store_directory,
     },
     failure::usage,
 };
@@ -128,6 +129,9 @@ fn expand<'a>(origin: &str, words: impl Iterator<Item = &'a str>) -> Result<Vec<
             paths.extend(specs.into_iter().map(|spec| spec.path));
         } else {
             paths.push(PathBuf::from(word));
+        }
+        if paths.len() > MAX_EXPANDED {
+            return Err(usage!("{origin} names more than {MAX_EXPANDED} directories"));
         }
     }
     paths.dedup();

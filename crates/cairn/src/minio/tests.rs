@@ -189,6 +189,12 @@ fn no_mix_of_arguments_and_variables_panics_or_writes() {
 }
 
 #[test]
+fn ranges_are_limited_together() {
+    let error = Case::new(&[]).translate("server @/a{1...1000} @/b{1...1000}", "").err().unwrap();
+    assert_eq!(error.to_string(), "the command names more than 1024 directories");
+}
+
+#[test]
 fn default_buckets_are_public_only_where_bitnami_would_publish_them() {
     let variables = "MINIO_DATA_DIR=@ MINIO_DEFAULT_BUCKETS=aaa,bbb:public;ccc:download,ddd:none";
     for (command, expected) in [("server", [false, true, true, false]), ("server @", [false; 4])] {
