@@ -3,6 +3,7 @@
 mod findings;
 mod goals;
 mod hosts;
+mod moves;
 mod plans;
 pub(crate) mod replication;
 mod safety;
@@ -347,7 +348,7 @@ fn volume_list(volumes: &[VolumeId]) -> String {
 }
 
 /// Formats volumes as the arguments of a command.
-pub(crate) fn volume_arguments(volumes: &[VolumeId]) -> String {
+fn volume_arguments(volumes: &[VolumeId]) -> String {
     Vec::from_iter(volumes.iter().map(ToString::to_string)).join(" ")
 }
 

@@ -1,7 +1,6 @@
 //! Weaknesses in a cluster's layout and access control, and conditions of its redundancy goals and replication.
 
 pub(crate) mod copies;
-mod moves;
 
 use crate::{Health, PolicyHealth, Survey};
 use model::{

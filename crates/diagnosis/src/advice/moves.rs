@@ -1,9 +1,7 @@
 //! Chunks that an operator should move: off the trial volumes, or onto a new disk.
 
-use crate::{
-    GoalRequest, Obstacle, Survey, Topic, Warning, advice::volume_arguments, goal::goal_flags,
-    words::format_count,
-};
+use super::volume_arguments;
+use crate::{GoalRequest, Obstacle, Survey, Topic, Warning, goal::goal_flags, words::format_count};
 use model::{Administrative, Liveness, Volume, VolumeId, trial::is_trial};
 
 impl Survey {
@@ -14,7 +12,7 @@ impl Survey {
         is_trial(volume) && is_leaving && self.load(volume.id).chunks == 0
     }
 
-    pub(super) fn trial_warning(&self) -> Option<Warning> {
+    pub(crate) fn trial_warning(&self) -> Option<Warning> {
         let is_in_use = |volume: &&Volume| {
             is_trial(volume)
                 && volume.liveness == Liveness::Up
@@ -91,7 +89,7 @@ impl Survey {
     }
 
     /// Warns of full volumes that a rebalance would relieve.
-    pub(super) fn rebalance_warning(&self) -> Option<Warning> {
+    pub(crate) fn rebalance_warning(&self) -> Option<Warning> {
         if !self.volumes().any(Volume::is_full) {
             return None;
         }
