@@ -74,6 +74,8 @@ pub struct Copier {
     /// The version at which the current list of members began.
     members_version: u64,
     is_off: bool,
+    /// [`CopySource::given_up`] at the last review.
+    given_up: BTreeSet<String>,
     has_peers: bool,
     /// The log sequence up to which replies did not wait, for lack of a quorum.
     unguarded_until: u64,
@@ -107,6 +109,7 @@ impl Copier {
             record,
             has_recorded_boot: false,
             slots: BTreeMap::new(),
+            given_up: BTreeSet::new(),
             jobs: FuturesUnordered::new(),
             files: None,
             own_error: None,

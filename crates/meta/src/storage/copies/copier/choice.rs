@@ -34,7 +34,8 @@ impl Copier {
             (is_paused || self.has_peers) && !CopyFault::CopiesBesidePeers.is_planted();
         self.is_off = self.settings.lag == Lag::Off || has_to_erase;
         let cluster = self.source.cluster();
-        let given_up = self.source.given_up();
+        self.given_up = self.source.given_up();
+        let given_up = &self.given_up;
         let members = &self.record.members;
         let is_unseen = |id: &&String| !self.slots.get(*id).is_some_and(|slot| slot.is_examined);
         let unseen =
@@ -58,7 +59,7 @@ impl Copier {
     pub(super) fn next_members(&self) -> MemberLists {
         let mut lists = self.record.members.clone();
         let is_erased = |id: &str| self.slots.get(id).is_some_and(|slot| slot.is_erased);
-        let given_up = self.source.given_up();
+        let given_up = &self.given_up;
         if self.is_off {
             if !lists.allows_takeover(|id| !is_erased(id) && !given_up.contains(id)) {
                 lists.change_to(Vec::new());
