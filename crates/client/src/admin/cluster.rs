@@ -192,7 +192,7 @@ impl Cluster {
         warnings.extend(self.warnings_of_statuses(&survey.map, &statuses).await);
         for (node, status) in nodes.into_iter().zip(statuses) {
             log_time_ahead = log_time_ahead.max(status.log_time_ahead);
-            warnings.extend(super::links::copy_status(&status).and_then(|it| it.promise(survey)));
+            warnings.extend(super::copies::status_of(&status).and_then(|it| it.promise(survey)));
             if !status.audit_trouble.is_empty() {
                 warnings.push(Warning::AuditLogFailing { node, reason: status.audit_trouble });
             }

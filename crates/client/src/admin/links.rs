@@ -177,19 +177,6 @@ impl Cluster {
     }
 }
 
-/// What a single server reports about the copies of its metadata.
-pub(super) fn copy_status(status: &v1::NodeStatus) -> Option<diagnosis::CopyStatus> {
-    let copies = status.copies.as_ref()?;
-    Some(diagnosis::CopyStatus {
-        volumes_on_system_disk: copies.volumes_on_system_disk,
-        is_off: copies.off,
-        current: copies.current,
-        needed: copies.needed,
-        lag: Duration::from_millis(copies.lag_millis),
-        trouble: Some(copies.trouble.clone()).filter(|trouble| !trouble.is_empty()),
-    })
-}
-
 /// The warnings about links, slow hosts, gateways, overdue locks and a rollback that follow from the statuses of the nodes.
 fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
@@ -216,7 +203,8 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
     warnings.extend(stalled.into_iter().map(Warning::of_stalled_gateway));
     warnings
         .extend(statuses.iter().filter_map(|it| Warning::of_overdue_bucket(&it.overdue_bucket)));
-    warnings.extend(statuses.iter().filter_map(|status| copy_status(status)?.problem()));
+    warnings
+        .extend(statuses.iter().filter_map(|status| super::copies::status_of(status)?.problem()));
     let newer = statuses.iter().flat_map(|status| &status.newer_volumes);
     warnings.extend(Warning::of_newer_volumes(newer.copied().map(VolumeId).collect()));
     warnings

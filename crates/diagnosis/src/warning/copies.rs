@@ -81,7 +81,7 @@ pub(crate) fn cost_of_loss(
     };
     let condition = if current < needed {
         format!(
-            "but would need `cairn rescue`: only {current} of the {needed} copies of the metadata \
+            "but would need a rescue: only {current} of the {needed} copies of the metadata \
              that a start needs are up to date"
         )
     } else if further_disks == 0 {
@@ -109,7 +109,7 @@ mod tests {
                 cost_of_loss(false, 6, 4, 0, 0),
                 "no acknowledged change, if you have the secret and all",
             ),
-            (cost_of_loss(false, 3, 4, 250, 0), "0.25 s of changes, but would need `cairn rescue`"),
+            (cost_of_loss(false, 3, 4, 250, 0), "0.25 s of changes, but would need a rescue"),
             (cost_of_loss(false, 1, 1, 0, -4), "could cost objects"),
             (cost_of_loss(true, 0, 0, 0, 0), "since the last backup, because"),
             (cost_of_loss(false, 0, 0, 0, 0), "since the last backup, until"),
