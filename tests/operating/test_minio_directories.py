@@ -105,6 +105,19 @@ def test_each_disk_has_a_volume_and_follows_the_secret(home: Path) -> None:
         assert not list((home / "disk4").iterdir())
 
 
+def test_a_first_disk_that_is_mounted_late_hides_nothing(home: Path) -> None:
+    with serve(home, DISKS, KEY) as server:
+        server.ready()
+    (home / "disk1").rename(home / "away")
+    (home / "disk1").mkdir()
+    with serve(home, DISKS, KEY) as server:
+        fill(server)
+        assert not list((home / "disk1").iterdir())
+    (home / "away").rename(home / "disk1")
+    with serve(home, DISKS, KEY) as server:
+        check(server)
+
+
 def test_a_named_secret_stays_off_the_disks(home: Path) -> None:
     assert run(home, "cairn secret new secret", {}).returncode == 0
     with serve(home, DISKS, KEY | {"CAIRN_SECRET_FILE": "secret"}) as server:
@@ -129,7 +142,7 @@ def test_a_wrong_secret_destroys_no_copy_of_the_right_one(home: Path) -> None:
 @pytest.mark.needs("mounts")
 def test_a_new_container_without_the_first_disk(home: Path) -> None:
     def cairn(command: str) -> str:
-        done = run(home, f"cairn {command}", {"CAIRN_DATA": "disk1", "CAIRN_TIMEOUT": "50s"})
+        done = run(home, f"cairn {command}", {"CAIRN_DATA": "disk2", "CAIRN_TIMEOUT": "50s"})
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
@@ -144,8 +157,8 @@ def test_a_new_container_without_the_first_disk(home: Path) -> None:
             assert not server.ready()["created"]
             client(server).put_object(Bucket="files", Key="plain", Body=BODY)
 
-        # The next container has a new first disk, and has lost what the last one kept in its place.
-        shutil.rmtree(home / "disk1")
+        # The next container has a new first disk.
+        shutil.rmtree(home / "disk1", ignore_errors=True)
         with tmpfs(home / "disk1", "size=1g"), serve(home, DISKS, KEY) as server:
             check(server)
             volumes = map(json.loads, cairn("volume list --json").splitlines())

@@ -9,8 +9,10 @@ use crate::{
     failure::usage,
 };
 use anyhow::Result;
+use chunk::identity::VolumeIdentity;
 use client::Credentials;
 use disk::OsDisk;
+use model::ClusterId;
 use rustix::fs::{Access, access};
 use std::{
     cmp::Reverse,
@@ -44,16 +46,23 @@ impl DataDirectory {
     }
 
     /// The metadata is on the disk that had it at the last start. If that disk is lost, the start takes a copy over to
-    /// the first disk that works.
+    /// the first disk that works and has a volume of the store. A late mount would hide what an empty mount point got.
     pub fn inspect_disks(disks: Vec<PathBuf>) -> Result<Self> {
         disks.iter().try_for_each(|disk| reject_minio_data(disk))?;
         let mut found: Vec<_> =
             disks.iter().filter_map(|disk| Self::inspect(disk.clone()).ok()).collect();
         reject_two_stores(&found)?;
-        // The sort is stable, so the disks without metadata keep their order.
-        found.sort_by_key(|disk| Reverse(disk.last_start()));
+        let clusters = Vec::from_iter(disks.iter().filter_map(|disk| cluster_of_volume(disk)));
         let has_volume = disks.iter().any(|disk| is_volume(&disk.join(chunk::DISK_VOLUME)));
-        let best = found.first().filter(|disk| !disk.is_new).map_or(&disks[0], |disk| &disk.path);
+        // The sort is stable, so equal disks keep their order. The store is the one that most volumes belong to.
+        found.sort_by_cached_key(|disk| {
+            let own = cluster_of_volume(&disk.path);
+            let of_same_store = clusters.iter().filter(|other| Some(**other) == own).count();
+            let has_own_volume = is_volume(&disk.path.join(chunk::DISK_VOLUME));
+            Reverse((disk.last_start(), !disk.is_new, of_same_store, has_own_volume))
+        });
+        let best = found.first().filter(|disk| !disk.is_new || has_volume);
+        let best = best.map_or(&disks[0], |disk| &disk.path);
         let working = found.iter().find(|disk| has_volume && is_writable(&disk.store));
         let path = working.map_or(best, |disk| &disk.path);
         if path != best {
@@ -67,6 +76,11 @@ impl DataDirectory {
     fn last_start(&self) -> Option<SystemTime> {
         self.store.join("meta/node.json").metadata().ok()?.modified().ok()
     }
+}
+
+fn cluster_of_volume(disk: &Path) -> Option<ClusterId> {
+    let file = disk.join(chunk::DISK_VOLUME).join("volume.json");
+    VolumeIdentity::read(&OsDisk, &file).ok()??.cluster
 }
 
 /// A disk that returns may have older metadata of the same store. That of another store would not be served.

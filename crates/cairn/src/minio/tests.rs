@@ -255,11 +255,11 @@ fn several_directories_are_disks() {
         (vec![], "server @/d{1...4}", "d1", Some(MinioStore::Disks)),
         (vec![], "server @/d1 @/d{2...3} @/d4", "d1", Some(MinioStore::Disks)),
         (vec!["d2/_cairn/meta/node.json"], "server @/d{1...4}", "d2", None),
-        (vec![volume], "server @/d{1...4}", "d1", None),
+        (vec![volume], "server @/d{1...4}", "d3", None),
         (
             vec![volume, "d3/_cairn/created-as-minio"],
             "server @/d{1...4}",
-            "d1",
+            "d3",
             Some(MinioStore::Release04),
         ),
     ] {
