@@ -125,6 +125,17 @@ def test_a_named_secret_stays_off_the_disks(home: Path) -> None:
         assert secrets(home) == [] and "each disk keeps" not in server.log()
 
 
+def test_a_copy_is_no_named_secret(home: Path) -> None:
+    with serve(home, DISKS, KEY) as server:
+        server.ready()
+    right = secrets(home)
+    for name in ("./disk1/.cairn/secret", "disk3/_cairn/secret"):
+        (home / "disk1/_cairn/secret").unlink()
+        with serve(home, DISKS, KEY | {"CAIRN_SECRET_FILE": str(home / name)}) as server:
+            server.ready()
+            assert secrets(home) == right and "delete it" not in server.log()
+
+
 def test_a_wrong_secret_destroys_no_copy_of_the_right_one(home: Path) -> None:
     with serve(home, DISKS, KEY) as server:
         server.ready()

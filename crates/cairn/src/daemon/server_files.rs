@@ -4,6 +4,7 @@ use super::{auto_upgrade::shell_quote, data_dir::DataDir};
 use crate::{
     config::{MINIO_MARKER, ServerSettings},
     failure::usage,
+    minio::has_named_secret,
 };
 use anyhow::Context;
 use client::Client;
@@ -31,7 +32,12 @@ pub fn cluster_secret(config: &ServerSettings, data: &DataDir) -> anyhow::Result
     let own = data.path().join("secret");
     let marker = data.path().join(EXTERNAL_SECRET);
     // CAIRN_SECRET_FILE may be meant for the command line, and name the file that this start creates.
-    let is_own = |path: &Path| path == own || path == config.data.join("secret");
+    // It may also name the copy on a disk that is away.
+    let is_own = |path: &Path| {
+        path == own
+            || path == config.data.join("secret")
+            || (!path.exists() && !has_named_secret(config))
+    };
     if let Some(path) =
         config.secret.as_ref().filter(|path| !config.peers.is_empty() || !is_own(path))
     {

@@ -19,7 +19,7 @@ mod tests;
 mod variables;
 
 pub use arguments::MinioArgs;
-pub use secret_copies::SecretCopies;
+pub use secret_copies::{SecretCopies, has_named_secret};
 pub use store_files::{mark_store, prepare_store};
 pub use variables::MinioVariables;
 

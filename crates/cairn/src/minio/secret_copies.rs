@@ -14,7 +14,7 @@ use futures::future::join_all;
 use std::{
     collections::BTreeSet,
     fs::{self, DirBuilder},
-    os::unix::fs::{DirBuilderExt, PermissionsExt},
+    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -37,8 +37,31 @@ fn directory_beside(volume: &Path) -> Option<PathBuf> {
     volume.ends_with(chunk::DISK_VOLUME).then(|| volume.with_file_name(Credentials::MINIO_DATA))
 }
 
-fn has_named_secret(config: &ServerSettings) -> bool {
-    config.secret.as_ref().is_some_and(|path| *path != config.data.join(FILE))
+/// Whether the settings name a secret other than the data directory's own and its copies.
+pub fn has_named_secret(config: &ServerSettings) -> bool {
+    let Some(path) = &config.secret else { return false };
+    // A link from a disk to a secret elsewhere does not make that secret a copy.
+    let in_resolved = |file: &Path| Some(resolve(file.parent()?).join(file.file_name()?));
+    let names = [Some(resolve(path)), in_resolved(path)];
+    let copies = config.chunk.volumes.iter().filter_map(|volume| directory_beside(&volume.path));
+    let mut directories = [config.data.clone()].into_iter().chain(copies);
+    !directories.any(|directory| names.contains(&Some(resolve(&directory).join(FILE))))
+}
+
+/// Follows the links of a path, whose end may be missing with its disk.
+fn resolve(path: &Path) -> PathBuf {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    path.canonicalize().unwrap_or_else(|_| match (path.parent(), path.file_name()) {
+        (Some(parent), Some(name)) if name == Credentials::HIDDEN_DATA => {
+            resolve(parent).join(Credentials::MINIO_DATA)
+        }
+        (Some(parent), Some(name)) => resolve(parent).join(name),
+        _ => path.clone(),
+    })
+}
+
+fn file_id(path: &Path) -> Option<(u64, u64)> {
+    path.metadata().ok().map(|file| (file.dev(), file.ino()))
 }
 
 /// Gives a data directory without a secret the one that most disks have. A disk that was away may have an older one.
@@ -90,6 +113,8 @@ struct CopyContents {
     data: PathBuf,
     /// `None` if the operator keeps the secret elsewhere.
     secret: Option<Secret>,
+    /// The file that the settings name.
+    named: Option<PathBuf>,
     /// A start without the first disk needs the store's defaults before it has the metadata.
     kind: Option<MinioStore>,
 }
@@ -106,7 +131,12 @@ impl SecretCopies {
                 config.data.join(FILE).display()
             );
         }
-        let contents = CopyContents { data: config.data.clone(), secret, kind: config.minio_store };
+        let contents = CopyContents {
+            data: config.data.clone(),
+            secret,
+            named: config.secret.clone(),
+            kind: config.minio_store,
+        };
         let mut copies = Self { contents, written: BTreeSet::new() };
         copies.write_to_new_disks(server).await;
         copies
@@ -154,7 +184,7 @@ impl CopyContents {
         }
         let file = directory.join(FILE);
         let Some(secret) = &self.secret else {
-            if file.exists() {
+            if file.exists() && file_id(&file) != self.named.as_deref().and_then(file_id) {
                 tracing::warn!(
                     "{} still has the secret: delete it, since CAIRN_SECRET_FILE names another file",
                     file.display()
