@@ -113,6 +113,9 @@ impl VolumeSetReloader {
         for config in self.configured.iter().filter(|other| other.remote.is_none()) {
             let path = &config.path;
             let old = self.volumes.all().into_iter().find(|volume| volume.path() == path);
+            if old.is_some() {
+                self.returns.record_opened(path);
+            }
             // Keep a volume that has not failed: repairs may need the last copies on a disk that is read-only, or
             // hangs for a while.
             if old.as_ref().is_some_and(|volume| volume.health().failed().is_none()) {
@@ -124,7 +127,7 @@ impl VolumeSetReloader {
             let abandoned_here =
                 context.known.volumes.get(path).filter(|identity| abandoned.contains(*identity));
             let is_replaced = abandoned_here.is_some() && state == PathState::NewDisk;
-            if has_returned || is_replaced {
+            if has_returned || is_replaced || self.returns.take_retry(path, &state) {
                 self.release_failed(&context, path, &state).await;
                 mounted.push(config.clone());
             } else if let Some(identity) = abandoned_here

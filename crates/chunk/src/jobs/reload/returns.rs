@@ -13,6 +13,9 @@ use std::{
 /// a dying disk must stay down in the end.
 const MAX_RETURNS_AFTER_ERRORS: u32 = 3;
 
+/// How often the open of a volume that has returned is repeated if it fails.
+const MAX_OPEN_RETRIES: u32 = 3;
+
 /// What a look at a path has found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum PathState {
@@ -43,6 +46,7 @@ impl PathState {
 pub(super) struct ReturnTracker {
     states: BTreeMap<PathBuf, PathState>,
     returns_after_errors: BTreeMap<PathBuf, u32>,
+    retries_left: BTreeMap<PathBuf, u32>,
 }
 
 impl ReturnTracker {
@@ -67,7 +71,21 @@ impl ReturnTracker {
             *returns += 1;
         }
         self.states.remove(path);
+        self.retries_left.insert(path.into(), MAX_OPEN_RETRIES);
         true
+    }
+
+    /// Ends the retries at a path, so that a later failure does not reopen its volume.
+    pub(super) fn record_opened(&mut self, path: &Path) {
+        self.retries_left.remove(path);
+    }
+
+    /// Whether a volume that has returned, and could not be opened, gets another attempt. Counts that attempt.
+    pub(super) fn take_retry(&mut self, path: &Path, now: &PathState) -> bool {
+        let Some(left) = self.retries_left.get_mut(path) else { return false };
+        let is_due = *left > 0 && matches!(now, PathState::Volume(_));
+        *left -= u32::from(is_due);
+        is_due
     }
 }
 
@@ -87,6 +105,21 @@ mod tests {
         assert!(!look(None, PathState::NoVolume) && look(None, volume()));
         assert!(look(Some(PathState::NoVolume), volume()));
         assert!(!look(None, volume()), "it could not be opened");
+    }
+
+    #[test]
+    fn a_failed_open_is_repeated_a_few_times() {
+        let path = Path::new("/a");
+        let mut tracker = ReturnTracker::default();
+        assert!(!tracker.take_retry(path, &volume()));
+        assert!(tracker.has_returned(path, Some(PathState::NoVolume), &volume()));
+        assert!(!tracker.take_retry(path, &PathState::NoVolume));
+        let retries = [(); 4].map(|()| tracker.take_retry(path, &volume()));
+        assert_eq!(retries, [true, true, true, false]);
+
+        assert!(tracker.has_returned(path, Some(PathState::NoVolume), &volume()));
+        tracker.record_opened(path);
+        assert!(!tracker.take_retry(path, &volume()));
     }
 
     #[test]
