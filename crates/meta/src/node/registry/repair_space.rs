@@ -1,7 +1,7 @@
 //! Keeps uploads out of the last percents of the volumes, so that repairs have space.
 
 use model::{Administrative, Class, ClusterMap, Volume, VolumeId};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 /// Closes volumes with less than `percent` free to uploads, as far as [`volumes_to_close`] allows.
 pub(super) fn reserve_repair_space(mut map: Arc<ClusterMap>, percent: u8) -> Arc<ClusterMap> {
@@ -22,7 +22,7 @@ pub(super) fn reserve_repair_space(mut map: Arc<ClusterMap>, percent: u8) -> Arc
 
 /// The volumes of a class that are low on space, with two exceptions:
 ///
-/// - Without a spare volume, none could take over another's chunks.
+/// - Without a spare volume, none could take over another's chunks. A disk that is down, full or small is no spare.
 /// - While some volumes have space, but too few for an upload, those need the others. So a new disk closes no volume.
 fn volumes_to_close(map: &ClusterMap, class: Option<&Class>, percent: u8) -> Vec<VolumeId> {
     let is_in_use = |volume: &&Volume| {
@@ -34,12 +34,23 @@ fn volumes_to_close(map: &ClusterMap, class: Option<&Class>, percent: u8) -> Vec
     let is_low = |volume: &&Volume| volume.free < volume.capacity / 100 * u64::from(percent);
     let writable = pool.clone().filter(|volume| volume.takes_chunks());
     let with_space = writable.clone().filter(|volume| !is_low(volume)).count();
-    let pool_size = pool.count();
-    let width = upload_width(map, class, pool_size);
-    if pool_size <= width || (1..width).contains(&with_space) {
+    let width = upload_width(map, class, pool.count());
+    let capacities = Vec::from_iter(writable.clone().map(|volume| volume.capacity));
+    if !keeps_reserve(capacities, with_space, width) {
         return Vec::new();
     }
     writable.filter(is_low).map(|volume| volume.id).collect()
+}
+
+/// `capacities` are those of the writable volumes, of which `with_space` are not low on space.
+fn keeps_reserve(mut capacities: Vec<u64>, with_space: usize, width: usize) -> bool {
+    if with_space > 0 {
+        return with_space >= width;
+    }
+    capacities.sort_unstable_by_key(|capacity| Reverse(*capacity));
+    let Some((needed, spare)) = capacities.split_at_checked(width) else { return false };
+    let spare = spare.iter().copied().fold(0, u64::saturating_add);
+    needed.last().is_some_and(|smallest| spare > smallest / 2)
 }
 
 /// The chunks per metachunk of the default policy or, in another class, of its widest policy that fits.
@@ -50,4 +61,20 @@ fn upload_width(map: &ClusterMap, class: Option<&Class>, pool_size: usize) -> us
     let policies = map.policies.iter().filter(|policy| map.classes.get(&policy.name) == class);
     let widths = policies.map(|policy| policy.method.width());
     widths.filter(|width| *width <= pool_size).max().unwrap_or(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::keeps_reserve;
+
+    #[test]
+    fn only_a_real_spare_closes_six_volumes_that_are_nearly_full() {
+        let six_and = |more: &[u64]| [more, &[100; 6]].concat();
+        assert!(!keeps_reserve(six_and(&[]), 0, 6), "the seventh is down or full");
+        assert!(!keeps_reserve(six_and(&[10]), 0, 6), "the seventh is small");
+        assert!(!keeps_reserve(six_and(&[100]), 1, 6), "the seventh is new");
+        assert!(!keeps_reserve(vec![100; 5], 0, 6));
+        assert!(keeps_reserve(six_and(&[100]), 0, 6));
+        assert!(keeps_reserve(six_and(&[10]), 6, 6));
+    }
 }
