@@ -74,6 +74,16 @@ def test_one_directory_takes_an_objects_size_and_is_restored_by_tar(home: Path) 
         assert client(server).list_buckets()["Buckets"] == []
 
 
+def test_a_copy_that_followed_links_names_the_duplicate(home: Path) -> None:
+    with serve(home, "minio server data", KEY) as server:
+        server.ready()
+    (home / "data/.cairn").unlink()
+    (home / "data/.cairn/meta").mkdir(parents=True)
+    shutil.copy(home / "data/_cairn/meta/node.json", home / "data/.cairn/meta")
+    refused = run(home, "minio server data", SETTINGS | KEY)
+    assert refused.returncode == 2 and ".cairn is a duplicate" in refused.stderr, refused.stderr
+
+
 def test_a_declared_storage_policy_asks_for_redundancy(home: Path) -> None:
     (home / "store.toml").write_text('[account.default.bucket.files]\nstorage_policy = "EC42"\n')
     with serve(home, "minio server data", KEY | {"CAIRN_APPLY": "store.toml"}) as server:

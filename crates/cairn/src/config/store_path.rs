@@ -96,12 +96,23 @@ pub fn store_directory(data: &Path) -> anyhow::Result<PathBuf> {
     match stores.as_slice() {
         [] => Ok(first),
         [store] => Ok(store.clone()),
+        [hidden, visible] if hidden != data && is_same_store(hidden, visible) => Err(usage!(
+            "{0} is a duplicate of the store in {1}, as a copy that follows links makes it \
+             (`cp -rL`, `scp -r`): move {0} away, and start again",
+            hidden.display(),
+            visible.display()
+        )),
         [one, other, ..] => Err(usage!(
             "there are two stores, in {} and in {}: move one of them away",
             one.display(),
             other.display()
         )),
     }
+}
+
+fn is_same_store(one: &Path, other: &Path) -> bool {
+    let cluster = |store: &Path| meta::cluster_of(&OsDisk, &store.join("meta"));
+    cluster(one).is_some_and(|own| cluster(other) == Some(own))
 }
 
 /// Whether a server has its files directly in this directory. A server may have volumes and no metadata.
