@@ -115,6 +115,15 @@ def test_each_disk_has_a_volume_and_follows_the_secret(home: Path) -> None:
         assert not list((home / "disk4").iterdir())
 
 
+def test_a_store_that_grew_to_several_disks_needs_them_all(home: Path) -> None:
+    for command in ("minio server disk1", DISKS):
+        with serve(home, command, KEY) as server:
+            server.ready()
+    for disk in ("disk1", "disk2"):
+        refused = run(home, f"minio server {disk}", SETTINGS | KEY)
+        assert refused.returncode == 2 and "name all of them" in refused.stderr, refused.stderr
+
+
 def test_a_first_disk_that_is_mounted_late_hides_nothing(home: Path) -> None:
     with serve(home, DISKS, KEY) as server:
         server.ready()

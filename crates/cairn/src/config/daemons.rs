@@ -133,7 +133,10 @@ impl ServerSettings {
         if let Some(kind) = minio_store {
             kind.set_defaults(&mut s3);
         }
-        if minio_store == Some(MinioStore::Disks) && section.volumes.is_empty() {
+        if section.volumes.is_empty()
+            && (minio_store == Some(MinioStore::Disks)
+                || super::store_path::has_several_disks(&store))
+        {
             return Err(usage!(
                 "{name} is one of the several disks of its store: name all of them, as in `minio \
                  server /data{{1...4}}`, or list each DISK/{} in --volume (CAIRN_VOLUMES)",

@@ -2,6 +2,7 @@
 
 use super::{TimeSpan, s3::S3Section};
 use crate::failure::usage;
+use chunk::identity::KnownVolumes;
 use client::Credentials;
 use disk::OsDisk;
 use std::{
@@ -108,6 +109,17 @@ pub fn store_directory(data: &Path) -> anyhow::Result<PathBuf> {
             other.display()
         )),
     }
+}
+
+/// Whether a store uses the disks of `minio server DIR{1...4}`. Its marker only says how it began.
+pub(super) fn has_several_disks(store: &Path) -> bool {
+    // The chunk server reports an unreadable record.
+    let known = KnownVolumes::read(&OsDisk, store).unwrap_or_default();
+    // Only the disk with the metadata has the record.
+    let is_other_disk = known.volumes.is_empty()
+        && store.ends_with(Credentials::MINIO_DATA)
+        && store.with_file_name(chunk::DISK_VOLUME).join("volume.json").exists();
+    is_other_disk || known.volumes.keys().any(|path| path.ends_with(chunk::DISK_VOLUME))
 }
 
 fn is_same_store(one: &Path, other: &Path) -> bool {
