@@ -93,6 +93,43 @@ def test_declared_keys_follow_their_files_and_other_declarations_wait():
     assert "s3cond-s3cret" not in store.final_log
 
 
+TWO_KEYS = DECLARATIONS + """keys.GONEKEY = { secret = { file = "gone" } }
+keys.OTHERKEY = { secret = { file = "other" } }
+"""
+
+
+def test_a_renewal_restores_nothing_and_reports_its_failure():
+    store = Store("--apply", "store.toml")
+    write(store, "store.toml", TWO_KEYS)
+    for name in ("app", "gone", "other"):
+        write(store, name, "first secret")
+
+    def renew(**secrets):
+        for name, secret in secrets.items():
+            write(store, name, secret)
+        store.process.send_signal(signal.SIGUSR1)
+
+    def works(key, secret):
+        return User(store, "someone", None, key, secret).send("GET", "/").status == 200
+
+    def is_reported(words):
+        return words in store.cairn("cluster", "status")
+
+    with store:
+        store.cairn("key", "delete", "GONEKEY")
+        store.cairn("key", "delete", "OTHERKEY")
+        renew(app="second secret", gone="second secret")
+        eventually_true(lambda: works("APPKEY", "second secret"))
+        eventually_true(lambda: is_reported(b"access key GONEKEY was deleted"))
+        assert not works("GONEKEY", "second secret") and not works("OTHERKEY", "first secret")
+
+        renew(app="")
+        eventually_true(lambda: is_reported(b"cannot renew the secrets"))
+        renew(app="first secret")
+        eventually_true(lambda: works("APPKEY", "first secret"))
+        eventually_true(lambda: not is_reported(b"cannot renew the secrets"))
+
+
 def openssl(directory, line):
     subprocess.run(["openssl", *line.split()], cwd=directory, check=True, capture_output=True)
 

@@ -167,24 +167,31 @@ impl DeclaredBucket {
 }
 
 impl DeclaredUser {
-    /// Returns whether a secret has changed.
-    fn renew_secrets(&mut self, later: &Self) -> bool {
-        let mut has_changed = false;
-        if let (Some(old), Some(new)) = (&mut self.password, &later.password) {
-            has_changed |= old.reveal() != new.reveal();
+    /// Returns the user with only the secrets that have changed, if there are any.
+    fn renew_secrets(&mut self, later: &Self) -> Option<Self> {
+        let mut changed = Self { role: None, password: None, keys: Vec::new(), ..self.clone() };
+        if let (Some(old), Some(new)) = (&mut self.password, &later.password)
+            && old.reveal() != new.reveal()
+        {
             *old = new.clone();
+            changed.password = Some(new.clone());
         }
         for key in &mut self.keys {
-            // The ID of the variables' key may be in a file too.
-            let is_same = |new: &&DeclaredKey| new.id == key.id || new.replaces_older;
-            let Some(renewed) = later.keys.iter().find(is_same) else { continue };
-            if let (Some(old), Some(new)) = (&mut key.secret, &renewed.secret) {
-                has_changed |= old.reveal() != new.reveal() || key.id != renewed.id;
+            let Some(renewed) = later.same_key(key) else { continue };
+            if let (Some(old), Some(new)) = (&mut key.secret, &renewed.secret)
+                && (old.reveal() != new.reveal() || key.id != renewed.id)
+            {
                 *old = new.clone();
                 key.id = renewed.id.clone();
+                changed.keys.push(DeclaredKey { enabled: None, policy: None, ..key.clone() });
             }
         }
-        has_changed
+        (changed.password.is_some() || !changed.keys.is_empty()).then_some(changed)
+    }
+
+    /// A key of another reading of the same declarations. The ID of the variables' key may be in a file too.
+    pub(super) fn same_key(&self, key: &DeclaredKey) -> Option<&DeclaredKey> {
+        self.keys.iter().find(|own| own.id == key.id || own.replaces_older && key.replaces_older)
     }
 }
 
@@ -203,17 +210,12 @@ impl Declarations {
     }
 
     /// Takes over the passwords and secret keys of a later reading of the same declarations, and nothing else.
-    /// Returns the users that have changed, with their rights: a new user must not begin without them.
+    /// Returns the secrets that have changed, without any other setting of their users and keys.
     pub fn renew_secrets(&mut self, later: &Self) -> Self {
         let mut changed = Self::default();
         for user in &mut self.users {
             let renewed = later.users.iter().find(|renewed| renewed.name == user.name);
-            if renewed.is_some_and(|renewed| user.renew_secrets(renewed)) {
-                changed.users.push(user.clone());
-                let name = IdentityName::of_user(&user.name);
-                let rights = self.identities.iter().filter(|identity| identity.name == name);
-                changed.identities.extend(rights.cloned());
-            }
+            changed.users.extend(renewed.and_then(|renewed| user.renew_secrets(renewed)));
         }
         changed
     }

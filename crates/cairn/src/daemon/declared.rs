@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 use tokio::{sync::Notify, time::Instant};
-use transport::{Keys, Renewable};
+use transport::Keys;
 
 /// How long a start retries while the cluster is unavailable.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -41,8 +41,10 @@ pub struct Declared {
     file: String,
     /// The declarations, with their newest secrets. Locked while they are applied.
     all: tokio::sync::Mutex<Declarations>,
-    /// The declarations as they are read again after a change in a file with a secret.
-    files: Renewable<Declarations>,
+    files: renewal::SecretFiles,
+    /// The two parts of the report: what the start has left unapplied, and what a renewal has.
+    start_lines: Mutex<Vec<String>>,
+    renewal_lines: Mutex<Vec<String>>,
     /// The access key of the variables at the start, and its user.
     key_pair: Declarations,
     /// The pair that the gateway knows.
@@ -88,6 +90,8 @@ impl Declared {
                 .any(|it| matches!(it.storage_policy, Some(Some(_)))),
             all: all.into(),
             files,
+            start_lines: Mutex::default(),
+            renewal_lines: Mutex::default(),
             operator_pair: OnceLock::new(),
             started: OnceLock::new(),
             key_variables: source.key,
@@ -245,10 +249,18 @@ impl Declared {
         run.review(&*self.all.lock().await).await
     }
 
-    /// Replaces this daemon's report, which `cairn cluster status` and `cairn cluster health` show.
+    /// Reports what the start has left unapplied.
     async fn publish(&self, client: &Client, unapplied: &[String]) {
+        *self.start_lines.lock() = unapplied.to_vec();
+        self.publish_all(client).await;
+    }
+
+    /// Replaces this daemon's report, which `cairn cluster status` and `cairn cluster health` show.
+    async fn publish_all(&self, client: &Client) {
+        let mut unapplied = self.renewal_lines.lock().clone();
+        unapplied.extend_from_slice(&self.start_lines.lock());
         let client = client.until(Instant::now() + REPORT_TIMEOUT);
-        let stored = Box::pin(store_report(&client, report_key(&self.daemon), unapplied)).await;
+        let stored = Box::pin(store_report(&client, report_key(&self.daemon), &unapplied)).await;
         if let Err(error) = stored
             && !unapplied.is_empty()
         {

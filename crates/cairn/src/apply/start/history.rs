@@ -115,8 +115,25 @@ impl History {
 
     /// Whether a declared secret of `owner` was valid, and is not any more.
     pub fn is_revoked(&mut self, owner: &str, name: &str, secret: &str, is_valid: bool) -> bool {
-        let keyed = blake3::keyed_hash(&self.secrets_key, secret.as_bytes());
-        self.is_gone(owner, &format!("{name} {keyed}"), is_valid)
+        self.is_gone(owner, &self.secret_item(name, secret), is_valid)
+    }
+
+    fn secret_item(&self, name: &str, secret: &str) -> String {
+        format!("{name} {}", blake3::keyed_hash(&self.secrets_key, secret.as_bytes()))
+    }
+
+    /// Keeps the stored secrets of `owner` although they were not looked at, except the `replaced` names and secrets.
+    pub fn keep_other_secrets(&mut self, owner: &str, replaced: &[(String, &str)]) {
+        let items = replaced.iter().map(|(name, secret)| self.secret_item(name, secret));
+        let dropped: Vec<_> = items.map(digest).collect();
+        let stored = self.stored.get(&key(owner)).map_or("", String::as_str);
+        let next = self.next.entry(key(owner)).or_default();
+        for bytes in stored.as_bytes().chunks(DIGITS) {
+            let value = String::from_utf8_lossy(bytes).into_owned();
+            if !dropped.contains(&value) && !next.contains(&value) {
+                next.push_str(&value);
+            }
+        }
     }
 
     /// Whether a declared item of a setting existed, and does not any more.

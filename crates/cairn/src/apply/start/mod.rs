@@ -5,6 +5,7 @@
 
 mod bucket_safeguards;
 mod history;
+mod renewal;
 mod restrictions;
 mod safeguards;
 mod user_safeguards;
