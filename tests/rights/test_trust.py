@@ -14,10 +14,15 @@ SIGNERS = {name: Signer(f"https://{name}") for name in (GITHUB, GOOGLE, PRIVATE)
 
 
 @pytest.fixture(scope="module")
-def store(tmp_path_factory):
+def key_files(tmp_path_factory):
+    return tmp_path_factory.mktemp("keys")
+
+
+@pytest.fixture(scope="module")
+def store(key_files):
     settings = ""
     for name, signer in SIGNERS.items():
-        (keys := tmp_path_factory.mktemp("keys") / name).write_text(json.dumps(signer.keys))
+        (keys := key_files / name).write_text(json.dumps(signer.keys))
         settings += f'[[oidc]]\nissuer = "{signer.url}"\njwks_file = "{keys}"\n'
     with Store(settings=settings) as store:
         store.cairn("iam", "user", "set", store.user().name, "--attach", "IAMFullAccess")
@@ -56,6 +61,21 @@ def test_only_google_may_leave_out_the_scheme_of_its_issuer(store, iam):
     assume(store, GOOGLE, GOOGLE, iss=GOOGLE)
     with raises_s3_error(400, "InvalidIdentityToken"):
         assume(store, PRIVATE, iss=PRIVATE)
+
+
+def test_no_token_is_accepted_without_the_file_of_keys(store, iam, key_files):
+    iam.create_role(RoleName="filed", AssumeRolePolicyDocument=policy(statement(PRIVATE, "StringEquals sub ann")))
+    assume(store, "filed", sub="ann")
+    keys = key_files / PRIVATE
+    text = keys.read_text()
+    try:
+        for withdraw in (lambda: keys.write_text(""), keys.unlink):
+            withdraw()
+            with raises_s3_error(400, "IDPCommunicationError"):
+                assume(store, "filed", sub="ann")
+    finally:
+        keys.write_text(text)
+    assume(store, "filed", sub="ann")
 
 
 def test_an_operator_role_needs_a_claim_in_each_statement(store, tmp_path):

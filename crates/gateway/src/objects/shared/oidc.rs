@@ -20,7 +20,7 @@ use s3::{
     sts::{KeySet, VerifiedToken, WebToken},
 };
 use serde_json::Value;
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 use transport::{BoxError, Renewable};
 
@@ -42,8 +42,7 @@ pub struct OidcProvider {
     /// The settings.
     pub config: OidcConfig,
     network: OutboundNetwork,
-    /// The contents of `jwks_file`, `token_file` and the console's `secret_file`.
-    keys: Option<Renewable<KeySet>>,
+    /// The contents of `token_file` and the console's `secret_file`.
     token: Option<Renewable<String>>,
     client_secret: Option<Renewable<String>>,
     cached: Mutex<Option<Arc<ProviderMetadata>>>,
@@ -65,7 +64,6 @@ impl OidcProvider {
         Self {
             config: config.clone(),
             network: network.trusting(config.ca_file.clone()),
-            keys: config.jwks_file.clone().map(renewable_keys),
             token: token_file.map(|path| Renewable::text("token for an OIDC provider", path)),
             client_secret: secret_file.map(|path| Renewable::text("OIDC client secret", path)),
             cached: Mutex::default(),
@@ -89,8 +87,8 @@ impl OidcProvider {
         if !self.is_issuer(token.issuer()) {
             return Err(Code::InvalidIdentityToken.because("The token is from another issuer."));
         }
-        if let Some(keys) = &self.keys {
-            let keys = keys.current().await.map_err(|error| self.failure(&error.into()))?;
+        if let Some(path) = &self.config.jwks_file {
+            let keys = read_keys(path).await.map_err(|error| self.failure(&error))?;
             return token.verify(&keys, now);
         }
         match token.verify(&self.metadata().await?.keys, now) {
@@ -260,11 +258,10 @@ fn encode_form(fields: &[(&str, &str)]) -> String {
     fields.collect::<Vec<_>>().join("&")
 }
 
-fn renewable_keys(path: PathBuf) -> Renewable<KeySet> {
-    Renewable::new("keys of an OIDC provider", vec![path.clone()], move |_| {
-        let file = path.display();
-        let text = std::fs::read(&path).and_then(|bytes| model::text::decode(&bytes));
-        let text = text.map_err(|error| format!("cannot read {file}: {error}"))?;
-        KeySet::parse(text.as_bytes()).ok_or_else(|| format!("{file} is not a JSON Web Key Set"))
-    })
+/// The file is read at each use, and no earlier contents are kept: removing it withdraws the trust.
+async fn read_keys(path: &Path) -> CallResult<KeySet> {
+    let file = path.display();
+    let text = tokio::fs::read(path).await.and_then(|bytes| model::text::decode(&bytes));
+    let text = text.map_err(|error| format!("cannot read {file}: {error}"))?;
+    KeySet::parse(text.as_bytes()).ok_or_else(|| format!("{file} is not a JSON Web Key Set").into())
 }
