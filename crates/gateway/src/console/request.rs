@@ -172,12 +172,22 @@ impl UserRequest {
         let mut features = request.gateway_cluster().cached_features();
         features.policies_bind = bind;
         let ConditionContext {
-            protocol, source, hides_source, secure, mut tls_version, now, ..
+            protocol,
+            mut source,
+            mut hides_source,
+            secure,
+            mut tls_version,
+            now,
+            ..
         } = request.gateway.condition_context(bind);
         if features.level < model::level::CONDITION_KEYS {
             tls_version = None;
         }
-        let hides_source = hides_source && features.level >= model::level::HIDDEN_ADDRESSES;
+        if hides_source && features.level < model::level::HIDDEN_ADDRESSES {
+            // The token cannot say that the address is a proxy's, which often has more rights than the client's.
+            source = Some(std::net::Ipv4Addr::UNSPECIFIED.into());
+            hides_source = false;
+        }
         let ConsoleUser { role, revision, .. } = user;
         let claims =
             Claims { user: user.name.clone(), role, revision, expires: now + TOKEN_SECONDS };
