@@ -110,7 +110,7 @@ def test_the_operator_login_needs_a_key_pair(home: Path) -> None:
     ("data data/inner", KEY, "", "are nested", "separate directory"),
     ("data{1...4}", KEY | {"CAIRN_VOLUMES": "other"}, "", "CAIRN_VOLUMES", "in one place"),
     ("data", KEY | {"MINIO_VOLUMES": "other"}, "", "MINIO_VOLUMES", "remove one"),
-    ("data", {"MINIO_ROOT_USER_FILE": "absent"}, "", "MINIO_ROOT_USER_FILE is ignored", "no default password"),
+    ("data", {"MINIO_ROOT_USER_FILE": "access_key"}, "", "MINIO_ROOT_USER_FILE is ignored", "no default password"),
     ("data", KEY | {"MINIO_IDENTITY_LDAP_LOOKUP_BIND_PASSWORD": SECRET}, "", "MINIO_IDENTITY_LDAP_", "OpenID Connect"),
     ("data", KEY | {"MINIO_KMS_AUTO_ENCRYPTION": "on"}, "", "MINIO_KMS_AUTO_ENCRYPTION", "default encryption"),
     ("data", KEY | {"MINIO_API_ROOT_ACCESS": "off"}, "", "MINIO_API_ROOT_ACCESS", "cairn server"),

@@ -127,12 +127,25 @@ fn only_what_has_an_effect_in_minio_is_refused() {
         ("-q", audit, false),
         ("-q", &format!("{audit} MINIO_AUDIT_WEBHOOK_ENABLE_SECOND=on"), true),
         ("-q", ldap, false),
+        ("-q", "MINIO_IDENTITY_OPENID_ENABLE=off MINIO_IDENTITY_OPENID_CONFIG_URL=x", false),
+        ("-q", "MINIO_IDENTITY_OPENID_ENABLE=off MINIO_IDENTITY_OPENID_CONFIG_URL_B=x", true),
+        ("-q", "MINIO_IDENTITY_OPENID_ENABLE_B=off MINIO_IDENTITY_OPENID_CONFIG_URL_B=x", false),
         ("-q", &format!("{ldap} MINIO_IDENTITY_OPENID_CLIENT_ID=app"), true),
         ("-q", &format!("{ldap} MINIO_IDENTITY_LDAP_ENABLE_SECOND=on"), true),
     ] {
         let config = Case::new(&[]).settings(&format!("server {flags} @"), variables);
         assert_eq!(config.is_err(), is_refused, "{flags} {variables}");
         assert!(config.is_err() || config.unwrap().gateway.s3.domains.is_empty());
+    }
+}
+
+#[test]
+fn a_missing_key_file_does_not_give_way_to_another_pair() {
+    let pair = "MINIO_ROOT_USER= MINIO_ACCESS_KEY=old MINIO_SECRET_KEY=forgotten";
+    for (file, id) in [("@/absent", "MINIO_ROOT_USER"), ("access_key", "MINIO_ACCESS_KEY")] {
+        let variables = format!("{pair} MINIO_ROOT_USER_FILE={file}");
+        let start = Case::new(&[]).translate("server @", &variables).unwrap();
+        assert_eq!(start.source.key.id, id);
     }
 }
 

@@ -22,6 +22,9 @@ const KEYS: [KeyVariables; 3] = [
     KeyVariables { id: "MINIO_ACCESS_KEY", secret: "MINIO_SECRET_KEY" },
 ];
 
+/// The values that MinIO's image gives to the `_FILE` variables of the keys.
+const IMAGE_KEY_FILES: [&str; 2] = ["access_key", "secret_key"];
+
 /// A feature without which the store would be less protected than its operator believes.
 struct Unsupported {
     /// The variables, without `MINIO_`. A name that ends with `_` is a prefix.
@@ -148,7 +151,8 @@ impl MinioVariables {
         Ok(())
     }
 
-    /// As in MinIO, a key's `_FILE` variable overrides the plain one, unless its file is missing or empty. The
+    /// As in MinIO, a key's `_FILE` variable overrides the plain one. A missing or empty file is ignored only if the
+    /// plain one is set, or MinIO's image has set the name: otherwise a forgotten pair would replace the real key. The
     /// warnings omit the path, which may be a secret in the wrong place.
     pub(super) fn choose_key_files(&mut self) {
         for name in key_names() {
@@ -158,7 +162,11 @@ impl MinioVariables {
                 Ok(file) => file.is_file() && file.len() == 0,
                 Err(error) => error.kind() == ErrorKind::NotFound,
             };
-            if is_unused {
+            let is_default = self
+                .values
+                .get(&file_name)
+                .is_some_and(|value| IMAGE_KEY_FILES.contains(&value.as_str()));
+            if is_unused && (is_default || self.values.contains_key(name)) {
                 tracing::warn!("{file_name} is ignored: its file is missing or empty");
                 self.remove(&file_name);
             } else if self.values.contains_key(name) {
@@ -187,9 +195,12 @@ impl MinioVariables {
             |name: &str| self.values.get(name).and_then(|it| parse_switch(it)) == Some(false);
         let covers = |switch: &str| {
             let Some((provider, target)) = switch.split_once("_ENABLE") else { return false };
+            // A named target has its own switch, and cannot work without its address.
+            let is_named = name.contains("_CONFIG_URL_") || name.contains("_SERVER_ADDR_");
+            let has_target = if target.is_empty() { !is_named } else { name.ends_with(target) };
             provider.starts_with("MINIO_IDENTITY_")
                 && name.starts_with(provider)
-                && name.ends_with(target)
+                && has_target
                 && says_off(switch)
         };
         says_off(name) || !name.contains("_ENABLE") && self.values.keys().any(|it| covers(it))
