@@ -58,6 +58,8 @@ pub struct ListenAddresses {
     pub console_key_is_operator: bool,
     /// Whether the daemon runs under the name `minio`, whose flags and habits differ.
     pub is_minio: bool,
+    /// Whether the console takes a free port in place of a busy default.
+    pub may_move_console: bool,
 }
 
 impl ListenAddresses {
@@ -90,6 +92,7 @@ impl ListenAddresses {
             is_swift_optional: false,
             is_cdn_optional: false,
             is_minio: false,
+            may_move_console: false,
         })
     }
 

@@ -76,7 +76,7 @@ impl<'a> WantedListener<'a> {
         };
         let if_busy = if !is_optional {
             IfBusy::Fail
-        } else if all.is_minio && api == ListenerKind::Console {
+        } else if all.may_move_console && api == ListenerKind::Console {
             IfBusy::TakeFreePort
         } else {
             IfBusy::StartWithout

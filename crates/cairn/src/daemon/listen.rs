@@ -48,6 +48,7 @@ pub fn fix_ports_of_member(config: &mut ServerSettings) {
         || credentials.is_ok_and(|credentials| credentials.addresses().len() > 1);
     if is_member {
         config.may_move_port = false;
+        config.listeners.may_move_console = false;
         config.listeners.is_swift_optional = false;
         config.listeners.is_cdn_optional = false;
     }

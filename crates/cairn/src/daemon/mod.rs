@@ -141,6 +141,7 @@ fn load_minio_server(
     }
     config.gateway.s3.link_url = link_url;
     config.listeners.is_minio = true;
+    config.listeners.may_move_console = true;
     config.listeners.is_console_explicit = start.is_console_explicit;
     start.write_runtime_files(&config);
     Ok((config, declared))
