@@ -29,7 +29,9 @@ def failure(*arguments, directory, **variables):
 def test_a_missing_bucket_has_its_name(store, main, bucket):
     messages = {command: store.cairn(*command.replace("X", "misspelt").split(), "-a", main.account, code=5).decode()
                 for command in MISSING}
-    assert {key: text for key, text in messages.items() if "misspelt" not in text or "container" in text} == {}
+    assert {key: text for key, text in messages.items() if "no such bucket: misspelt" not in text} == {}
+    # The other commands add the words that older scripts match.
+    assert [key for key, text in messages.items() if key.startswith("bucket") and "container" in text] == []
 
 
 def test_a_bucket_is_not_called_a_container(store, main, bucket):

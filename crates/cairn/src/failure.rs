@@ -126,15 +126,34 @@ pub fn chain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
-/// Whether the user has typed `cairn container`, and not `cairn bucket`.
-pub fn says_container() -> bool {
-    std::env::args_os().any(|word| word == "container")
+/// The name by which the user has called `cairn bucket`, if that is the subcommand.
+static BUCKET_COMMAND: std::sync::OnceLock<&str> = std::sync::OnceLock::new();
+
+/// Notes whether the subcommand was typed as `bucket` or as `container`, which clap does not tell.
+pub fn note_subcommand(subcommand: Option<&str>, words: &[std::ffi::OsString]) {
+    let as_name =
+        |word: &std::ffi::OsString| ["bucket", "container"].into_iter().find(|name| word == name);
+    if subcommand == Some("bucket")
+        && let Some(typed) = words.iter().skip(1).find_map(as_name)
+    {
+        BUCKET_COMMAND.get_or_init(|| typed);
+    }
+}
+
+/// Whether the user has typed `cairn bucket`. All other commands keep the words "no container" for scripts.
+pub fn says_bucket() -> bool {
+    BUCKET_COMMAND.get() == Some(&"bucket")
+}
+
+fn says_container() -> bool {
+    BUCKET_COMMAND.get() == Some(&"container")
 }
 
 /// A cause's message, with "bucket" where the metadata nodes say "container".
 fn in_bucket_terms(cause: &(dyn std::error::Error + 'static)) -> String {
     let message = cause.to_string();
     let condition = match cause.downcast_ref::<client::Error>() {
+        Some(client::Error::NoSuchContainer(_)) if !says_bucket() => return message,
         Some(client::Error::NoSuchContainer(_)) => {
             return message.replacen("there is no container", "there is no bucket with the ID", 1);
         }

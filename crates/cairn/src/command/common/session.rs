@@ -4,7 +4,7 @@ use super::input;
 use crate::{
     arguments::{AccountArgs, ConnectionArgs, UserAccess},
     config::ClusterTls,
-    failure::{says_container, usage},
+    failure::{says_bucket, usage},
     output::{Output, printable},
 };
 use client::{Client, Credentials};
@@ -204,7 +204,7 @@ pub async fn name_missing_container(
     let name = printable(&container.to_string_lossy());
     let account = printable(account.as_str());
     let mut message = format!("no such bucket: {name} in account {account}");
-    if says_container() {
+    if !says_bucket() {
         // Scripts written for earlier releases match these words.
         message += " (in Swift's words, no container)";
     }
