@@ -24,7 +24,9 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
     }
     let client = session::open_for_users(&command.connection)?.client;
     let steps = apply::plan(&client, &declarations, &options).await?;
-    warn_of_unworkable_values(&client, &declarations, output).await?;
+    for warning in unworkable_values(&client, &declarations).await? {
+        output.warning(&warning);
+    }
     let mut count = 0;
     let mut print = |step: &Step| {
         count += 1;
@@ -48,12 +50,13 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Such a value is no error, because disks may be added or objects deleted later.
-async fn warn_of_unworkable_values(
+/// A warning for each declared value that cannot work. Such a value is no error, because disks may be added or objects
+/// deleted later.
+pub async fn unworkable_values(
     client: &Client,
     declarations: &Declarations,
-    output: Output,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Vec<String>> {
+    let mut warnings = Vec::new();
     let (map, goals) = client.map_and_goals().await?;
     for declared in &declarations.accounts {
         let limits = [declared.quota, declared.max_objects];
@@ -64,16 +67,16 @@ async fn warn_of_unworkable_values(
                 set_limit(&mut account.properties, key, limit);
             }
             if let Some(warning) = unworkable::full_account(&account) {
-                output.warning(&format!("{}: {warning}", declared.origin));
+                warnings.push(format!("{}: {warning}", declared.origin));
             }
         }
     }
     for bucket in &declarations.buckets {
         for warning in bucket_warnings(client, bucket, &map, &goals).await {
-            output.warning(&format!("{}: {warning}", bucket.origin));
+            warnings.push(format!("{}: {warning}", bucket.origin));
         }
     }
-    Ok(())
+    Ok(warnings)
 }
 
 async fn bucket_warnings(

@@ -17,6 +17,8 @@ mod recovery;
 mod remote;
 mod replication;
 
+pub use apply::unworkable_values;
+
 use crate::{
     arguments::{Cli, Command},
     failure::{Exit, usage},

@@ -170,12 +170,23 @@ impl Declared {
             tracing::warn!("a declaration is not in effect: {line}");
         }
         self.publish(client, &outcome.unapplied).await;
+        self.warn_of_unworkable_values(client).await;
         self.started.get_or_init(|| run.clone());
         if !outcome.unapplied.is_empty() {
             *self.unfinished.lock() = Some((run, outcome));
             self.is_unfinished.notify_one();
         }
         Ok(())
+    }
+
+    /// A start neither waits long for these warnings nor fails without them.
+    async fn warn_of_unworkable_values(&self, client: &Client) {
+        let client = client.until(Instant::now() + REPORT_TIMEOUT);
+        let all = self.all.lock().await;
+        let warnings = Box::pin(crate::command::unworkable_values(&client, &all)).await;
+        for warning in warnings.unwrap_or_default() {
+            tracing::warn!("{warning}");
+        }
     }
 
     async fn attempt(&self, run: &StartRun, is_new_store: bool) -> Outcome {
