@@ -142,11 +142,13 @@ fn check_has_own_volume(
     let has_own =
         local_volumes(config).into_iter().filter_map(cluster_of).any(|cluster| cluster != other);
     let [meta, record] = ["meta", "volumes.json"].map(|name| shell_quote(&data.path().join(name)));
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     anyhow::ensure!(
         has_own,
-        "the data disks belong to another store ({other}) than the metadata in {meta}. To start the \
-         store of the data disks, run `mv {meta} {meta}-other && rm -f {record}`, and start again \
-         with that store's secret"
+        "the volumes belong to another store ({other}) than the metadata in {meta}. If the data disks \
+         are not mounted, mount them: a start without them has left that store in their mount \
+         points. If they are mounted, and you want their store, run `mv {meta} {meta}-{now} && rm -f \
+         {record}`, and start again with that store's secret"
     );
     Ok(())
 }
