@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -135,6 +136,46 @@ def test_a_first_disk_that_is_mounted_late_hides_nothing(home: Path) -> None:
     (home / "away").rename(home / "disk1")
     with serve(home, DISKS, KEY) as server:
         check(server)
+
+
+@contextlib.contextmanager
+def away(disk: Path) -> Iterator[None]:
+    hidden = disk.rename(disk.with_name("away"))
+    yield
+    hidden.rename(disk)
+
+
+def buckets_after_start(home: Path, new_bucket: str | None = None) -> list[str]:
+    with serve(home, "minio server disk{1...2}", KEY) as server:
+        s3 = client(server)
+        if new_bucket:
+            s3.create_bucket(Bucket=new_bucket)
+        return [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]]
+
+
+def test_the_newest_metadata_wins_whatever_the_times_of_its_files(home: Path) -> None:
+    buckets_after_start(home, "early")
+    with away(home / "disk1"):
+        buckets_after_start(home, "later")
+    (home / "disk1/_cairn/meta/node.json").touch()
+    assert buckets_after_start(home) == ["early", "later"]
+
+    # The unused metadata may be damaged.
+    (home / "disk1/_cairn/meta/node.json").write_text("")
+    assert buckets_after_start(home) == ["early", "later"]
+    (home / "disk2/_cairn/meta").rename(home / "damaged")
+    assert buckets_after_start(home) == ["early", "later"]
+
+
+def test_disks_that_have_each_served_alone_stop_the_start(home: Path) -> None:
+    buckets_after_start(home, "early")
+    for disk, bucket in ("disk1", "second"), ("disk2", "first"):
+        with away(home / disk):
+            buckets_after_start(home, bucket)
+    refused = run(home, "minio server disk{1...2}", SETTINGS | KEY)
+    assert refused.returncode and "disk1/_cairn/meta each have changes" in refused.stderr, refused.stderr
+    (home / "disk1/_cairn/meta").rename(home / "given-up")
+    assert buckets_after_start(home) == ["early", "second"]
 
 
 def test_a_named_secret_stays_off_the_disks(home: Path) -> None:

@@ -89,7 +89,7 @@ pub enum Error {
     #[error(
         "the metadata in {} and that in {} each have changes that the other lacks. Move all \
          directories of one side away, and start again; that side's changes are lost. If the \
-         system disk was rolled back, the side with `meta` usually knows less",
+         system disk was rolled back, its side usually knows less",
         path_list(one_side),
         path_list(other_side)
     )]

@@ -45,7 +45,7 @@ pub mod copies {
         node::copies::RunningCopies,
         storage::copies::{
             CopySettings, CopyTarget, DIRECTORY, FoundCopy, Lag, Start, Takeover, VolumeDir,
-            find_copies, plan_start,
+            find_copies, newest_directory, plan_start,
         },
     };
 }

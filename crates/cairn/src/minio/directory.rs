@@ -17,7 +17,6 @@ use rustix::fs::{Access, access};
 use std::{
     cmp::Reverse,
     path::{Path, PathBuf},
-    time::SystemTime,
 };
 
 const DEFAULT: &str = "/data";
@@ -45,13 +44,14 @@ impl DataDirectory {
         Ok(Self { path, store, is_new, disks: Vec::new() })
     }
 
-    /// The metadata is on the disk that had it at the last start. If that disk is lost, the start takes a copy over to
+    /// The metadata is on the disk that has the newest. If that disk is lost, the start takes a copy over to
     /// the first disk that works and has a volume of the store. A late mount would hide what an empty mount point got.
     pub fn inspect_disks(disks: Vec<PathBuf>) -> Result<Self> {
         disks.iter().try_for_each(|disk| reject_minio_data(disk))?;
         let mut found: Vec<_> =
             disks.iter().filter_map(|disk| Self::inspect(disk.clone()).ok()).collect();
         reject_two_stores(&found)?;
+        let newest = newest_metadata(&found)?;
         let clusters = Vec::from_iter(disks.iter().filter_map(|disk| cluster_of_volume(disk)));
         let has_volume = disks.iter().any(|disk| is_volume(&disk.join(chunk::DISK_VOLUME)));
         // The sort is stable, so equal disks keep their order. The store is the one that most volumes belong to.
@@ -59,7 +59,7 @@ impl DataDirectory {
             let own = cluster_of_volume(&disk.path);
             let of_same_store = clusters.iter().filter(|other| Some(**other) == own).count();
             let has_own_volume = is_volume(&disk.path.join(chunk::DISK_VOLUME));
-            Reverse((disk.last_start(), !disk.is_new, of_same_store, has_own_volume))
+            Reverse((Some(disk.metadata()) == newest, !disk.is_new, of_same_store, has_own_volume))
         });
         let best = found.first().filter(|disk| !disk.is_new || has_volume);
         let best = best.map_or(&disks[0], |disk| &disk.path);
@@ -73,9 +73,18 @@ impl DataDirectory {
         Ok(Self { is_new: chosen.is_new && !has_volume, disks, ..chosen })
     }
 
-    fn last_start(&self) -> Option<SystemTime> {
-        self.store.join("meta/node.json").metadata().ok()?.modified().ok()
+    fn metadata(&self) -> PathBuf {
+        self.store.join("meta")
     }
+}
+
+fn newest_metadata(disks: &[DataDirectory]) -> Result<Option<PathBuf>> {
+    let mut dirs = Vec::from_iter(disks.iter().map(DataDirectory::metadata));
+    dirs.retain(|dir| dir.join("node.json").exists());
+    if dirs.len() < 2 {
+        return Ok(dirs.pop());
+    }
+    Ok(meta::copies::newest_directory(&OsDisk, &dirs)?.cloned())
 }
 
 fn cluster_of_volume(disk: &Path) -> Option<ClusterId> {
@@ -85,10 +94,10 @@ fn cluster_of_volume(disk: &Path) -> Option<ClusterId> {
 
 /// A disk that returns may have older metadata of the same store. That of another store would not be served.
 fn reject_two_stores(disks: &[DataDirectory]) -> Result<()> {
-    let cluster = |disk: &DataDirectory| meta::cluster_of(&OsDisk, &disk.store.join("meta"));
-    let mut stores = disks.iter().filter(|disk| !disk.is_new);
+    let cluster = |disk: &DataDirectory| meta::cluster_of(&OsDisk, &disk.metadata());
+    let mut stores = disks.iter().filter(|disk| cluster(disk).is_some());
     let Some(first) = stores.next() else { return Ok(()) };
-    match stores.find(|other| cluster(other).is_none() || cluster(other) != cluster(first)) {
+    match stores.find(|other| cluster(other) != cluster(first)) {
         None => Ok(()),
         Some(other) => Err(usage!(
             "there are two stores, in {} and in {}: leave out the disk of one, or move its store away",

@@ -28,7 +28,9 @@ pub(crate) use copier::{Copier, CopyOwner, CopySource};
 pub(crate) use cut::{SourceFile, SourceFiles, SourceSnapshot};
 pub(crate) use gate::{CopyGate, Urgency};
 pub(crate) use record::CopyRecord;
-pub use takeover::{FoundCopy, Start, Takeover, VolumeDir, find_copies, plan_start};
+pub use takeover::{
+    FoundCopy, Start, Takeover, VolumeDir, find_copies, newest_directory, plan_start,
+};
 
 use disk::Disk;
 use model::ClusterId;

@@ -81,6 +81,16 @@ impl Position {
         next_takeover.is_some_and(|members| self.copied_to.contains(members))
     }
 
+    /// Like [`Self::compare`], for two directories. A boot that a takeover has never heard of may have come after the
+    /// takeover, so its changes were not given up.
+    pub fn compare_directories(&self, other: &Self) -> Option<Ordering> {
+        let beside = |one: &Self, other: &Self| match one.has_boot_in(other) {
+            Some(_) => one.clone(),
+            None => Self { copied_to: Vec::new(), ..one.clone() },
+        };
+        beside(self, other).compare(&beside(other, self))
+    }
+
     /// Whether `later` has passed through this state, or is this state.
     pub fn is_ancestor_of(&self, later: &Self) -> bool {
         self.node == later.node && self.has_boot_in(later).unwrap_or(false)
@@ -156,6 +166,16 @@ mod tests {
             late_disk.copied_to = copied_to;
             assert_order(&late_disk, &taken_over, None);
         }
+    }
+
+    #[test]
+    fn a_directory_that_served_again_after_a_takeover_has_forked() {
+        let mut taken_over = state(&[(1, 10), (2, 50)], 55);
+        taken_over.history.takeovers.push(7);
+        let left_behind = Position { copied_to: vec![7], ..state(&[(1, 10)], 60) };
+        assert_eq!(left_behind.compare_directories(&taken_over), Some(Less));
+        let served_again = Position { copied_to: vec![7], ..state(&[(1, 10), (3, 60)], 70) };
+        assert_eq!(served_again.compare_directories(&taken_over), None);
     }
 
     #[test]

@@ -213,6 +213,28 @@ pub fn plan_start(disk: &dyn Disk, dir: &Path, mut copies: Vec<FoundCopy>) -> Re
     Ok(Start::Takeover(Takeover { reason, copies }))
 }
 
+/// The newest of several directories of one cluster, as a takeover to another disk leaves them. Passes over those that
+/// are missing or unreadable, because [`plan_start`] still compares the result with the copies. Blocks.
+///
+/// # Errors
+/// Two of the directories have forked.
+pub fn newest_directory<'a>(
+    disk: &dyn Disk,
+    dirs: &'a [PathBuf],
+) -> Result<Option<&'a PathBuf>, Error> {
+    let read = |dir: &'a PathBuf| Some((dir, OwnDirectory::read(disk, dir).ok()?.ok()?.position));
+    let mut found = Vec::from_iter(dirs.iter().filter_map(read));
+    found.sort_by_key(|(_, position)| Reverse(position.rank()));
+    let Some((newest, newest_position)) = found.first() else { return Ok(None) };
+    let forked =
+        found.iter().filter(|(_, other)| other.compare_directories(newest_position).is_none());
+    let other_side = Vec::from_iter(forked.map(|(dir, _)| PathBuf::clone(dir)));
+    if other_side.is_empty() {
+        return Ok(Some(newest));
+    }
+    Err(Error::Forked { one_side: vec![PathBuf::clone(newest)], other_side })
+}
+
 fn check_no_fork(path: &Path, newest: &Position, copies: &[FoundCopy]) -> Result<(), Error> {
     let has_forked = |copy: &&FoundCopy| copy.position().compare(newest).is_none();
     let forked = Vec::from_iter(copies.iter().filter(has_forked));
