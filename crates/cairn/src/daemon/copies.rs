@@ -6,7 +6,10 @@ use super::{
     lost_metadata::{is_served_elsewhere, rejoin_if_lost, rescue_command},
     server_files::{SERVER_FILES, check_secret_of_copy, has_node},
 };
-use crate::{config::ServerSettings, output::time};
+use crate::{
+    config::{MinioStore, ServerSettings},
+    output::time,
+};
 use anyhow::Context;
 use chunk::{ChunkServer, identity::VolumeIdentity};
 use disk::OsDisk;
@@ -26,18 +29,23 @@ pub const TAKEN_OVER: &str = "taken-over";
 
 pub fn settings(config: &ServerSettings, server: &ChunkServer) -> CopySettings {
     let volumes = server.volumes().clone();
-    let target = |volume: Arc<chunk::volume::Volume>| {
+    // The volumes of a container are often on one device, and are still removed one by one.
+    let has_declared_disks = config.minio_store == Some(MinioStore::Disks);
+    let data = std::path::absolute(&config.data).unwrap_or_else(|_| config.data.clone());
+    let target = move |volume: Arc<chunk::volume::Volume>| {
         let identity = volume.identity();
+        let is_beside_metadata = volume.path().parent().is_some_and(|disk| data.starts_with(disk));
         Some(CopyTarget {
             dir: VolumeDir { disk: volume.local_disk()?.clone(), path: volume.path().to_owned() },
             cluster: identity.id.and(identity.cluster),
             identity: identity.identity,
             is_working: volume.health().problem().is_none(),
+            is_declared_disk: has_declared_disks && !is_beside_metadata,
         })
     };
     CopySettings {
         lag: config.metadata_lag,
-        targets: Arc::new(move || volumes.all().into_iter().filter_map(target).collect()),
+        targets: Arc::new(move || volumes.all().into_iter().filter_map(&target).collect()),
         server_files: &SERVER_FILES,
     }
 }

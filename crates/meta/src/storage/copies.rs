@@ -63,6 +63,9 @@ pub struct CopyTarget {
     pub cluster: Option<ClusterId>,
     /// False while the disk has failed or hangs.
     pub is_working: bool,
+    /// Whether the operator has declared that the volume is a disk apart from the others and from the metadata's. The
+    /// volume then gets a copy whatever its device.
+    pub is_declared_disk: bool,
 }
 
 /// What a server adds to its metadata node, so that the node can keep copies.

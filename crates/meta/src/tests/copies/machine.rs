@@ -94,6 +94,7 @@ impl DataDisk {
             dir: self.dir()?,
             cluster: self.cluster,
             is_working: !self.is_hung,
+            is_declared_disk: false,
         })
     }
 }

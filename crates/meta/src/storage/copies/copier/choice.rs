@@ -50,7 +50,8 @@ impl Copier {
                 && cluster.is_some()
                 && slot.target.cluster == cluster
                 && !given_up.contains(identity)
-                && slot.disk_name.clone().is_none_or(|name| disks.insert(name));
+                && (slot.target.is_declared_disk
+                    || slot.disk_name.clone().is_none_or(|name| disks.insert(name)));
             places -= usize::from(slot.is_wanted);
         }
     }
