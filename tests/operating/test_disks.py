@@ -97,6 +97,15 @@ def test_status_leads_a_trial_store_to_real_disks(tmp_path, policy, count):
         assert_readable(store, bucket, bodies)
 
 
+def test_status_advises_no_weaker_code_while_locks_keep_the_trial_volumes(tmp_path):
+    with new_store([]) as store:
+        store.cairn("bucket", "create", "books", "--lock", "--retention-mode", "compliance", "--retention-days", "30")
+        (tmp_path / "book").write_bytes(os.urandom(300_000))
+        store.cairn("object", "put", "books", "book", str(tmp_path / "book"))
+        reload(store, [tmp_path / "disk1", tmp_path / "disk2"])
+        wait_until("status names the locks", lambda: "until the locks end" in next_step(store))
+
+
 def test_disks_that_return_are_served_and_uploads_do_not_wait_for_them(tmp_path):
     disks = [tmp_path / name for name in "abcd"]
     with new_store(disks) as store:

@@ -68,6 +68,11 @@ impl Survey {
         let include = Vec::from_iter(self.goal_plan(&request).ok()?.blocking);
         let request = GoalRequest { include, ..request };
         let plan = self.goal_plan(&request).ok()?;
+        if plan.locks_block_drain {
+            let step = "locked versions need more volumes than are listed: list more disks in \
+                        `volumes`, or keep the trial volumes until the locks end";
+            return Some(step.to_owned());
+        }
         let has_code = self.map.policy(&plan.policy).is_ok_and(|it| it.method == plan.method);
         if plan.previous.is_some() && has_code && request.include.is_empty() {
             let wait = "wait for the re-encoding with `cairn redundancy show --wait 1d`";
