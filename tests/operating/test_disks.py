@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import ClientError
 
+from support.mounted_disks import MountedDisks
 from support.store import Store, raises_s3_error
 from support.temporary import tmpfs
 from support.waiting import TIMEOUT_SECONDS, eventually, wait_until
@@ -94,6 +95,24 @@ def test_status_leads_a_trial_store_to_real_disks(tmp_path, policy, count):
         store.cairn("cluster", "status", "--wait", "60s")
         wait_for_volumes(store, count)
         assert next_step(store) == ""
+        assert_readable(store, bucket, bodies)
+
+
+@pytest.mark.needs("mounts")
+def test_drained_trial_volumes_may_be_lost_with_the_system_disk(tmp_path):
+    # The drained volumes stay for the default `delete_grace`.
+    with MountedDisks(tmp_path, 6) as disks, Store("--partitions", "2", "--volume-silence", "2s") as store:
+        bucket = store.user().bucket()
+        bodies = put_objects(store, bucket, "abc")
+        reload(store, disks.paths)
+        store.cairn(*advised_command(store, "volume drain"))
+        wait_until("the promise", lambda: b"together with 2 data disks" in store.cairn("cluster", "health"))
+        store.stop()
+        for name in ("meta", "volumes"):
+            shutil.rmtree(f"{store.data}/{name}")
+        store.start()
+        wait_until("the trial volumes are given up", lambda: store.log().count("gave up a trial volume") == 6)
+        store.cairn("cluster", "status", "--wait", "60s")
         assert_readable(store, bucket, bodies)
 
 

@@ -1,6 +1,7 @@
 //! What the loss of a single server's system disk would cost.
 
 use crate::{Survey, Verdict, Warning, words::format_count};
+use model::{Liveness, Volume};
 use std::time::Duration;
 
 /// The copies of a single server's metadata on its volumes.
@@ -28,7 +29,11 @@ impl CopyStatus {
 
     /// What the copies and the objects' chunks survive together, unless there is a [problem](Self::problem).
     pub fn promise(&self, survey: &Survey) -> Option<Warning> {
-        let spare_volumes = survey.volumes_survived() - self.volumes_on_system_disk as i32;
+        let is_unused =
+            |volume: &&Volume| volume.liveness == Liveness::Up && survey.is_drained_trial(volume);
+        let unused = survey.volumes().filter(is_unused).count() as u32;
+        let lost_too = self.volumes_on_system_disk.saturating_sub(unused);
+        let spare_volumes = survey.volumes_survived() - lost_too as i32;
         let spare_copies = self.current.saturating_sub(self.needed) as i32;
         // One disk may then take several volumes with it.
         let most = if survey.shared_disks().is_empty() { spare_copies } else { 0 };

@@ -1,10 +1,10 @@
 //! Removes the [trial volumes](model::trial) once they are drained. No setting lists them, so no reload could.
 
-use crate::failure::chain;
+use crate::{config::host_location, failure::chain};
 use chunk::{ChunkServer, OfflineVolume, identity::VolumeIdentity};
 use client::{Client, Cluster};
 use disk::OsDisk;
-use model::{Administrative, ClusterMap, trial};
+use model::{Administrative, ClusterMap, Liveness, trial};
 use std::{path::Path, time::Duration};
 use tokio::{task::spawn_blocking, time::sleep};
 
@@ -15,6 +15,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Never returns.
 pub async fn remove_when_drained<T>(server: &ChunkServer, client: &Client) -> T {
+    while let Err(error) = give_up_vanished(&client.cluster()).await {
+        tracing::debug!(error = chain(&error), "cannot give up the vanished trial volumes yet");
+        sleep(POLL_INTERVAL).await;
+    }
     loop {
         sleep(POLL_INTERVAL).await;
         let mut volumes = server.configured_volumes().await;
@@ -33,6 +37,26 @@ pub async fn remove_when_drained<T>(server: &ChunkServer, client: &Client) -> T 
             }
         }
     }
+}
+
+/// Marks out the draining trial volumes that were lost with the system disk. They would stay down, and pause repairs.
+async fn give_up_vanished(cluster: &Cluster) -> anyhow::Result<()> {
+    let map = cluster.map().await?;
+    let host = host_location();
+    let is_leaving = |volume: &&model::Volume| {
+        trial::is_trial(volume)
+            && volume.location.host() == host
+            && volume.administrative == Administrative::Draining
+    };
+    for volume in map.volumes.iter().filter(is_leaving) {
+        let Some(drive) = volume.standing.drive.clone() else { continue };
+        if !spawn_blocking(move || Path::new(&drive.path).try_exists()).await?? {
+            anyhow::ensure!(volume.liveness == Liveness::Down, "a volume still counts as up");
+            cluster.rebuild_volume(volume.id, false).await?;
+            tracing::info!(volume = %volume.id, "gave up a trial volume whose directory is gone");
+        }
+    }
+    Ok(())
 }
 
 /// Waits for the last chunk file to go, and not only for the census: downloads read the chunks that have moved, and a
