@@ -137,6 +137,15 @@ def openssl(directory, line):
 P256 = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
 
 
+def test_an_invalid_renewed_certificate_keeps_no_new_disk_out(tmp_path):
+    with Store(tls=True) as store:
+        volumes = store.json("cluster", "status")["volumes"]["up"]
+        write(store, "server.pem", "junk")
+        write(store, "cairn.toml", f'[server]\nvolumes = ["{tmp_path}/disk"]\n')
+        store.process.send_signal(signal.SIGUSR1)
+        eventually_true(lambda: store.json("cluster", "status")["volumes"]["up"] == volumes + 1)
+
+
 def test_version_1_and_an_exposed_key_are_served_and_bad_files_are_explained():
     store = Store("--tls-cert", "cert", "--tls-key", "key")
     directory = pathlib.Path(store.directory)

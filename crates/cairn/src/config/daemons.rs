@@ -16,7 +16,10 @@ use crate::{
     arguments::{ChunkArgs, GatewayArgs, MetaArgs, ServerArgs},
     failure::usage,
 };
-use std::{path::PathBuf, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 /// The default data directory of `cairn server`.
 pub const DEFAULT_DATA: &str = client::Credentials::DATA;
@@ -120,7 +123,7 @@ impl ServerSettings {
         let gateway = args.http.over(file.gateway);
         let mut s3 = args.s3.over(file.s3);
 
-        let data = section.data.unwrap_or_else(|| DEFAULT_DATA.into());
+        let data = section.data.clone().unwrap_or_else(|| DEFAULT_DATA.into());
         let name = data.to_string_lossy();
         if (name.contains('{') || name.contains(" /")) && !data.exists() {
             return Err(usage!(
@@ -143,12 +146,8 @@ impl ServerSettings {
                 chunk::DISK_VOLUME
             ));
         }
-        let default_count =
-            if minio_store == Some(MinioStore::OneVolume) { 1 } else { default_volumes::COUNT };
         let data = store;
-        let listed = volume_patterns::expand(&section.volumes)?;
-        let mut volumes = default_volumes::resolve(listed, &data, default_count)?;
-        remote_volume::add(&mut volumes, section.buckets, &data)?;
+        let volumes = server_volumes(&section, &data, minio_store)?;
         let fitting =
             if section.peers.is_empty() { fitting_policy } else { fitting_cluster_policy };
         let policy = fitting(volumes.iter().filter(|volume| volume.class.is_none()).count());
@@ -177,6 +176,26 @@ impl ServerSettings {
             gateway: gateway.config(&s3, &limits, file.oidc, file.vault)?,
         })
     }
+
+    /// The volumes alone, for a reload. A certificate or a key that is invalid at the moment must not keep a disk out.
+    pub fn volumes(args: ServerArgs, file: SettingsFile) -> anyhow::Result<Vec<Volume>> {
+        let section = args.server.over(file.server);
+        let store = store_directory(section.data.as_deref().unwrap_or(Path::new(DEFAULT_DATA)))?;
+        server_volumes(&section, &store, args.minio_store.or_else(|| MinioStore::read(&store)))
+    }
+}
+
+fn server_volumes(
+    section: &ServerSection,
+    store: &Path,
+    minio_store: Option<MinioStore>,
+) -> anyhow::Result<Vec<Volume>> {
+    let default_count =
+        if minio_store == Some(MinioStore::OneVolume) { 1 } else { default_volumes::COUNT };
+    let listed = volume_patterns::expand(&section.volumes)?;
+    let mut volumes = default_volumes::resolve(listed, store, default_count)?;
+    remote_volume::add(&mut volumes, section.buckets.clone(), store)?;
+    Ok(volumes)
 }
 
 fn check_peers(peers: &Peers, section: &ServerSection) -> anyhow::Result<()> {

@@ -179,12 +179,10 @@ pub async fn server(
         (config, declared, data) = open(SettingsFile::load(given.common.config.as_deref())?)?;
     }
     let reload = VolumeReloader::new(move || {
-        Ok(config::ServerSettings::new(
+        config::ServerSettings::volumes(
             args.clone(),
             SettingsFile::load(args.common.config.as_deref())?,
-        )?
-        .chunk
-        .volumes)
+        )
     })?;
     Box::pin(server::run(config, declared, data, reload, output)).await
 }
