@@ -73,6 +73,7 @@ def test_a_single_server_gives_way_only_with_its_defaults(home: Path) -> None:
             assert not {"swift", "cdn", "console"} & set(server.ready())
             assert run(home, "cairn ready", {}).stdout.strip() == f"{address} is ready"
             assert run(home, "cairn bucket list", {}).returncode == 0
+            assert "its port was busy" in run(home, "cairn console", {}).stderr
         with start(home, "server", "cairn server", S3_KEY) as server:
             assert server.ready()["address"] == address
         for flag, port in ("--listen", 7800), ("--swift-listen", 8080), ("--cdn-listen", 8081):

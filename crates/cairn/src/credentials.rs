@@ -50,6 +50,9 @@ pub fn random_s3_key() -> (AccessKeyId, SecretKey) {
 /// The default lifetime of a console login URL.
 pub const LOGIN_URL_LIFETIME: Duration = Duration::from_secs(3600);
 
+/// The console's URL in the credentials of a server that has found the console's port busy.
+pub const NO_CONSOLE: &str = "none";
+
 /// Creates a single-use login URL for the console at `url`. The code is in the URL's fragment, so it reaches
 /// no log or proxy.
 pub async fn console_login_url(

@@ -92,6 +92,7 @@ pub struct GatewayTasks {
     /// A gateway with S3 disabled leaves lifecycle passes, notifications and replication to the other gateways.
     runs_jobs: bool,
     console_url: Option<String>,
+    wants_console: bool,
     pub endpoints: GatewayUrls,
 }
 
@@ -110,6 +111,7 @@ impl GatewayTasks {
             listeners,
             runs_jobs: addresses.s3.is_some(),
             console_url: addresses.console_url.clone(),
+            wants_console: addresses.console.is_some(),
             endpoints,
         };
         let mut wanted = APIS.map(|api| WantedListener::of(api, addresses, swift_flag));
@@ -177,10 +179,12 @@ impl GatewayTasks {
     }
 
     /// The console's URL for login links. A wildcard listener gets the loopback address, because a browser cannot
-    /// resolve the host name of a container.
+    /// resolve the host name of a container. If another program has the port, a login link must not lead there.
     pub fn console_link_url(&self) -> Option<String> {
-        let (_, listener) =
-            self.listeners.iter().find(|(api, _)| matches!(api, ListenerKind::Console))?;
+        let console = self.listeners.iter().find(|(api, _)| matches!(api, ListenerKind::Console));
+        let Some((_, listener)) = console else {
+            return self.wants_console.then(|| crate::credentials::NO_CONSOLE.to_owned());
+        };
         let bound = listener.local_addr().ok()?;
         if self.console_url.is_some() || !bound.ip().is_unspecified() {
             return self.endpoints.console.clone();

@@ -4,7 +4,7 @@ use crate::{
     arguments::ConsoleCommand,
     command::common::session,
     config::{DEFAULT_CONSOLE, TimeSpan, base_url},
-    credentials::{LOGIN_URL_LIFETIME, console_login_url},
+    credentials::{LOGIN_URL_LIFETIME, NO_CONSOLE, console_login_url},
     output::{Output, printable},
 };
 use serde_json::json;
@@ -16,6 +16,10 @@ pub async fn run(command: ConsoleCommand, output: Output) -> anyhow::Result<()> 
     let credentials = session::credentials(&access)?;
     let url = match (url, credentials.console_url()) {
         (Some(url), _) => url,
+        (None, Some(NO_CONSOLE)) => anyhow::bail!(
+            "the server has started without the console, because its port was busy: start the \
+             server with another --console-listen, or name a console with --url"
+        ),
         (None, Some(saved)) => base_url(saved)?,
         (None, None) => format!("http://{DEFAULT_CONSOLE}"),
     };
