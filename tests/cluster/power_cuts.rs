@@ -226,10 +226,14 @@ fn cluster_survives_power_cuts() {
 }
 
 /// Checks the method itself: these cuts lose unsynced data, and the check detects that. Otherwise the tests above would
-/// prove nothing.
+/// prove nothing. One cut may lose nothing, because the kernel can write the drive's cache back at any time.
 #[test]
 fn drive_that_does_not_flush_is_detected() {
     needs!("mounts");
+    assert!((0..FEW_CUTS).any(|_| is_cut_without_flush_detected()));
+}
+
+fn is_cut_without_flush_detected() -> bool {
     let scene = Scene::heavy();
     let drive = PowerCutDrive::new(&scene, DriveFormat::Ext4WithoutFlush);
     let (launcher, mut history) = (ServerOnDrive::new(&scene, &drive), PowerCutHistory::default());
@@ -239,5 +243,5 @@ fn drive_that_does_not_flush_is_detected() {
         Ok((_server, store)) => history.check(&scene, &store, &launcher.secret()),
         Err(exit) => vec![format!("{exit:?}")],
     });
-    assert_ne!(failures, Ok(Vec::new()));
+    failures != Ok(Vec::new())
 }
