@@ -214,6 +214,9 @@ fn kind_of(cause: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
     if let Some(SecretError::Exposed { .. }) = cause.downcast_ref() {
         return Some(ErrorKind::Denied);
     }
+    if let Some(chunk::VolumeOpenError::OtherCluster { .. }) = cause.downcast_ref() {
+        return Some(ErrorKind::Conflict);
+    }
     if let Some(error) = cause.downcast_ref::<std::io::Error>()
         && error.kind() == std::io::ErrorKind::AlreadyExists
     {

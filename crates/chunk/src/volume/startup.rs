@@ -173,6 +173,14 @@ async fn identify(
     opened: &mut VolumeLists,
 ) -> Result<Vec<(PathBuf, VolumeIdentity)>, VolumeOpenError> {
     let knows_cluster = context.cluster.is_some();
+    // The cluster is recorded only at the second start. An error must blame the new volume, whatever their order.
+    let cluster_if_known = |(volume, inspection): (&VolumeConfig, &InspectResult)| match inspection
+    {
+        Ok(Ok(PathContents::Volume(found))) if context.is_known(&volume.path) => found.cluster,
+        _ => None,
+    };
+    let of_known_volume = config.volumes.iter().zip(&inspections).find_map(cluster_if_known);
+    context.cluster = context.cluster.or(of_known_volume);
     let mut identified = Vec::new();
     for (VolumeConfig { path, .. }, inspection) in
         config.volumes.iter().zip(inspections).filter(|pair| pair.0.remote.is_none())
