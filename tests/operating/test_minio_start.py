@@ -124,9 +124,11 @@ def test_the_operator_login_needs_a_key_pair(home: Path) -> None:
 ])
 def test_bad_input_changes_nothing(home: Path, arguments: str, variables: dict[str, str], files: str, cause: str,
                                    remedy: str) -> None:
-    for path in (home / "data" / name for name in files.split()):
+    for number, name in enumerate(files.split(), 1):
+        path = home / "data" / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.touch()
+        identity = {"format": 2, "id": number, "cluster": f"{number:032x}", "partitions": 2, "founding": []}
+        path.write_text(json.dumps(identity) if path.name == "node.json" else "")
 
     def snapshot() -> dict[Path, int]:
         return {path: path.lstat().st_mtime_ns for path in home.rglob("*")}
