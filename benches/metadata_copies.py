@@ -121,7 +121,7 @@ def count_idle_writes(binary: str, minutes: int) -> None:
     with hard_disk_store(binary, "--pack-after", "1s") as (server, store):
         for size in (256 * KIB, 4 * KIB):
             put_for(store, size, 1)
-        # The first lines show the packs, and the kernel's write-back.
+        # The daily backup first runs after ten minutes, and the weekly comparison after an hour.
         for minute in range(1, minutes + 1):
             time.sleep(60)
             print(f"minute {minute}: {sum(disk.shared.written for disk in server.disks.all)} bytes in all", flush=True)
@@ -149,7 +149,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=positive, default=3)
     parser.add_argument("--seconds", type=positive, default=10, help="of each sample (%(default)s)")
     parser.add_argument("--objects", type=positive, default=1_000_000, help="for takeover (%(default)s)")
-    parser.add_argument("--minutes", type=positive, default=75, help="for idle (%(default)s)")
+    parser.add_argument("--minutes", type=positive, default=125, help="for idle (%(default)s)")
     options = parser.parse_args()
     if options.question == "takeover":
         time_takeover(options.binary, options.objects)
