@@ -75,6 +75,11 @@ impl FoundCopy {
         self.head.label.time
     }
 
+    #[cfg(test)]
+    pub fn has_member(&self, identity: &str) -> bool {
+        self.head.label.members.contains(identity)
+    }
+
     /// The fingerprints of the secret with which the server ran.
     pub fn fingerprints(&self) -> &[String] {
         &self.head.label.fingerprints

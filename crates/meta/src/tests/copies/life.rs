@@ -43,6 +43,8 @@ struct Life {
     disks: Arc<Mutex<Vec<DataDisk>>>,
     /// The identities of the disks that are dead, and not marked out yet.
     dead: Vec<String>,
+    /// How many disks have died in all.
+    replaced: usize,
     lag: Duration,
     is_incremental: bool,
     day: u64,
@@ -69,6 +71,7 @@ impl Life {
             image: None,
             disks: Arc::new(Mutex::new(disks)),
             dead: Vec::new(),
+            replaced: 0,
             lag: Duration::from_secs(rng.below(3).min(1)),
             is_incremental: rng.one_in(2),
             day: 20_000,
@@ -291,11 +294,16 @@ impl Life {
                 opened.map_err(|error| format!("a copy does not start: {error:?}"))?;
             }
         }
+        let has_too_many_disks = self.disks.lock().len() + self.replaced > 8;
         for disk in self.disks.lock().iter_mut() {
             let has_head = copies.iter().any(|copy| copy.volume() == disk.path());
-            if disk.must_have_head && !has_head {
+            // A copy that does not count yet may lose its place to a disk that was added meanwhile.
+            let may_be_displaced = has_too_many_disks && !disk.was_member;
+            if disk.must_have_head && !has_head && !may_be_displaced {
                 return Err("a power cut has left no head".to_owned());
             }
+            disk.was_member =
+                copies.first().is_some_and(|newest| newest.has_member(&disk.identity));
             // Beyond eight disks, the copies may move.
             disk.must_have_head = has_head && copies.len() + self.dead.len() < 8;
         }
@@ -366,6 +374,7 @@ impl Life {
             disks[index].unplug();
             if self.rng.one_in(2) {
                 self.dead.push(disks[index].identity.clone());
+                self.replaced += 1;
                 disks[index] = DataDisk::new(&mut self.rng);
             }
         }

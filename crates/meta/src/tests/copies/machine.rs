@@ -45,6 +45,8 @@ pub struct DataDisk {
     pub is_hung: bool,
     /// Whether the disk had a head at the last start, and no reason to lose it since.
     pub must_have_head: bool,
+    /// Whether the newest head at the last start counted its copy.
+    pub was_member: bool,
 }
 
 impl DataDisk {
@@ -58,6 +60,7 @@ impl DataDisk {
             cluster: None,
             is_hung: false,
             must_have_head: false,
+            was_member: false,
         };
         let files = disk.device.boot();
         files.create_dir_all(&disk.path()).unwrap();
