@@ -92,7 +92,8 @@ fn servers_do_not_depend_on_each_other_or_on_the_binary() {
     assert!(!uses("meta", "chunk") && !uses("chunk", "meta"));
     assert!(!uses("cairn-client", "chunk") && !uses("cairn-client", "meta"));
     assert!(!uses("meta", "cairn-client") && !uses("packer", "chunk"));
-    assert!(all.keys().all(|krate| uses(krate, "packer") == (krate == "cairn")));
+    let packs = |krate: &str| ["cairn", "recovery"].contains(&krate);
+    assert!(all.keys().all(|krate| uses(krate, "packer") == packs(krate)));
     assert!(!uses("replication", "cairn-client") && !uses("import", "gateway"));
     assert!(all.values().flatten().all(|d| d != "cairn"));
     assert!(uses("cairn", "meta"), "the test found no dependencies");

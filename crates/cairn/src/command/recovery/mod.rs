@@ -2,14 +2,7 @@
 //! restore the metadata.
 
 pub mod backup;
-mod ciphertext;
-mod denies;
-mod destination;
-mod encrypted;
-mod orphan_blob;
 pub mod rescue;
-mod salvage;
-mod segments;
 
 use super::common::{input, session, waiting};
 use crate::{
@@ -19,6 +12,7 @@ use crate::{
 };
 use client::{Cluster, RecoveryReport, VolumeId};
 use model::{ErrorKind, Subject};
+use recovery::salvage::{self, SalvageSummary};
 use std::time::Duration;
 
 pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()> {
@@ -39,7 +33,11 @@ pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()>
             let secret = transport::Secret::read(&secret_file)?.sealing_key();
             let container = input::text(&container, "the bucket name")?.parse()?;
             let account = account.map(|account| input::account(&account)).transpose()?;
-            Box::pin(salvage::run(&client, secret, account.as_ref(), &container, output)).await
+            let note = |line: &str| output.note(line);
+            let summary =
+                salvage::claim(&client, secret, account.as_ref(), &container, &note).await?;
+            output.show(&summary, SalvageSummary::text)?;
+            summary.failure().map_or(Ok(()), |failure| Err(anyhow::anyhow!(failure)))
         }
     }
 }

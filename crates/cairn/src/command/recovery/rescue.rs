@@ -4,10 +4,7 @@
 //! directory or a chunk server's address. A chunk server in this process serves the directories, so both kinds of
 //! sources use the same RPCs.
 
-use super::{
-    backup, orphan_blob,
-    segments::{self, Segment},
-};
+use super::backup;
 use crate::{
     arguments::RescueCommand,
     config::fitting_policy,
@@ -27,6 +24,10 @@ use model::{
     BlobId, ChunkName, ClusterId, ContainerId, Error, ErrorKind, Label, Remains, Slot, VolumeId,
 };
 use proto::v1::{self, volumes_client::VolumesClient};
+use recovery::{
+    orphan_blob,
+    segments::{self, Segment},
+};
 use std::{
     collections::BTreeMap,
     io::Write,

@@ -1,16 +1,23 @@
 //! Salvages objects that are missing from the backup: copies them into a container, under the names in their
 //! chunks' footers.
 
-use super::{
-    ciphertext::looks_random,
-    destination::Destinations,
-    encrypted::{EncryptedSalvage, Salvaged, StoredStream},
-    orphan_blob,
+mod ciphertext;
+mod denies;
+mod destination;
+mod encrypted;
+
+use crate::{
+    Notes, orphan_blob,
     segments::{Segment, group_by_object},
 };
-use crate::output::{Output, printable, words};
+use boxed::boxed;
+use ciphertext::looks_random;
 use client::{Client, Error, Remains, SealingKey, Source};
+use destination::Destinations;
+use diagnosis::words;
+use encrypted::{EncryptedSalvage, Salvaged, StoredStream};
 use futures::{StreamExt, TryStreamExt, stream};
+use logging::printable;
 use model::{
     AccountName, BlobId, ClusterMap, ContainerName, DocumentKind, EncryptionMark, Label,
     ObjectName, Properties,
@@ -26,8 +33,9 @@ const MAYBE_ENCRYPTED_PROPERTY: (&str, &str) = ("recovery", "may-be-encrypted");
 /// The name suffix of a copy that is almost certainly ciphertext.
 const ENCRYPTED_SUFFIX: &str = ".encrypted";
 
+/// What a salvage has copied, and what it could not.
 #[derive(Default, Serialize)]
-struct SalvageSummary {
+pub struct SalvageSummary {
     /// The account of `--account`, or else `default`. It always gets a bucket.
     account: String,
     /// The name of the buckets that hold the copies.
@@ -66,18 +74,20 @@ struct SalvageTask<'a> {
     client: &'a Client,
     container: &'a ContainerName,
     destinations: Destinations<'a>,
-    output: Output,
+    note: Notes<'a>,
     encrypted: EncryptedSalvage<'a>,
     summary: SalvageSummary,
 }
 
-pub async fn run(
+/// Copies the objects into a new bucket `container` of their accounts, or of `collector`.
+#[boxed]
+pub async fn claim(
     client: &Client,
     secret: SealingKey,
     collector: Option<&AccountName>,
     container: &ContainerName,
-    output: Output,
-) -> anyhow::Result<()> {
+    note: Notes<'_>,
+) -> Result<SalvageSummary, Error> {
     let (cluster, map) = (client.cluster(), client.cluster().map().await?);
     let mut orphan_blobs = Vec::new();
     for partition in &map.partitions {
@@ -104,38 +114,43 @@ pub async fn run(
         restored: cluster.recovery().await?.map_or(0, |report| report.restored),
         stand_in_keys: Default::default(),
     };
-    let mut task = SalvageTask { client, container, destinations, output, encrypted, summary };
+    let mut task = SalvageTask { client, container, destinations, note, encrypted, summary };
     let objects = group_by_object(orphan_blobs);
     for (index, segments) in objects.iter().enumerate() {
         if index % 1000 == 999 {
-            output.note(&format!("copied {index} of {} objects", objects.len()));
+            note(&format!("copied {index} of {} objects", objects.len()));
         }
         if let Err(error) = Box::pin(task.salvage_object(&map, segments)).await {
             task.summary.failed += 1;
-            output.note(&format!("{}: {error}", printable(segments[0].blob.label.object.as_str())));
+            note(&format!("{}: {error}", printable(segments[0].blob.label.object.as_str())));
         }
     }
     task.summary.accounts = task.destinations.accounts();
     task.summary.restricted.extend(task.destinations.restricted);
     task.summary.stand_in_keys.extend(task.encrypted.stand_in_keys);
-    output.show(&task.summary, SalvageSummary::text)?;
-    let SalvageSummary { failed, encrypted, .. } = task.summary;
-    anyhow::ensure!(
-        failed == 0,
-        "{} could not be copied: fix the cause, and claim into another bucket",
-        words::format_count(failed, "object")
-    );
-    anyhow::ensure!(
-        encrypted.is_empty(),
-        "{} cannot be recovered, because the keys were in the lost metadata: restore a newer backup, \
-         or have the owners upload the objects again",
-        words::format_count(encrypted.len() as u64, "encrypted object")
-    );
-    Ok(())
+    Ok(task.summary)
 }
 
 impl SalvageSummary {
-    fn text(&self) -> String {
+    /// Why the salvage counts as failed, if it does.
+    pub fn failure(&self) -> Option<String> {
+        if self.failed > 0 {
+            return Some(format!(
+                "{} could not be copied: fix the cause, and claim into another bucket",
+                words::format_count(self.failed, "object")
+            ));
+        }
+        (!self.encrypted.is_empty()).then(|| {
+            format!(
+                "{} cannot be recovered, because the keys were in the lost metadata: restore a newer backup, \
+                 or have the owners upload the objects again",
+                words::format_count(self.encrypted.len() as u64, "encrypted object")
+            )
+        })
+    }
+
+    /// The summary for people.
+    pub fn text(&self) -> String {
         let Self { objects, bytes, incomplete, encrypted, sealed, unverified, .. } = self;
         let accounts = |names: &[AccountName]| {
             let noun = if names.len() == 1 { "account" } else { "accounts" };
@@ -236,7 +251,7 @@ impl SalvageTask<'_> {
             let bytes = pack.slice(entry.offset as usize..(entry.offset + entry.size) as usize);
             if blake3::hash(&bytes) != entry.hash.0 {
                 self.summary.failed += 1;
-                self.output.note(&format!("{} is damaged", printable(object.as_str())));
+                (self.note)(&format!("{} is damaged", printable(object.as_str())));
                 continue;
             }
             let mark = match pack_mark {
@@ -253,7 +268,7 @@ impl SalvageTask<'_> {
             } else if let Err(error) = self.store(orphan, bytes.into()).await {
                 // The other objects may belong to other accounts.
                 self.summary.failed += 1;
-                self.output.note(&format!("{}: {error}", printable(object.as_str())));
+                (self.note)(&format!("{}: {error}", printable(object.as_str())));
             }
         }
         Ok(())
@@ -282,7 +297,7 @@ impl SalvageTask<'_> {
             Ok(Salvaged::Lost) => self.summary.encrypted.push(name),
             Ok(Salvaged::Incomplete) => {
                 self.summary.incomplete += 1;
-                self.output.note(&format!(
+                (self.note)(&format!(
                     "{}: {}",
                     printable(name.as_str()),
                     cipher::InvalidCiphertext
@@ -290,7 +305,7 @@ impl SalvageTask<'_> {
             }
             Err(error) => {
                 self.summary.failed += 1;
-                self.output.note(&format!("{}: {error}", printable(name.as_str())));
+                (self.note)(&format!("{}: {error}", printable(name.as_str())));
             }
         }
         Ok(())

@@ -1,8 +1,8 @@
 //! The buckets that receive the copies of `cairn recovery claim`: one in each account.
 
 use super::denies;
-use crate::output::printable;
 use client::{Client, Error};
+use logging::printable;
 use model::{
     AccountName, ContainerName, DocumentKind, ErrorKind, PoliciesBind, Subject, UserName,
     Versioning, level,
