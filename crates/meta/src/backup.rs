@@ -11,6 +11,7 @@
 //! The directory comes last, so it lists every volume that the others use. A backup holds the hashes of
 //! users' keys, the encrypted S3 secret keys, and inline data that was not packed yet.
 
+mod agreement;
 mod export;
 mod live;
 mod offline;
