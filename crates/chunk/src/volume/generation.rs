@@ -1,7 +1,7 @@
 //! Fencing: volumes accept control requests from one cluster generation only. Messages and files call it `era`.
 //!
 //! Each restore starts a new generation. Volumes switch to it only when the metadata nodes of their own generation have
-//! long been silent or in the minority, or when the new generation responds at all their addresses. So a test restore
+//! long been silent or in the minority, or when the new generation responds at their addresses. So a test restore
 //! or a mistake cannot take over a live cluster. Volumes never switch back. The generation and its nodes are stored in
 //! each volume's state file, `standing.json`.
 
@@ -90,8 +90,8 @@ impl GenerationFence {
         }
     }
 
-    /// Records an offer of a newer generation. `has_displaced` means that the new generation's nodes respond at every
-    /// address of the current one. The offer's required silence, `patience_millis`, is then set to 0 and stays 0.
+    /// Records an offer of a newer generation. `has_displaced` means that the new generation's nodes respond at the
+    /// addresses of the current one. The offer's required silence, `patience_millis`, is then set to 0 and stays 0.
     pub(crate) fn offer(&self, mut generation: v1::Era, has_displaced: bool) {
         let mut state = self.0.lock();
         state.offer.take_if(|(_, repeated_at)| repeated_at.elapsed() > OFFER_TTL);
@@ -114,6 +114,11 @@ impl GenerationFence {
             };
             state.offer = Some((generation, Instant::now()));
         }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn offered_silence_millis(&self) -> Option<u64> {
+        self.0.lock().offer.as_ref().map(|(generation, _)| generation.patience_millis)
     }
 
     /// Loads the generation from the volumes' state files. Returns whether they have a newer one.

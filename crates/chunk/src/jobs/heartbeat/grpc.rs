@@ -3,16 +3,17 @@
 use super::{DirectoryApi, HeartbeatReply, RegistrationReply, VolumeHeartbeat, VolumeRegistration};
 use crate::volume::{generation::GenerationFence, set::VolumeSet};
 use async_trait::async_trait;
-use futures::{StreamExt, stream::FuturesUnordered};
+use futures::{StreamExt, future::join, stream::FuturesUnordered};
 use model::{ChunkName, ClusterId, ClusterMap, Error, VolumeId};
 use parking_lot::Mutex;
 use proto::v1::{self, directory_client::DirectoryClient};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    pin::pin,
     sync::Arc,
     time::Duration,
 };
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tonic::{Response, Status, service::interceptor::InterceptedService};
 use transport::{AccessKey, AuthInterceptor, Channel, Connect};
 
@@ -138,11 +139,12 @@ impl DirectoryConnection {
     }
 
     /// Called when no node of the current generation responds. If newer generations respond at all of its addresses,
-    /// records that it has been replaced.
+    /// records that it has been replaced. Of three or more, one may be dead: a node there would have no majority.
     fn detect_replaced_generation(&self, newer: BTreeMap<String, v1::Era>) {
         let known = self.generation.current().nodes;
         let earlier = if known.is_empty() { &self.configured } else { &known };
-        if earlier.iter().all(|node| newer.contains_key(node)) {
+        let remaining = earlier.iter().filter(|node| !newer.contains_key(*node)).count();
+        if remaining == 0 || (remaining == 1 && earlier.len() >= 3) {
             newer.into_values().for_each(|generation| self.generation.offer(generation, true));
         }
     }
@@ -276,12 +278,19 @@ impl DirectoryApi for DirectoryConnection {
                 }
             }
         };
-        let response = self.call_leader(register).await;
-        if response.is_err() {
-            // Only heartbeat responses carry the generation, and unregistered volumes send no heartbeats.
-            let _ = self.heartbeat(&request.address, Vec::new()).await;
-        }
-        let response = response?;
+        // Only heartbeat responses carry the generation, and unregistered volumes send no heartbeats. So a registration
+        // that fails sends one. It does not wait for its failure: a dead address makes each of the two calls take
+        // `CALL_TIMEOUT`, and the caller would give up before their end.
+        let ask_for_generation = || self.heartbeat(&request.address, Vec::new());
+        let mut registration = pin!(self.call_leader(register));
+        let response = match timeout(STRAGGLER_TIMEOUT, &mut registration).await {
+            Ok(Ok(response)) => response,
+            Ok(Err(error)) => {
+                let _ = ask_for_generation().await;
+                return Err(error);
+            }
+            Err(_) => join(registration, ask_for_generation()).await.0?,
+        };
         Ok(RegistrationReply {
             id: VolumeId(response.id),
             cluster: ClusterId::try_from(&response.cluster[..])?,

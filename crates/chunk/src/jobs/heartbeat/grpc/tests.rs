@@ -57,11 +57,20 @@ impl Service for FakeNode {
         _: Request<v1::HeartbeatRequest>,
     ) -> RpcResult<v1::HeartbeatResponse> {
         self.hang_if_first().await;
-        Ok(Response::new(v1::HeartbeatResponse { epoch: 5, time: 7, ..Default::default() }))
+        let restored = v1::Era { number: 9, patience_millis: 600_000, ..Default::default() };
+        let era = self.0.starts_with("restored").then_some(restored);
+        Ok(Response::new(v1::HeartbeatResponse { epoch: 5, time: 7, era, ..Default::default() }))
+    }
+
+    async fn register_volume(
+        &self,
+        _: Request<v1::RegisterVolumeRequest>,
+    ) -> RpcResult<v1::RegisterVolumeResponse> {
+        self.hang_if_first().await;
+        Err(proto::to_status(&Error::unavailable("the volume belongs to another generation")))
     }
 
     never! {
-        register_volume: RegisterVolumeRequest => RegisterVolumeResponse;
         register_volume_kind: RegisterVolumeRequest => RegisterVolumeResponse;
         set_policy_class: SetPolicyClassRequest => Empty;
         set_volume: SetVolumeRequest => Empty;
@@ -73,16 +82,45 @@ impl Service for FakeNode {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_hung_metadata_node_does_not_delay_the_next_heartbeat() {
+fn connect(nodes: &[&'static str]) -> DirectoryConnection {
     let key = Secret::new([7; 32]).access_key();
     let connector = LocalConnector::new(Arc::new(TcpConnector));
-    for name in NODES {
+    for &name in nodes {
         let routes = tonic::service::Routes::new(DirectoryServer::new(FakeNode(name)));
         connector.add(name, App::new(key.clone(), routes, None, Arc::new(|| Ok(())), None));
     }
-    let directory =
-        DirectoryConnection::new(Arc::new(connector), key, NODES.map(str::to_owned).into());
+    let addresses = nodes.iter().map(ToString::to_string).collect();
+    DirectoryConnection::new(Arc::new(connector), key, addresses)
+}
+
+/// The silence that a server requires of these old nodes, after one attempt to register.
+async fn required_silence(nodes: &[&'static str]) -> Option<u64> {
+    let directory = connect(nodes);
+    let registration = VolumeRegistration {
+        request: model::RequestId([1; 16]),
+        cluster: None,
+        identity: "one".into(),
+        address: "127.0.0.1:7000".into(),
+        location: "host.a".parse().unwrap(),
+        capacity: 10,
+        free: 10,
+        starts: Vec::new(),
+        drive: Default::default(),
+        kind: model::VolumeKind { class: None, remote: false },
+    };
+    crate::jobs::heartbeat::with_timeout(directory.register(registration)).await.unwrap_err();
+    directory.generation.offered_silence_millis()
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_dead_address_of_three_does_not_delay_the_switch() {
+    assert_eq!(required_silence(&[NODES[0], "restored:1", "restored:2"]).await, Some(0));
+    assert_eq!(required_silence(&[NODES[0], "restored:1"]).await, Some(600_000));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hung_metadata_node_does_not_delay_the_next_heartbeat() {
+    let directory = connect(&NODES);
     let report = VolumeReport {
         id: VolumeId(1),
         capacity: 10,
