@@ -154,3 +154,6 @@ pub const HIDDEN_ADDRESSES: u32 = 14;
 
 /// The feature level from which a downtime before a version was created never delays its retention or its expiry.
 pub const SEPARATE_DOWNTIMES: u32 = 14;
+
+/// The feature level from which a recovery records which of its steps remain, and drops lost versions.
+pub const RECOVERY_STEPS: u32 = 14;

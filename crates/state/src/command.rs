@@ -429,6 +429,8 @@ pub enum Command {
     RecordKeyUses(Vec<AccessKeyId>),
     /// Changes a replica set, or advances the move of a partition. Returns `Done`.
     ChangeSets(Box<model::SetChange>),
+    /// Replaces the note on the steps of a recovery. Returns `Done`.
+    NoteRecovery(model::RecoveryNote),
 }
 
 impl From<Conversion> for Command {

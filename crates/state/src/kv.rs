@@ -122,6 +122,8 @@ kinds! {
     Recovery = 0x48,
     /// A request to move a version to another policy.
     Transition = 0x49,
+    /// The steps that remain of a recovery.
+    RecoveryNote = 0x4A,
     Request = 0x50,
     RequestExpiry = 0x51,
     Cluster = 0x60,

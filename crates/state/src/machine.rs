@@ -301,6 +301,7 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::Adopt(adoptions) => recovery::adopt(cx, adoptions),
         Command::RecordRecovery(pass) => recovery::record(cx, pass),
         Command::FinishRecovery => recovery::finish(cx),
+        Command::NoteRecovery(note) => recovery::note(cx, note),
         Command::OpenKind { volume, kind } => class::open_volume(cx, volume, kind),
         Command::SetPolicyClass { policy, class, make_default } => {
             goal::permit_definition(cx, policy, Some(class.as_ref()))?;

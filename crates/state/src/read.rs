@@ -90,7 +90,10 @@ pub use queue::{
     inbound_applied_index, orphan_parts, outbox, repairs, undelivered,
 };
 pub use recount::ContainerRecount;
-pub use recovery::{RecordInventory, adoptions, is_unclaimed, listed_containers, recovery};
+pub use recovery::{
+    DataOwner, Holder, LostCandidate, RecordInventory, adoptions, is_unclaimed, listed_containers,
+    lost_candidates, owners_of_data, recovery, recovery_note,
+};
 pub(crate) use reencode::OwnedExtent;
 pub use reencode::{
     Adoptable, ExtentSource, Transition, VersionContent, adoptable, blob_extent, extent_source,

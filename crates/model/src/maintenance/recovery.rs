@@ -49,6 +49,30 @@ pub struct RecoveryPass {
     pub unread_packs: u64,
 }
 
+/// Whether a partition has lost versions that an operator can drop. The order is that of the steps, the last first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Losses {
+    /// It has none.
+    #[default]
+    None,
+    /// Only by giving up unread blobs.
+    InUnreadBlobs,
+    /// It has some, or will have if a volume does not return.
+    Droppable,
+}
+
+/// What decides the steps of a recovery after the search.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecoveryNote {
+    /// The generation of the recovery.
+    pub era: u64,
+    /// In a data partition: what the last pass, or the last order to drop versions, has left.
+    pub losses: Losses,
+    /// In the directory: the volumes that had been searched when the last complete salvage began.
+    pub salvaged: Option<BTreeSet<VolumeId>>,
+}
+
 /// The object information in a chunk's footer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Label {

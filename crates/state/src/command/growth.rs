@@ -68,6 +68,7 @@ impl Command {
                 | Self::PutToken { .. }
                 | Self::UseToken { .. }
                 | Self::FinishRecovery
+                | Self::NoteRecovery(_)
                 | Self::SetAdministrative { .. }
                 | Self::SetPolicy { .. }
                 | Self::SetGoal(_)

@@ -164,6 +164,7 @@ impl Command {
             Self::PutExpiringKey(_) => level::KEY_EXPIRY,
             Self::RecordKeyUses(_) => level::KEY_USE,
             Self::ChangeSets(_) => level::SETS,
+            Self::NoteRecovery(_) => level::RECOVERY_STEPS,
             Self::SetSite(_) | Self::SetBucketSite(_) => level::SITES,
             Self::HealData(command) => level::HEALING.max(method(command.extent.method)),
             Self::VerifyData { .. }

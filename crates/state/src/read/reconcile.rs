@@ -226,10 +226,10 @@ fn is_position_queued_for_repair(view: &dyn Read, chunk: &ChunkName) -> Result<b
     Ok(entry.positions & position_bit != 0)
 }
 
-type ChunkMaps = BTreeMap<BlobId, Extent>;
+pub(super) type ChunkMaps = BTreeMap<BlobId, Extent>;
 
 /// The chunk maps of the blobs in the range, and the first blob that was not read.
-fn chunk_maps_of(
+pub(super) fn chunk_maps_of(
     view: &dyn Read,
     listed: &ListedChunks,
     limit: usize,

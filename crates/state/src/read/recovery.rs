@@ -1,5 +1,9 @@
 //! Queries for a restore and for the recovery that follows it.
 
+mod lost;
+
+pub use lost::{DataOwner, Holder, LostCandidate, lost_candidates, owners_of_data};
+
 use super::{ListedChunks, StrayChunk, blob_owner, find_metachunk};
 use crate::{
     Adoption, DRIVER_PREFIX, Failure, StateHash,
@@ -11,12 +15,19 @@ use crate::{
     },
 };
 use kvstore::Read;
-use model::{AccountName, BlobId, ChunkName, ContainerName, Metachunk, Recovery};
+use model::{AccountName, BlobId, ChunkName, ContainerName, Metachunk, Recovery, RecoveryNote};
 use std::cmp::Reverse;
 
 /// The last restore, if there was one.
 pub fn recovery(view: &dyn Read) -> Result<Option<Recovery>, Failure> {
     Ok(kv::get(view, recovery::key().as_bytes())?)
+}
+
+/// The note on the steps of a recovery. That of an earlier recovery does not count.
+pub fn recovery_note(view: &dyn Read, of: &Recovery) -> Result<RecoveryNote, Failure> {
+    let note: Option<RecoveryNote> = kv::get(view, recovery::note_key().as_bytes())?;
+    let empty = RecoveryNote { era: of.era, ..RecoveryNote::default() };
+    Ok(note.filter(|note| note.era == of.era).unwrap_or(empty))
 }
 
 /// The metachunks in which stray chunks can replace chunks that no volume listed. `strays` must be sorted by name.

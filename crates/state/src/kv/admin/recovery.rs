@@ -7,3 +7,9 @@ impl Record for model::Recovery {}
 pub(crate) fn key() -> RecordKey {
     RecordKey::new(RecordKind::Recovery)
 }
+
+impl Record for model::RecoveryNote {}
+
+pub(crate) fn note_key() -> RecordKey {
+    RecordKey::new(RecordKind::RecoveryNote)
+}

@@ -144,6 +144,14 @@ pub(crate) fn record(
     save(cx, &recovery)
 }
 
+pub(crate) fn note(
+    cx: &mut ApplyContext,
+    note: &model::RecoveryNote,
+) -> Result<CommandResponse, ApplyError> {
+    kv::put(&mut cx.txn, recovery::note_key(), note)?;
+    Ok(CommandResponse::Done)
+}
+
 pub(crate) fn finish(cx: &mut ApplyContext) -> Result<CommandResponse, ApplyError> {
     let Some(mut recovery) = read::recovery(&cx.txn)? else { return Ok(CommandResponse::Done) };
     if recovery.finished.is_none() {

@@ -85,7 +85,11 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             vec![Command::ConfirmClock],
         ]
         .concat(),
-        14 => Vec::new(),
+        14 => vec![Command::NoteRecovery(model::RecoveryNote {
+            era: 5,
+            losses: model::Losses::Droppable,
+            salvaged: Some([model::VolumeId(1)].into()),
+        })],
         _ => panic!("level {level} needs samples"),
     }
 }
