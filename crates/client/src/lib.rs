@@ -182,6 +182,8 @@ mod write;
 
 #[doc(hidden)]
 pub use admin::availability::{Availability, GatewayFault};
+#[doc(hidden)]
+pub use admin::recovery::{KeepReason, LostEntry, LostPage};
 pub use admin::{
     access_check::{AccessAnswer, AccessQuestion},
     access_key::AccessKeys,
@@ -193,7 +195,6 @@ pub use admin::{
     job::Jobs,
     level::Levels,
     members::{OneTimeToken, Welcome},
-    recovery::RecoveryReport,
     replication::{Replication, Replications},
     sets::SetOrder,
     sites::Sites,
@@ -237,9 +238,9 @@ pub use counters::Counters;
 pub use credentials::Credentials;
 pub use diagnosis::{
     Advice, DiskStatus, DrainPlan, Explanation, Finding, GoalPlan, GoalRequest, GoalStatus, Health,
-    Kind as ProblemKind, NodeStatus, Note, Problem, RebalancePlan, RepairStatus, ReplicaStatus,
-    SearchStatus, StopVerdict, Survey, Topic, Verdict, WaitingStatus, Warning, WorkerHealth,
-    advice,
+    Kind as ProblemKind, NodeStatus, Note, Problem, RebalancePlan, RecoveryReport, RepairStatus,
+    ReplicaStatus, SearchStatus, StopVerdict, Survey, Topic, Verdict, WaitingStatus, Warning,
+    WorkerHealth, advice,
 };
 pub use error::{Error, VolumeFailure};
 pub use in_container::InContainer;

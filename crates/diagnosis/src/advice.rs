@@ -5,6 +5,7 @@ mod goals;
 mod hosts;
 mod moves;
 mod plans;
+mod recovery;
 pub(crate) mod replication;
 mod safety;
 mod speed;
@@ -24,6 +25,9 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 
 pub use hosts::problem_lines;
+pub use recovery::{
+    RecoveryProgress, RecoveryReport, RecoveryStep, UnregisteredServer, recovery_problem,
+};
 pub use safety::{PolicyRow, SafetyReport, note_heading};
 pub use speed::SpeedReport;
 pub use states::{pass_counts, volume_state};
@@ -309,6 +313,10 @@ fn checks_note(health: &Health) -> Note {
 }
 
 fn backup_note(health: &Health) -> Note {
+    if safety::has_problem(health, crate::Kind::Recovering) {
+        let text = "a backup of the metadata is stored when the recovery is finished";
+        return note("backup", text.to_owned(), None);
+    }
     let worker = health.workers.iter().find(|entry| entry.worker == Worker::Backup);
     let Some((backed_up_at, period)) =
         worker.and_then(|worker| worker.proof.zip(worker.period_seconds))

@@ -83,3 +83,21 @@ pub struct Problem {
     /// The fault and its remedy, for people.
     pub text: String,
 }
+
+/// Precedes the next step in the text of [`Kind::Recovering`].
+const NEXT: &str = "; next, ";
+
+/// The problem of an unfinished recovery, with the text of its next step if that is known.
+pub(crate) fn recovering(step: Option<String>) -> Problem {
+    let step = step.as_deref().unwrap_or("see `cairn recovery show`");
+    let text = format!(
+        "the cluster was restored, and neither deletes chunks nor makes backups until the recovery is \
+         finished{NEXT}{step}"
+    );
+    Problem { kind: Kind::Recovering, text }
+}
+
+/// The next step in the text of a [`recovering`] problem.
+pub(crate) fn recovery_step_in(text: &str) -> Option<&str> {
+    text.split_once(NEXT).map(|(_, step)| step)
+}

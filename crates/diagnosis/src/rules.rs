@@ -91,9 +91,7 @@ impl ProblemFinder<'_> {
     /// Finds metadata nodes that cannot serve, and an unfinished recovery.
     fn check_nodes(&mut self) {
         if self.nodes.iter().any(|node| node.recovering) {
-            let text = "the cluster was restored, and neither deletes chunks nor makes backups until \
-             you run `cairn recovery finish`: see `cairn recovery show`";
-            self.report(Kind::Recovering, text.to_owned());
+            self.problems.push(crate::problem::recovering(None));
         }
         for node in &self.nodes {
             self.problems.extend(nodes::problems(self.map, node));

@@ -9465,7 +9465,7 @@ pub mod recovery {
         pub unread_packs: u64,
     }
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetRecoveryResponse {
     /// Absent if the cluster was never restored.
     #[prost(message, optional, tag = "1")]
@@ -9476,6 +9476,144 @@ pub struct GetRecoveryResponse {
     /// The metadata nodes of that generation.
     #[prost(string, repeated, tag = "3")]
     pub obeyed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The servers known to this node that have, or may have, volumes which the cluster map lacks.
+    #[prost(message, repeated, tag = "4")]
+    pub unregistered: ::prost::alloc::vec::Vec<UnregisteredServer>,
+    #[prost(enumeration = "Losses", tag = "5")]
+    pub losses: i32,
+    /// In the directory: whether a salvage has run to its end, and the volumes that it has covered.
+    #[prost(bool, tag = "6")]
+    pub salvaged: bool,
+    #[prost(uint32, repeated, tag = "7")]
+    pub salvaged_volumes: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnregisteredServer {
+    #[prost(string, tag = "1")]
+    pub address: ::prost::alloc::string::String,
+    /// The number of those volumes; 0 for a server that does not respond.
+    #[prost(uint32, tag = "2")]
+    pub volumes: u32,
+    /// How many of them the server cannot open.
+    #[prost(uint32, tag = "3")]
+    pub unopened: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RecordSalvageRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    pub request_id: ::prost::alloc::vec::Vec<u8>,
+    /// The volumes that had been searched when the salvage began.
+    #[prost(uint32, repeated, tag = "2")]
+    pub volumes: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DropLostRequest {
+    #[prost(uint32, tag = "1")]
+    pub partition: u32,
+    /// `next` of the previous page.
+    #[prost(bytes = "vec", tag = "2")]
+    pub from: ::prost::alloc::vec::Vec<u8>,
+    /// `left` of the previous page.
+    #[prost(enumeration = "Losses", tag = "3")]
+    pub left: i32,
+    /// Also drops the versions whose data may be in unread blobs.
+    #[prost(bool, tag = "4")]
+    pub force: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DropLostResponse {
+    /// A version or an upload appears once for each of its lost blobs, also on later pages.
+    #[prost(message, repeated, tag = "1")]
+    pub entries: ::prost::alloc::vec::Vec<drop_lost_response::Entry>,
+    /// Empty on the last page.
+    #[prost(bytes = "vec", tag = "2")]
+    pub next: ::prost::alloc::vec::Vec<u8>,
+    /// What this page and the earlier ones leave to a later call.
+    #[prost(enumeration = "Losses", tag = "3")]
+    pub left: i32,
+}
+/// Nested message and enum types in `DropLostResponse`.
+pub mod drop_lost_response {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Entry {
+        #[prost(string, tag = "1")]
+        pub account: ::prost::alloc::string::String,
+        #[prost(string, tag = "2")]
+        pub container: ::prost::alloc::string::String,
+        #[prost(string, tag = "3")]
+        pub object: ::prost::alloc::string::String,
+        /// 0 for an open upload.
+        #[prost(uint64, tag = "4")]
+        pub version: u64,
+        /// Empty for a version.
+        #[prost(bytes = "vec", tag = "5")]
+        pub upload: ::prost::alloc::vec::Vec<u8>,
+        #[prost(enumeration = "Verdict", tag = "6")]
+        pub verdict: i32,
+        #[prost(bool, tag = "7")]
+        pub current: bool,
+        /// The version that takes its place if it is removed while it is current.
+        #[prost(uint64, optional, tag = "8")]
+        pub successor: ::core::option::Option<u64>,
+        /// The next older version, unless a delete marker lies between them.
+        #[prost(uint64, optional, tag = "9")]
+        pub older: ::core::option::Option<u64>,
+    }
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Verdict {
+        Unspecified = 0,
+        Dropped = 1,
+        /// The others are the reasons to keep a version.
+        Locked = 2,
+        Replicated = 3,
+        Frozen = 4,
+        Unread = 5,
+        Damaged = 6,
+        Unverified = 7,
+    }
+    impl Verdict {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "VERDICT_UNSPECIFIED",
+                Self::Dropped => "VERDICT_DROPPED",
+                Self::Locked => "VERDICT_LOCKED",
+                Self::Replicated => "VERDICT_REPLICATED",
+                Self::Frozen => "VERDICT_FROZEN",
+                Self::Unread => "VERDICT_UNREAD",
+                Self::Damaged => "VERDICT_DAMAGED",
+                Self::Unverified => "VERDICT_UNVERIFIED",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "VERDICT_UNSPECIFIED" => Some(Self::Unspecified),
+                "VERDICT_DROPPED" => Some(Self::Dropped),
+                "VERDICT_LOCKED" => Some(Self::Locked),
+                "VERDICT_REPLICATED" => Some(Self::Replicated),
+                "VERDICT_FROZEN" => Some(Self::Frozen),
+                "VERDICT_UNREAD" => Some(Self::Unread),
+                "VERDICT_DAMAGED" => Some(Self::Damaged),
+                "VERDICT_UNVERIFIED" => Some(Self::Unverified),
+                _ => None,
+            }
+        }
+    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FinishRecoveryRequest {
@@ -9522,6 +9660,36 @@ pub mod list_unclaimed_response {
         /// Without metachunks if the blob is unreadable.
         #[prost(message, optional, tag = "2")]
         pub extent: ::core::option::Option<super::Extent>,
+    }
+}
+/// The values match `model::Losses`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Losses {
+    None = 0,
+    InUnreadBlobs = 1,
+    Droppable = 2,
+}
+impl Losses {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::None => "LOSSES_NONE",
+            Self::InUnreadBlobs => "LOSSES_IN_UNREAD_BLOBS",
+            Self::Droppable => "LOSSES_DROPPABLE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "LOSSES_NONE" => Some(Self::None),
+            "LOSSES_IN_UNREAD_BLOBS" => Some(Self::InUnreadBlobs),
+            "LOSSES_DROPPABLE" => Some(Self::Droppable),
+            _ => None,
+        }
     }
 }
 pub mod recoveries_client {
@@ -9594,6 +9762,40 @@ pub mod recoveries_client {
                 request.into_request(),
             )
         }
+        /// Records that a salvage has run to its end. Served by the leader of the directory partition.
+        pub fn record_salvage(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RecordSalvageRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Recoveries/RecordSalvage",
+                request.into_request(),
+            )
+        }
+        /// Lists a page of what DropLost would drop and keep.
+        pub fn plan_drop_lost(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DropLostRequest>,
+        ) -> UnaryCall<'_, super::DropLostResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Recoveries/PlanDropLost",
+                request.into_request(),
+            )
+        }
+        /// Removes a page of the versions and open uploads whose data is gone. Served by the partition's
+        /// leader, during a recovery, once every volume is searched or marked out.
+        pub fn drop_lost(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DropLostRequest>,
+        ) -> UnaryCall<'_, super::DropLostResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Recoveries/DropLost",
+                request.into_request(),
+            )
+        }
         /// Lists a page of the blobs that the backup does not reference.
         pub fn list_unclaimed(
             &mut self,
@@ -9634,6 +9836,22 @@ pub mod recoveries_server {
             &self,
             request: tonic::Request<super::ClaimRecoveredRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Records that a salvage has run to its end. Served by the leader of the directory partition.
+        async fn record_salvage(
+            &self,
+            request: tonic::Request<super::RecordSalvageRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Lists a page of what DropLost would drop and keep.
+        async fn plan_drop_lost(
+            &self,
+            request: tonic::Request<super::DropLostRequest>,
+        ) -> tonic::Result<tonic::Response<super::DropLostResponse>>;
+        /// Removes a page of the versions and open uploads whose data is gone. Served by the partition's
+        /// leader, during a recovery, once every volume is searched or marked out.
+        async fn drop_lost(
+            &self,
+            request: tonic::Request<super::DropLostRequest>,
+        ) -> tonic::Result<tonic::Response<super::DropLostResponse>>;
         /// Lists a page of the blobs that the backup does not reference.
         async fn list_unclaimed(
             &self,
@@ -9689,6 +9907,15 @@ pub mod recoveries_server {
                 }
                 "/cairn.v1.Recoveries/ClaimRecovered" => {
                     call.unary(|service, request| service.claim_recovered(request))
+                }
+                "/cairn.v1.Recoveries/RecordSalvage" => {
+                    call.unary(|service, request| service.record_salvage(request))
+                }
+                "/cairn.v1.Recoveries/PlanDropLost" => {
+                    call.unary(|service, request| service.plan_drop_lost(request))
+                }
+                "/cairn.v1.Recoveries/DropLost" => {
+                    call.unary(|service, request| service.drop_lost(request))
                 }
                 "/cairn.v1.Recoveries/ListUnclaimed" => {
                     call.unary(|service, request| service.list_unclaimed(request))
@@ -12246,6 +12473,8 @@ crate::rpc::impl_payload!(DetailsPage);
 crate::rpc::impl_payload!(DiscardSnapshotRequest);
 crate::rpc::impl_payload!(DrainObjectRequest);
 crate::rpc::impl_payload!(DropImportedRequest);
+crate::rpc::impl_payload!(DropLostRequest);
+crate::rpc::impl_payload!(DropLostResponse);
 crate::rpc::impl_payload!(DueJobsRequest);
 crate::rpc::impl_payload!(Empty);
 crate::rpc::impl_payload!(Era);
@@ -12378,6 +12607,7 @@ crate::rpc::impl_payload!(RecordDataCheckRequest);
 crate::rpc::impl_payload!(RecordJobRequest);
 crate::rpc::impl_payload!(RecordMirrorHashRequest);
 crate::rpc::impl_payload!(RecordReplicationRequest);
+crate::rpc::impl_payload!(RecordSalvageRequest);
 crate::rpc::impl_payload!(RedeemTokenRequest);
 crate::rpc::impl_payload!(RedeemTokenResponse);
 crate::rpc::impl_payload!(RefreshContainerRequest);

@@ -1168,6 +1168,27 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::ClaimRecoveredRequest>,
             },
             Rpc {
+                name: "RecordSalvage",
+                right: Right::Cluster,
+                action: "cairn:ClaimRecovered",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::RecordSalvageRequest>,
+            },
+            Rpc {
+                name: "PlanDropLost",
+                right: Right::Cluster,
+                action: "cairn:DropLost",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::DropLostRequest>,
+            },
+            Rpc {
+                name: "DropLost",
+                right: Right::Cluster,
+                action: "cairn:DropLost",
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::DropLostRequest>,
+            },
+            Rpc {
                 name: "ListUnclaimed",
                 right: Right::Daemon,
                 action: "cairn:ListUnclaimed",
@@ -1741,6 +1762,7 @@ impl ResourceNames for crate::v1::DropImportedRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::DropLostRequest {}
 impl ResourceNames for crate::v1::DueJobsRequest {}
 impl ResourceNames for crate::v1::Empty {}
 impl ResourceNames for crate::v1::Era {}
@@ -2029,6 +2051,7 @@ impl ResourceNames for crate::v1::RecordDataCheckRequest {}
 impl ResourceNames for crate::v1::RecordJobRequest {}
 impl ResourceNames for crate::v1::RecordMirrorHashRequest {}
 impl ResourceNames for crate::v1::RecordReplicationRequest {}
+impl ResourceNames for crate::v1::RecordSalvageRequest {}
 impl ResourceNames for crate::v1::RedeemTokenRequest {}
 impl ResourceNames for crate::v1::RefreshContainerRequest {
     fn account(&self) -> Option<&str> {
@@ -2267,9 +2290,10 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::DeleteUserRequest {} impl $name for
         $crate::v1::DiscardSnapshotRequest {} impl $name for
         $crate::v1::DrainObjectRequest {} impl $name for $crate::v1::DropImportedRequest
-        {} impl $name for $crate::v1::DueJobsRequest {} impl $name for $crate::v1::Empty
-        {} impl $name for $crate::v1::Era {} impl $name for $crate::v1::EventsDoneRequest
-        {} impl $name for $crate::v1::FindAccessKeyRequest {} impl $name for
+        {} impl $name for $crate::v1::DropLostRequest {} impl $name for
+        $crate::v1::DueJobsRequest {} impl $name for $crate::v1::Empty {} impl $name for
+        $crate::v1::Era {} impl $name for $crate::v1::EventsDoneRequest {} impl $name for
+        $crate::v1::FindAccessKeyRequest {} impl $name for
         $crate::v1::FindContainersRequest {} impl $name for
         $crate::v1::FinishRecoveryRequest {} impl $name for
         $crate::v1::FlushContainerRequest {} impl $name for $crate::v1::GatewayStatus {}
@@ -2324,8 +2348,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::RecordDataCheckRequest {} impl $name for $crate::v1::RecordJobRequest
         {} impl $name for $crate::v1::RecordMirrorHashRequest {} impl $name for
         $crate::v1::RecordReplicationRequest {} impl $name for
-        $crate::v1::RedeemTokenRequest {} impl $name for
-        $crate::v1::RefreshContainerRequest {} impl $name for
+        $crate::v1::RecordSalvageRequest {} impl $name for $crate::v1::RedeemTokenRequest
+        {} impl $name for $crate::v1::RefreshContainerRequest {} impl $name for
         $crate::v1::RegisterVolumeRequest {} impl $name for
         $crate::v1::ReleaseBucketRequest {} impl $name for
         $crate::v1::ReleaseChunkRequest {} impl $name for

@@ -154,11 +154,28 @@ impl Cluster {
         }
     }
 
-    /// Like [`problems`], but names the buckets whose policy cannot be written. [`NodeStatus`] cannot hold those, so the
-    /// nodes are then asked again.
+    /// Like [`problems`], but names the buckets whose policy cannot be written, and the next step of a recovery.
+    /// [`NodeStatus`] cannot hold those, so the nodes are then asked again.
     #[doc(hidden)]
     #[boxed]
     pub async fn problems(&self, map: &ClusterMap, reports: &[NodeReport]) -> Vec<Problem> {
+        let mut found = self.problems_with_buckets(map, reports).await;
+        let has_leaders = found.iter().all(|problem| problem.kind != Kind::NoLeader);
+        if let Some(problem) = found.iter_mut().find(|problem| problem.kind == Kind::Recovering)
+            && has_leaders
+            && let Ok(Ok(Some(progress))) =
+                tokio::time::timeout_at(self.status_deadline(), self.recovery_progress()).await
+        {
+            *problem = diagnosis::recovery_problem(progress.next_step().as_ref());
+        }
+        found
+    }
+
+    async fn problems_with_buckets(
+        &self,
+        map: &ClusterMap,
+        reports: &[NodeReport],
+    ) -> Vec<Problem> {
         let found = problems(map, reports);
         if found.iter().all(|problem| problem.kind != Kind::PolicyUnwritable) {
             return found;

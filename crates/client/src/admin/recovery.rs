@@ -6,43 +6,64 @@ use crate::{
 };
 use boxed::boxed;
 use bytes::Bytes;
-use futures::{Stream, StreamExt};
+use diagnosis::{RecoveryProgress, RecoveryReport, UnregisteredServer};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use model::{
-    AccountName, Administrative, BlobId, ContainerName, Liveness, PartitionId, Recovery, Remains,
-    VolumeId, level,
+    AccountName, Administrative, BlobId, ContainerName, Liveness, Losses, ObjectName, PartitionId,
+    Recovery, Remains, UploadId, Version, VolumeId, level,
 };
-use proto::v1::{self, recoveries_client::RecoveriesClient};
+use proto::v1::{self, drop_lost_response::Verdict, recoveries_client::RecoveriesClient};
 use serde::Serialize;
+use std::collections::BTreeSet;
 
-/// The progress of a recovery, summed over all partitions. Times are in microseconds since 1970.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct RecoveryReport {
-    /// When the backup started; `None` if the recovery did not start from a backup.
-    pub backup: Option<u64>,
-    /// When the backup was restored.
-    pub restored: u64,
-    /// When an operator finished the recovery, which resumes garbage collection.
-    pub finished: Option<u64>,
-    /// Volumes that every partition has scanned.
-    pub searched: Vec<VolumeId>,
-    /// Volumes that are up and still being scanned.
-    pub searching: Vec<VolumeId>,
-    /// Volumes that still accept control requests only from the metadata nodes from before the restore.
-    pub disobeying: Vec<VolumeId>,
-    /// The addresses of the metadata nodes that the volumes in `disobeying` still accept requests from.
-    pub obeyed: Vec<String>,
-    /// Volumes that are down for another reason, and are neither scanned nor marked out.
-    pub silent: Vec<VolumeId>,
-    /// The number of chunks that had moved since the backup, and were found at their new locations.
-    pub adopted: u64,
-    /// The number of chunks that the backup references on scanned volumes, but that no longer exist.
-    pub missing: u64,
-    /// The number of unclaimed chunks, which belong to data that the backup does not reference.
-    pub unclaimed: u64,
-    /// The number of unclaimed chunks that were written for containers with object lock.
-    pub locked: u64,
-    /// The number of unclaimed packs that could not be searched for objects of the backup.
-    pub unread_packs: u64,
+/// The partitions that are asked about their recovery at once.
+const MAX_CONCURRENT_PARTITIONS: usize = 32;
+
+/// Why an unreadable version is not dropped.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum KeepReason {
+    /// It has a retention or a legal hold.
+    Locked,
+    /// Its container is replicated, or is a replica.
+    Replicated,
+    /// Its container is frozen.
+    Frozen,
+    /// Its data may be in a pack or a re-encoded blob that the search could not use.
+    Unread,
+    /// Enough of its chunks exist, but some are damaged.
+    Damaged,
+    /// A volume that is not marked out gave no verdict.
+    Unverified,
+}
+
+/// A version or an open upload with a blob that cannot be read.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostEntry {
+    pub account: AccountName,
+    pub container: ContainerName,
+    pub object: ObjectName,
+    /// `None` for an upload.
+    pub version: Option<Version>,
+    pub upload: Option<UploadId>,
+    /// `None` if it is dropped.
+    pub kept: Option<KeepReason>,
+    pub is_current: bool,
+    /// The version that takes its place if it is removed while it is current.
+    pub successor: Option<Version>,
+    /// The next older version, unless a delete marker lies between them.
+    pub older: Option<Version>,
+}
+
+/// A page of a partition's lost versions.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct LostPage {
+    pub entries: Vec<LostEntry>,
+    /// The start of the next page.
+    pub next: Option<(BlobId, Losses)>,
 }
 
 impl Cluster {
@@ -67,6 +88,13 @@ impl Cluster {
     /// Returns the state of the latest recovery, or `None` if the cluster was never restored.
     #[boxed]
     pub async fn recovery(&self) -> Result<Option<RecoveryReport>, Error> {
+        Ok(self.recovery_progress().await?.map(|progress| progress.report))
+    }
+
+    /// Like [`Self::recovery`], with all that decides the next step.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn recovery_progress(&self) -> Result<Option<RecoveryProgress>, Error> {
         let (map, directory) =
             (self.map().await?, self.fetch_recovery(PartitionId::DIRECTORY).await?);
         let Some(Recovery { era, backup, began, finished, .. }) =
@@ -84,9 +112,17 @@ impl Cluster {
             ..Default::default()
         };
         report.searched = map.volumes.iter().map(|volume| volume.id).collect();
-        for partition in &map.partitions {
-            let recovery: Recovery =
-                self.fetch_recovery(partition.id).await?.recovery.unwrap_or_default().into();
+        let requests = Vec::from_iter(map.partitions.iter().map(|it| self.fetch_recovery(it.id)));
+        let responses: Vec<_> =
+            stream::iter(requests).buffered(MAX_CONCURRENT_PARTITIONS).try_collect().await?;
+        let mut sources = BTreeSet::from_iter(backup);
+        let mut servers = directory.unregistered;
+        let mut losses = Losses::None;
+        for response in responses {
+            losses = losses.max(response.losses().into());
+            servers.extend(response.unregistered);
+            let recovery: Recovery = response.recovery.unwrap_or_default().into();
+            sources.extend(Some(recovery.backup).filter(|time| *time > 0));
             let pass = recovery.pass.unwrap_or_default();
             report.searched.retain(|id| pass.volumes.contains(id));
             report.adopted += recovery.adopted;
@@ -105,7 +141,70 @@ impl Cluster {
                 _ => report.silent.push(volume.id),
             }
         }
-        Ok(Some(report))
+        let mut unregistered =
+            Vec::from_iter(servers.into_iter().map(|server| UnregisteredServer {
+                address: server.address,
+                volumes: server.volumes,
+                unopened: server.unopened,
+            }));
+        unregistered.sort();
+        unregistered.dedup_by(|a, b| a.address == b.address);
+        let is_covered = |id: &VolumeId| directory.salvaged_volumes.contains(&id.0);
+        Ok(Some(RecoveryProgress {
+            oldest_source: sources.first().copied(),
+            newest_source: sources.last().copied(),
+            unregistered,
+            salvaged: directory.salvaged && report.searched.iter().all(is_covered),
+            losses,
+            report,
+        }))
+    }
+
+    /// Records that a salvage has run to its end. `searched` are the volumes that had been searched when it began.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn record_salvage(&self, searched: &[VolumeId]) -> Result<(), Error> {
+        let request = v1::RecordSalvageRequest {
+            request_id: self.metadata.request_id(),
+            volumes: searched.iter().map(|id| id.0).collect(),
+        };
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            RecoveriesClient::record_salvage,
+            request,
+            level::RECOVERY_STEPS
+        )
+        .await
+        .map(drop)
+    }
+
+    /// Lists a page of a partition's versions and open uploads that cannot be read. With `applies`, also drops those
+    /// whose data is gone.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn drop_lost(
+        &self,
+        id: PartitionId,
+        start: (BlobId, Losses),
+        force: bool,
+        applies: bool,
+    ) -> Result<LostPage, Error> {
+        let (from, left) = start;
+        let left = v1::Losses::from(left).into();
+        let request = v1::DropLostRequest { partition: id.0, from: from.0.to_vec(), left, force };
+        let route = CallRoute::Partition(id);
+        let level = level::RECOVERY_STEPS;
+        let page = if applies {
+            call!(self.metadata, route, Write, RecoveriesClient::drop_lost, request, level).await?
+        } else {
+            call!(self.metadata, route, Read, RecoveriesClient::plan_drop_lost, request, level)
+                .await?
+        };
+        let next = BlobId::try_from(&page.next[..]).ok().map(|blob| (blob, page.left().into()));
+        let entries = page.entries.into_iter().map(lost_entry).collect::<Result<_, _>>()?;
+        Ok(LostPage { entries, next })
     }
 
     async fn fetch_recovery(&self, id: PartitionId) -> Result<v1::GetRecoveryResponse, Error> {
@@ -124,7 +223,7 @@ impl Cluster {
     /// Finishes a recovery: unclaimed chunks become garbage, and the suspended workers resume. Idempotent.
     ///
     /// # Errors
-    /// [`Error::Conflict`] while a volume is neither scanned nor marked out. Without `force`, also while an unclaimed
+    /// [`Error::Conflict`] while a volume is neither scanned nor marked out, or has yet to register. Without `force`, also while an unclaimed
     /// pack could not be read, or while unclaimed chunks belong to a container with object lock.
     #[boxed]
     pub async fn finish_recovery(&self, force: bool) -> Result<(), Error> {
@@ -206,4 +305,28 @@ impl Cluster {
         let blobs = page.blobs.into_iter().map(Remains::try_from).collect::<Result<_, _>>()?;
         Ok((blobs, BlobId::try_from(&page.next[..]).ok()))
     }
+}
+
+fn lost_entry(entry: v1::drop_lost_response::Entry) -> Result<LostEntry, model::Error> {
+    let kept = match entry.verdict() {
+        Verdict::Dropped => None,
+        Verdict::Locked => Some(KeepReason::Locked),
+        Verdict::Replicated => Some(KeepReason::Replicated),
+        Verdict::Frozen => Some(KeepReason::Frozen),
+        Verdict::Unread => Some(KeepReason::Unread),
+        Verdict::Damaged => Some(KeepReason::Damaged),
+        Verdict::Unverified | Verdict::Unspecified => Some(KeepReason::Unverified),
+    };
+    let upload = UploadId::try_from(&entry.upload[..]).ok();
+    Ok(LostEntry {
+        account: entry.account.parse()?,
+        container: entry.container.parse()?,
+        object: entry.object.parse()?,
+        version: upload.is_none().then_some(Version(entry.version)),
+        upload,
+        kept,
+        is_current: entry.current,
+        successor: entry.successor.map(Version),
+        older: entry.older.map(Version),
+    })
 }

@@ -254,6 +254,9 @@ fn state(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
     };
     let limit = layout_limit(health, warnings, hosts);
     match health.verdict {
+        Verdict::Lost { .. } if awaits_volumes(health) => {
+            "Some objects cannot be read, because not all volumes are back since the restore.".to_owned()
+        }
         Verdict::Lost { metachunks } => format!(
             "Some objects cannot be read: too few chunks remain to reconstruct {}.",
             format_metachunks(metachunks)
@@ -320,6 +323,12 @@ fn layout_limit(health: &Health, warnings: &[Warning], hosts: HostLoss) -> Strin
 
 /// The most urgent step, in a few words. The notes have all steps in full.
 fn next_step(health: &Health, warnings: &[Warning], down_hosts: &[DownHost<'_>]) -> Option<String> {
+    // Volumes that are down and objects that are lost are the recovery's business, but it needs its leaders.
+    if let Some(step) = recovery_step(health)
+        && !has_problem(health, Kind::NoLeader)
+    {
+        return Some(step.to_owned());
+    }
     if matches!(health.verdict, Verdict::Lost { .. }) || has_problem(health, Kind::ObjectsLost) {
         let names = Vec::from_iter(down_hosts.iter().map(|host| host.name));
         let missing = match names.is_empty() {
@@ -373,6 +382,21 @@ fn next_step(health: &Health, warnings: &[Warning], down_hosts: &[DownHost<'_>])
         .or(leave_trial)
         .or_else(|| misses_goal.then(|| "check the goal with `cairn redundancy show`".to_owned()))
         .or_else(|| lacks_copy.then(|| "check `cairn replication status`".to_owned()))
+}
+
+fn recovery_step(health: &Health) -> Option<&str> {
+    health.findings.iter().find_map(|finding| match finding {
+        Finding::Problem { problem: Kind::Recovering, text } => {
+            crate::problem::recovery_step_in(text)
+        }
+        _ => None,
+    })
+}
+
+/// Whether a restored cluster lacks volumes that may still switch to it.
+fn awaits_volumes(health: &Health) -> bool {
+    let is_down = |finding: &Finding| matches!(finding, Finding::VolumeDown { out: false, .. });
+    has_problem(health, Kind::Recovering) && health.findings.iter().any(is_down)
 }
 
 /// One command covers all volumes that are down, because the rebuild of one may need the replacement of another.

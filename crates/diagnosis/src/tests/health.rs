@@ -391,6 +391,33 @@ fn a_volume_that_is_down_after_a_restore_is_awaited() {
 }
 
 #[test]
+fn the_verdict_names_the_next_step_of_a_recovery() {
+    use crate::{RecoveryProgress, RecoveryReport};
+    let verdict = |progress: &RecoveryProgress| {
+        let mut survey = Survey { nodes: super::nodes(), ..survey(&with_down(4), &with_down(4)) };
+        survey.problems.push(crate::recovery_problem(progress.next_step().as_ref()));
+        crate::SafetyReport::new(&survey).advice.verdict
+    };
+    let volumes = vec![model::VolumeId(1)];
+    let report = RecoveryReport { disobeying: volumes.clone(), unclaimed: 1, ..Default::default() };
+    let mut progress =
+        RecoveryProgress { report, losses: model::Losses::Droppable, ..Default::default() };
+    let waiting = verdict(&progress);
+    assert!(waiting.contains("Next: wait for the volumes to switch"), "{waiting}");
+    assert!(!waiting.contains("rebuild"), "{waiting}");
+
+    progress.report.disobeying.clear();
+    progress.report.searched = volumes;
+    assert!(verdict(&progress).ends_with("`cairn recovery put-back`."));
+    progress.salvaged = true;
+    assert!(verdict(&progress).ends_with("`cairn recovery drop-lost`."));
+    progress.losses = model::Losses::None;
+    assert!(verdict(&progress).ends_with("`cairn recovery finish`."));
+    progress.report.locked = 1;
+    assert!(verdict(&progress).ends_with("`cairn recovery finish --force`."));
+}
+
+#[test]
 fn single_disk_store_gets_one_setup_note_and_no_alarm() {
     let mut map = on_hosts([1; 8]);
     for volume in &mut map.volumes {

@@ -330,5 +330,8 @@ calls! {
     get_recovery: GetRecoveryRequest => GetRecoveryResponse;
     finish_recovery: FinishRecoveryRequest => Empty;
     #[scans] claim_recovered: ClaimRecoveredRequest => Empty;
+    record_salvage: RecordSalvageRequest => Empty;
+    #[scans] plan_drop_lost: DropLostRequest => DropLostResponse;
+    #[scans] drop_lost: DropLostRequest => DropLostResponse;
     #[scans] list_unclaimed: ListUnclaimedRequest => ListUnclaimedResponse;
 }

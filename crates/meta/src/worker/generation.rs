@@ -30,9 +30,14 @@ pub(super) async fn run(node: Node) {
 
 async fn poll_silent_volumes(node: &Node, map: &ClusterMap, generation: v1::Era) {
     let volumes_in_map = map.volumes.iter().filter(|volume| volume.exists());
+    let mut moved = BTreeMap::new();
+    if node.directory().recovery().is_some() {
+        moved = node.workers.known_servers.addresses_of_volumes();
+    }
     let mut silent = BTreeMap::<&str, Vec<VolumeId>>::new();
     for volume in volumes_in_map.clone().filter(|volume| !node.registry.has_heartbeat(volume.id)) {
-        silent.entry(&volume.address).or_default().push(volume.id);
+        let address = moved.get(&volume.identity).unwrap_or(&volume.address);
+        silent.entry(address).or_default().push(volume.id);
     }
     let half = volumes_in_map.count() / 2;
     if generation.number == 0 && silent.values().map(Vec::len).sum::<usize>() <= half {

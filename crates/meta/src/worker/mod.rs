@@ -21,7 +21,7 @@ mod moves;
 mod outbox;
 mod parts;
 pub(crate) mod reconcile;
-mod recovery;
+pub(crate) mod recovery;
 mod removal;
 mod repair;
 mod restarts;

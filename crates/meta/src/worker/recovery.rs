@@ -3,16 +3,18 @@
 //! A backup references chunks at their old locations. A pass lists all volumes, and updates each chunk map to the
 //! chunks that exist now. Re-encoded blobs replace their extents, and small objects that moved to packs unknown to the
 //! backup are packed again. The pass is repeated whenever another volume comes up, and a new leader restarts it.
-//! Nothing is deleted meanwhile.
+//! Nothing is deleted meanwhile. At its end, a pass notes whether there are lost versions for an operator to drop.
 
+pub(crate) mod lost;
 mod reencoded;
+mod servers;
 
 use super::{IDLE, PartitionLeader, internal_error, reconcile::listing::VolumeArea};
 use crate::node::chunk_rpc::find_volume;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
     Administrative, BlobId, ChunkName, ClusterMap, ContainerId, Error, ErrorKind, Label, Liveness,
-    Recovery, RecoveryPass, Remains, SYSTEM_ACCOUNT, VolumeId,
+    Losses, Recovery, RecoveryNote, RecoveryPass, Remains, SYSTEM_ACCOUNT, VolumeId, level,
 };
 use proto::v1;
 use reencoded::ReencodedCopies;
@@ -45,32 +47,70 @@ pub(super) struct RecoveryWorker {
     up: BTreeSet<VolumeId>,
     /// When `up` last changed, or the last pass finished.
     since: Instant,
-    /// The pass in progress, and its next blob.
-    current_pass: Option<(RecoveryPass, BlobId)>,
+    current_pass: Option<(RecoveryPass, PassStage)>,
+}
+
+/// How far a pass has come.
+#[derive(Clone, Copy)]
+enum PassStage {
+    /// It searches from this blob on.
+    Search(BlobId),
+    /// It looks for lost versions from this blob on. That has to follow the search, which may find a packed object in a
+    /// later blob.
+    Losses(BlobId, Losses),
+    Record(Losses),
 }
 
 impl BackgroundTask for RecoveryWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         let Some(recovery) = self.leader.partition.recovery() else { return Ok(IDLE) };
         let map = self.leader.node.registry.map()?;
-        let Some((mut pass, from)) = self.current_pass.clone() else {
+        let Some((mut pass, stage)) = self.current_pass.clone() else {
             let is_due = self.is_due(&map, &recovery);
             self.current_pass = is_due.then(|| {
-                (RecoveryPass { volumes: self.up.clone(), ..RecoveryPass::default() }, BlobId::NONE)
+                let pass = RecoveryPass { volumes: self.up.clone(), ..RecoveryPass::default() };
+                (pass, PassStage::Search(BlobId::NONE))
             });
             return Ok(if self.current_pass.is_some() { NextStep::More } else { IDLE });
         };
-        match self.leader.recover_next_blobs(&map, &recovery, &mut pass, from).await? {
-            Some(next) => self.current_pass = Some((pass, next)),
-            None => {
-                tracing::info!(partition = %self.leader.partition.id(), pass.chunks, pass.missing, pass.unclaimed, "finished searching the volumes for the recovery");
-                self.leader.propose(Command::RecordRecovery(pass)).await?;
-                self.leader.node.workers.census.note_change(self.leader.partition.id());
-                (self.current_pass, self.since) = (None, Instant::now());
+        let leader = &self.leader;
+        let next_stage = match stage {
+            PassStage::Search(from) => {
+                match leader.recover_next_blobs(&map, &recovery, &mut pass, from).await? {
+                    Some(next) => PassStage::Search(next),
+                    None if leader.may_have_losses(&map, &pass)? => {
+                        PassStage::Losses(BlobId::NONE, Losses::None)
+                    }
+                    None => PassStage::Record(Losses::None),
+                }
             }
-        }
+            PassStage::Losses(from, before) => {
+                let page = leader.find_lost(&map, &recovery, pass.unread_packs > 0, from).await?;
+                let losses = before.max(page.losses());
+                match page.next {
+                    Some(next) if losses != Losses::Droppable => PassStage::Losses(next, losses),
+                    _ => PassStage::Record(losses),
+                }
+            }
+            PassStage::Record(losses) => {
+                tracing::info!(partition = %leader.partition.id(), pass.chunks, pass.missing, pass.unclaimed, "finished searching the volumes for the recovery");
+                leader.note_losses(&recovery, losses).await?;
+                leader.propose(Command::RecordRecovery(pass)).await?;
+                leader.node.workers.census.note_change(leader.partition.id());
+                self.current_pass = None;
+                self.since = Instant::now();
+                return Ok(NextStep::More);
+            }
+        };
+        self.current_pass = Some((pass, next_stage));
         Ok(NextStep::More)
     }
+}
+
+/// Whether a volume that a pass has listed was given up since, so that more may be lost than the pass has noted.
+pub(crate) fn relies_on_lost_volume(map: &ClusterMap, pass: &RecoveryPass) -> bool {
+    let mut listed = pass.volumes.iter().filter_map(|id| map.volume(*id));
+    listed.any(|it| it.administrative == Administrative::Out && it.liveness != Liveness::Up)
 }
 
 impl RecoveryWorker {
@@ -91,6 +131,7 @@ impl RecoveryWorker {
         let is_needed = match &recovery.pass {
             Some(last) => {
                 !self.up.is_subset(&last.volumes)
+                    || relies_on_lost_volume(map, last)
                     || (last.unread_packs > 0 && self.since.elapsed() >= RETRY_DELAY)
             }
             None => {
@@ -115,6 +156,28 @@ fn require_complete(blob: &Remains) -> Result<(), Error> {
 }
 
 impl PartitionLeader {
+    /// A pass queues the chunks that its volumes lack for repair.
+    fn may_have_losses(&self, map: &ClusterMap, pass: &RecoveryPass) -> Result<bool, Error> {
+        let status = read::status(&*self.partition.local_view()).map_err(internal_error)?;
+        let lacks_volume =
+            map.volumes.iter().any(|it| it.exists() && !pass.volumes.contains(&it.id));
+        Ok(status.repairs > 0 || lacks_volume)
+    }
+
+    /// Records whether lost versions remain to be dropped.
+    pub(crate) async fn note_losses(
+        &self,
+        recovery: &Recovery,
+        losses: Losses,
+    ) -> Result<(), Error> {
+        // Only a recovery that an earlier release has begun is below that level.
+        if self.partition.feature_level() >= level::RECOVERY_STEPS {
+            let note = RecoveryNote { era: recovery.era, losses, salvaged: None };
+            self.propose(Command::NoteRecovery(note)).await?;
+        }
+        Ok(())
+    }
+
     /// Processes the next blobs, and returns the blob at which to continue.
     async fn recover_next_blobs(
         &self,
@@ -178,8 +241,9 @@ impl PartitionLeader {
             );
             pass.unread_packs += 1;
         }
-        pass.unclaimed += chunks;
         match self.salvage_blob(remains, recovery).await {
+            // The metadata has every object of this blob, inline or in a pack.
+            Ok(containers) if containers.is_empty() => return Ok(()),
             Ok(containers) if self.is_any_locked(&containers)? => pass.locked += chunks,
             Ok(_) => {}
             Err(error) => {
@@ -187,6 +251,7 @@ impl PartitionLeader {
                 pass.unread_packs += 1;
             }
         }
+        pass.unclaimed += chunks;
         Ok(())
     }
 
@@ -319,6 +384,9 @@ impl PartitionLeader {
             && small_object.size == extent.length()
         {
             recover(Some(small_object)).await?;
+            if label.reencoded_version().is_some() {
+                return Ok(BTreeSet::new());
+            }
         }
         Ok([container].into())
     }

@@ -2,7 +2,7 @@
 
 use super::wire::{Required, encode, optional};
 use crate::v1::{self, list_unclaimed_response::Blob, recovery::Pass};
-use model::{Label, Recovery, RecoveryPass, Remains, VolumeId};
+use model::{Label, Losses, Recovery, RecoveryPass, Remains, VolumeId};
 
 impl From<Pass> for RecoveryPass {
     fn from(m: Pass) -> Self {
@@ -29,3 +29,23 @@ convert!(Label <=> v1::Label {
 });
 
 convert!(Remains <=> Blob { label: Required("label"), extent: Required("extent") });
+
+impl From<Losses> for v1::Losses {
+    fn from(losses: Losses) -> Self {
+        match losses {
+            Losses::None => Self::None,
+            Losses::InUnreadBlobs => Self::InUnreadBlobs,
+            Losses::Droppable => Self::Droppable,
+        }
+    }
+}
+
+impl From<v1::Losses> for Losses {
+    fn from(losses: v1::Losses) -> Self {
+        match losses {
+            v1::Losses::None => Self::None,
+            v1::Losses::InUnreadBlobs => Self::InUnreadBlobs,
+            v1::Losses::Droppable => Self::Droppable,
+        }
+    }
+}

@@ -49,6 +49,27 @@ impl Recoveries for EchoService {
         Ok(Response::new(v1::Empty {}))
     }
 
+    async fn record_salvage(
+        &self,
+        _: Request<v1::RecordSalvageRequest>,
+    ) -> Result<Response<v1::Empty>> {
+        Ok(Response::new(v1::Empty {}))
+    }
+
+    async fn plan_drop_lost(
+        &self,
+        _: Request<v1::DropLostRequest>,
+    ) -> Result<Response<v1::DropLostResponse>> {
+        Ok(Response::new(Default::default()))
+    }
+
+    async fn drop_lost(
+        &self,
+        _: Request<v1::DropLostRequest>,
+    ) -> Result<Response<v1::DropLostResponse>> {
+        Ok(Response::new(Default::default()))
+    }
+
     async fn list_unclaimed(
         &self,
         _: Request<v1::ListUnclaimedRequest>,

@@ -66,7 +66,7 @@ const CAIRN_BUCKET_ACTIONS: &str = "EventsDone GetDocument ListEvents RefreshCon
 /// Cairn's own actions on accounts and on the cluster. Their resource is `*`.
 const CAIRN_OTHER_ACTIONS: &str = "Backup ChangeMembers CheckAccess CheckSecretKey ClaimBucket \
     ClaimRecovered ConfirmClock CreateAccount CreateToken DeleteAccount DeleteIdentity DeleteKmsKey \
-    DeleteUser DueJobs FindContainers FinishRecovery FlushAccount GetIdentity GetKmsKey \
+    DeleteUser DropLost DueJobs FindContainers FinishRecovery FlushAccount GetIdentity GetKmsKey \
     GetMasterKey GetMembers GetRecovery GetSpace GetStatus GetUpkeep GetUsage ListAccounts \
     ListGarbage ListHolders MeasureSpace \
     ListIdentities ListIdentityNames ListJobs ListKmsKeys ListLostObjects ListNumberedAccounts \

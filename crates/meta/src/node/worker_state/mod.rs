@@ -11,6 +11,7 @@ pub(crate) mod losses;
 pub(crate) mod progress;
 pub(crate) mod recounts;
 pub(crate) mod scheduler;
+mod servers;
 pub(crate) mod suspects;
 pub(crate) mod target_load;
 
@@ -59,6 +60,7 @@ pub(crate) struct WorkerState {
     /// The share of its recent time that this node has spent applying commands.
     pub(crate) apply_permille: AtomicU32,
     pub(crate) older_generation: Mutex<OtherGeneration>,
+    pub(crate) known_servers: servers::KnownServers,
 }
 
 impl WorkerState {

@@ -50,6 +50,7 @@ impl Services {
             }
         }
         if message.era != self.node.registry.generation()? {
+            self.node.note_unsettled_server(&message.address);
             let why = "the cluster was restored, and the volume belongs to another generation: see \
              `cairn recovery show`";
             return Err(Error::new(ErrorKind::Unavailable, Subject::Volume, why).into());
@@ -129,6 +130,9 @@ impl Services {
     ) -> Result<v1::HeartbeatResponse, RequestError> {
         let map = self.node.registry.logged_map()?;
         let generation = self.node.generation(&map)?;
+        if message.era != generation.number || !message.left_out.is_empty() {
+            self.node.note_unsettled_server(&message.address);
+        }
         if message.era != generation.number {
             return Ok(v1::HeartbeatResponse { era: Some(generation), ..Default::default() });
         }

@@ -3,16 +3,35 @@
 use crate::{
     consensus::partition::RequestError,
     service::{Services, error_status, parse_container, read_failed},
-    worker::{PartitionLeader, reconcile::listing::VolumeArea},
+    worker::{
+        PartitionLeader,
+        reconcile::listing::VolumeArea,
+        recovery::{lost::losses_of, relies_on_lost_volume},
+    },
 };
-use futures::{StreamExt, stream::BoxStream};
-use model::{Administrative, BlobId, ClusterMap, Error, ErrorKind, PartitionId, Recovery, Subject};
-use proto::v1;
-use state::{Command, read};
+use futures::{
+    StreamExt, TryStreamExt,
+    stream::{self, BoxStream},
+};
+use model::{
+    Administrative, BlobId, ClusterMap, Error, ErrorKind, Liveness, Losses, PartitionId, Recovery,
+    RecoveryNote, Subject, VolumeId, level,
+};
+use proto::v1::{
+    self,
+    drop_lost_response::{Entry, Verdict},
+};
+use state::{
+    Command,
+    read::{self, DataOwner, Holder},
+};
 use tonic::Status;
 
 /// A page of unclaimed blobs ends with the blob that brings it to this many chunks.
 const PAGE_CHUNKS: usize = 1000;
+
+/// The removals of lost versions that are proposed at once, so that they share entries of the log.
+const MAX_CONCURRENT_REMOVALS: usize = 128;
 
 pub(crate) type BackupStream = BoxStream<'static, Result<v1::BackupPart, Status>>;
 
@@ -27,13 +46,34 @@ impl Services {
         &self,
         message: v1::GetRecoveryRequest,
     ) -> Result<v1::GetRecoveryResponse, RequestError> {
-        let recovery = self.recovery(message.partition).await?.map(Into::into);
+        let Some(recovery) = self.recovery(message.partition).await? else {
+            return Ok(v1::GetRecoveryResponse::default());
+        };
+        let partition = self.node.partition(PartitionId(message.partition))?;
+        let mut note =
+            read::recovery_note(&*partition.local_view(), &recovery).map_err(read_failed)?;
+        let mut unregistered = Vec::new();
+        if recovery.finished.is_none() {
+            unregistered = self.node.unregistered_servers().await?;
+            let map = self.node.registry.map()?;
+            if recovery.pass.as_ref().is_some_and(|pass| relies_on_lost_volume(&map, pass)) {
+                note.losses = Losses::Droppable;
+            }
+        }
+        let unregistered = unregistered.into_iter().map(|server| v1::UnregisteredServer {
+            address: server.address,
+            volumes: server.volumes,
+            unopened: server.unopened,
+        });
         let older_generation = self.node.workers.older_generation.lock().clone();
-        let disobeying = older_generation.volumes.into_iter().map(|id| id.0).collect();
         Ok(v1::GetRecoveryResponse {
-            recovery,
-            disobeying,
+            recovery: Some(recovery.into()),
+            disobeying: older_generation.volumes.into_iter().map(|id| id.0).collect(),
             obeyed: older_generation.nodes.into_iter().collect(),
+            unregistered: unregistered.collect(),
+            losses: v1::Losses::from(note.losses).into(),
+            salvaged: note.salvaged.is_some(),
+            salvaged_volumes: note.salvaged.into_iter().flatten().map(|id| id.0).collect(),
         })
     }
 
@@ -48,15 +88,115 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let recovery = self.recovery(message.partition).await?.ok_or_else(never_restored)?;
         let partition = self.node.partition(PartitionId(message.partition))?;
-        if recovery.finished.is_none() && partition.id() != PartitionId::DIRECTORY {
-            self.node.catch_up(self.node.directory()).await?;
-            check_finish(&*self.node.registry.logged_map()?, &recovery, message.force)
-                .map_err(conflict)?;
+        let is_in_progress = recovery.finished.is_none();
+        if is_in_progress {
+            self.check_searched(partition.id(), &recovery).await?;
+            check_finish(&recovery, message.force).map_err(conflict)?;
         }
-        if !message.dry {
-            self.propose(partition, &message.request_id, Command::FinishRecovery).await?;
+        if message.dry {
+            return Ok(v1::Empty {});
+        }
+        self.propose(partition, &message.request_id, Command::FinishRecovery).await?;
+        // The directory is the last. The stored backups are from before the restore, so the cluster has none.
+        if is_in_progress
+            && partition.id() == PartitionId::DIRECTORY
+            && let Err(error) = self.node.request_backup().await
+        {
+            let error = Error::from(error);
+            tracing::warn!(%error, "cannot request a backup after the recovery; the schedule stores one");
         }
         Ok(v1::Empty {})
+    }
+
+    /// Rejects what destroys data or metadata while a disk may have more than the recovery has found.
+    async fn check_searched(
+        &self,
+        id: PartitionId,
+        recovery: &Recovery,
+    ) -> Result<(), RequestError> {
+        self.node.catch_up(self.node.directory()).await?;
+        // The servers come first: a volume that registers meanwhile is then in the map.
+        if let Some(server) = self.node.unregistered_servers().await?.first() {
+            let why = format!("not every disk has been searched yet: {}", server.text());
+            return Err(conflict(why).into());
+        }
+        if id != PartitionId::DIRECTORY {
+            check_volumes(&*self.node.registry.map()?, recovery).map_err(conflict)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn record_salvage(
+        &self,
+        message: v1::RecordSalvageRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let recovery = self.recovery(PartitionId::DIRECTORY.0).await?.ok_or_else(never_restored)?;
+        let directory = self.node.directory();
+        if directory.feature_level() >= level::RECOVERY_STEPS {
+            let map = self.node.registry.logged_map()?;
+            let volumes = message.volumes.into_iter().map(VolumeId);
+            let salvaged = Some(volumes.filter(|id| map.volume(*id).is_some()).collect());
+            let note = RecoveryNote { era: recovery.era, losses: Losses::None, salvaged };
+            self.propose(directory, &message.request_id, Command::NoteRecovery(note)).await?;
+        }
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn plan_drop_lost(
+        &self,
+        message: v1::DropLostRequest,
+    ) -> Result<v1::DropLostResponse, RequestError> {
+        self.lost_page(message, false).await
+    }
+
+    pub(crate) async fn drop_lost(
+        &self,
+        message: v1::DropLostRequest,
+    ) -> Result<v1::DropLostResponse, RequestError> {
+        self.lost_page(message, true).await
+    }
+
+    async fn lost_page(
+        &self,
+        message: v1::DropLostRequest,
+        applies: bool,
+    ) -> Result<v1::DropLostResponse, RequestError> {
+        let id = PartitionId(message.partition);
+        if id == PartitionId::DIRECTORY {
+            return Err(Error::invalid("the cluster partition has no objects").into());
+        }
+        let recovery = self.recovery(id.0).await?.ok_or_else(never_restored)?;
+        if recovery.finished.is_some() {
+            let why = "the recovery is finished: `cairn cluster lost` lists what is unreadable now";
+            return Err(conflict(why.to_owned()).into());
+        }
+        self.check_searched(id, &recovery).await?;
+        let partition = self.node.partition(id)?.clone();
+        let leader = PartitionLeader { node: self.node.clone(), partition };
+        let has_unread = recovery.pass.as_ref().is_some_and(|pass| pass.unread_packs > 0);
+        let from = first_blob(&message.from)?;
+        let map = self.node.registry.map()?;
+        let page = leader.find_lost(&map, &recovery, has_unread && !message.force, from).await?;
+
+        let leader = &leader;
+        let settle = |(owner, verdict): (DataOwner, Verdict)| async move {
+            let is_dropped = applies && verdict == Verdict::Dropped;
+            let verdict = if is_dropped { leader.drop_lost(&owner).await? } else { verdict };
+            Ok::<_, RequestError>(entry_to_proto(owner, verdict))
+        };
+        let settled = Vec::from_iter(page.entries.into_iter().map(settle));
+        let entries: Vec<Entry> =
+            stream::iter(settled).buffered(MAX_CONCURRENT_REMOVALS).try_collect().await?;
+        let kept = entries.iter().map(Entry::verdict).filter(|it| *it != Verdict::Dropped);
+        let left = kept.map(losses_of).fold(message.left().into(), Losses::max);
+        if applies && page.next.is_none() {
+            leader.note_losses(&recovery, left).await?;
+        }
+        Ok(v1::DropLostResponse {
+            entries,
+            next: page.next.map(|blob| blob.0.to_vec()).unwrap_or_default(),
+            left: v1::Losses::from(left).into(),
+        })
     }
 
     /// Only validates the call: the supervisor writes its audit line.
@@ -79,11 +219,7 @@ impl Services {
             partition: self.node.partition(PartitionId(message.partition))?.clone(),
         };
         let map = self.node.registry.map()?;
-        let from = if message.from.is_empty() {
-            BlobId::NONE
-        } else {
-            BlobId::try_from(&message.from[..])?
-        };
+        let from = first_blob(&message.from)?;
         let Some(listing) =
             leader.list_chunks(&map, map.volumes.iter(), VolumeArea::Chunks, from).await
         else {
@@ -106,21 +242,53 @@ impl Services {
     }
 }
 
-/// Rejects finishing a recovery, which enables garbage collection, while some of the garbage may still be needed.
-fn check_finish(map: &ClusterMap, recovery: &Recovery, force: bool) -> Result<(), String> {
+fn first_blob(from: &[u8]) -> Result<BlobId, Error> {
+    if from.is_empty() { Ok(BlobId::NONE) } else { BlobId::try_from(from) }
+}
+
+fn entry_to_proto(owner: DataOwner, verdict: Verdict) -> Entry {
+    let entry = Entry {
+        account: owner.account.to_string(),
+        container: owner.container.to_string(),
+        object: owner.object.to_string(),
+        verdict: verdict.into(),
+        ..Entry::default()
+    };
+    match owner.holder {
+        Holder::Version { version, is_current, successor, older, .. } => Entry {
+            version: version.0,
+            current: is_current,
+            successor: successor.map(|version| version.0),
+            older: older.map(|version| version.0),
+            ..entry
+        },
+        Holder::Upload(upload) => Entry { upload: upload.0.to_vec(), ..entry },
+    }
+}
+
+/// Rejects a volume that the last pass has not listed, unless it is out and down.
+fn check_volumes(map: &ClusterMap, recovery: &Recovery) -> Result<(), String> {
     let pass = recovery.pass.clone().unwrap_or_default();
-    let needed = map.volumes.iter().filter(|volume| volume.administrative != Administrative::Out);
+    let needed = map.volumes.iter().filter(|volume| {
+        volume.administrative != Administrative::Out
+            || (volume.exists() && volume.liveness == Liveness::Up)
+    });
     let unsearched: Vec<_> = needed
         .filter(|volume| !pass.volumes.contains(&volume.id))
         .map(|volume| volume.id.to_string())
         .collect();
     if !unsearched.is_empty() || recovery.pass.is_none() {
         return Err(format!(
-            "not every volume has been searched yet ({}): see `cairn recovery show`. Mark \
-             permanently lost volumes out with `cairn volume rebuild VOLUME`",
+            "not every volume has been searched yet ({}): `cairn recovery show` says why",
             unsearched.join(", ")
         ));
     }
+    Ok(())
+}
+
+/// Rejects finishing a recovery, which enables garbage collection, while some of the garbage may still be needed.
+fn check_finish(recovery: &Recovery, force: bool) -> Result<(), String> {
+    let pass = recovery.pass.clone().unwrap_or_default();
     match (pass.unread_packs, pass.locked) {
         (1.., _) if !force => Err(
             "some unclaimed packs or re-encoded blobs cannot be used, but may hold objects of the \
@@ -129,7 +297,7 @@ fn check_finish(map: &ClusterMap, recovery: &Recovery, force: bool) -> Result<()
         ),
         (_, 1..) if !force => {
             Err("some unclaimed chunks belong to buckets with object lock: salvage their objects \
-             with `cairn recovery claim BUCKET`, then finish with --force"
+             with `cairn recovery put-back` or `cairn recovery claim BUCKET`, then finish with --force"
                 .to_owned())
         }
         _ => Ok(()),

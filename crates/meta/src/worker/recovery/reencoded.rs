@@ -167,6 +167,11 @@ impl<'a> ReencodedCopies<'a> {
         Ok(())
     }
 
+    /// Whether some unclaimed blob holds bytes of this extent.
+    pub(super) fn has_copy_of(&self, blob: &BlobId) -> bool {
+        self.copies.contains_key(blob)
+    }
+
     /// Whether the metadata can read this blob's bytes. `None` unless the blob is a copy of an extent.
     pub(super) fn is_covered(&self, blob: &Remains) -> Result<Option<bool>, Error> {
         let owner = read::blob_owner(&*self.leader.partition.local_view(), &blob.extent.blob);

@@ -52,6 +52,10 @@ impl Changes {
                 self.add_if(m.plan, "dry run");
             },
             CreateTokenRequest => self.add(format!("valid for {} s", m.seconds)),
+            DropLostRequest => {
+                self.add(format!("partition {}", m.partition));
+                self.add_if(m.force, "force");
+            },
             FinishRecoveryRequest => {
                 self.add(format!("partition {}", m.partition));
                 self.add_if(m.force, "force");

@@ -1,0 +1,317 @@
+//! The state of a recovery, and its next step. Status, the console and the commands of the recovery all use this
+//! module, so they agree.
+
+use super::{volume_arguments, volume_list};
+use crate::{Problem, Survey, Verdict, goal::goal_flags, problem, words::format_count};
+use model::{Losses, ReplicationStatus, VolumeId};
+use serde::Serialize;
+use std::collections::BTreeSet;
+
+/// The fewest hosts on which the metadata survives the loss of one.
+const REDUNDANT_HOSTS: usize = 3;
+
+/// The progress of a recovery, summed over all partitions. Times are in microseconds since 1970.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct RecoveryReport {
+    /// When the backup started; `None` if the recovery did not start from a backup.
+    pub backup: Option<u64>,
+    /// When the backup was restored.
+    pub restored: u64,
+    /// When an operator finished the recovery, which resumes garbage collection.
+    pub finished: Option<u64>,
+    /// Volumes that every partition has scanned.
+    pub searched: Vec<VolumeId>,
+    /// Volumes that are up and still being scanned.
+    pub searching: Vec<VolumeId>,
+    /// Volumes that still accept control requests only from the metadata nodes from before the restore.
+    pub disobeying: Vec<VolumeId>,
+    /// The addresses of the metadata nodes that the volumes in `disobeying` still accept requests from.
+    pub obeyed: Vec<String>,
+    /// Volumes that are down for another reason, and are neither scanned nor marked out.
+    pub silent: Vec<VolumeId>,
+    /// The number of chunks that had moved since the backup, and were found at their new locations.
+    pub adopted: u64,
+    /// The number of chunks that the backup references on scanned volumes, but that no longer exist.
+    pub missing: u64,
+    /// The number of unclaimed chunks, which belong to data that the backup does not reference.
+    pub unclaimed: u64,
+    /// The number of unclaimed chunks that were written for containers with object lock.
+    pub locked: u64,
+    /// The number of unclaimed packs that could not be searched for objects of the backup.
+    pub unread_packs: u64,
+}
+
+/// A [`RecoveryReport`], and all else that decides the next step.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct RecoveryProgress {
+    /// The search.
+    #[serde(flatten)]
+    pub report: RecoveryReport,
+    /// The time of the oldest source of any partition.
+    pub oldest_source: Option<u64>,
+    /// The time of the newest.
+    pub newest_source: Option<u64>,
+    /// The servers whose volumes the cluster map lacks.
+    pub unregistered: Vec<UnregisteredServer>,
+    /// Whether a salvage has run to its end since the last volume was searched.
+    pub salvaged: bool,
+    /// Whether lost versions remain to be dropped.
+    pub losses: Losses,
+}
+
+/// A server that has, or may have, volumes which the restored cluster map lacks.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct UnregisteredServer {
+    /// Its address.
+    pub address: String,
+    /// The number of those volumes; 0 for a server that does not respond.
+    pub volumes: u32,
+    /// How many of them the server cannot open.
+    pub unopened: u32,
+}
+
+impl UnregisteredServer {
+    /// What is wrong, and what to do.
+    pub fn text(&self) -> String {
+        let address = &self.address;
+        if self.volumes == 0 {
+            return format!(
+                "{address} does not respond, and may have volumes: start it. If it is lost, run `cairn member \
+                 remove {address}`, or wait ten minutes if it is no member"
+            );
+        }
+        if self.unopened > 0 {
+            return format!(
+                "{address} cannot open {} that the restored metadata lacks: mount the disks, or \
+                 delete the paths of dead ones from `volumes` and reload",
+                format_count(self.unopened.into(), "volume")
+            );
+        }
+        format!(
+            "{address} has yet to register {} that the restored metadata lacks",
+            format_count(self.volumes.into(), "volume")
+        )
+    }
+}
+
+/// What an operator does next.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "step", rename_all = "snake_case")]
+pub enum RecoveryStep {
+    /// Wait until the volumes switch to the restored cluster.
+    Switch {
+        /// The volumes that belong to the old cluster.
+        volumes: Vec<VolumeId>,
+        /// The addresses of its metadata nodes.
+        nodes: Vec<String>,
+    },
+    /// Wait until volumes register that the restored metadata lacks.
+    Register {
+        /// Their servers.
+        servers: Vec<UnregisteredServer>,
+    },
+    /// Wait for the search.
+    Search {
+        /// The volumes that are being searched.
+        volumes: Vec<VolumeId>,
+    },
+    /// Start chunk servers, or mark their volumes out.
+    StartVolumes {
+        /// The volumes that do not respond; empty if no volume is known yet.
+        volumes: Vec<VolumeId>,
+    },
+    /// Put back the objects that the restored metadata lacks.
+    PutBack,
+    /// Drop the versions whose data is gone.
+    DropLost {
+        /// Whether that gives up unread blobs.
+        force: bool,
+    },
+    /// Finish the recovery. That needs force unless both counts are 0.
+    Finish {
+        /// The unread blobs.
+        unread: u64,
+        /// The unclaimed chunks of containers with object lock.
+        locked: u64,
+    },
+    /// After the recovery: choose between this cluster's data and that of the other site.
+    CheckReplication,
+    /// After the recovery: look at the objects that are still unreadable.
+    ListLost,
+    /// After the recovery: add metadata nodes.
+    AddMembers,
+    /// After the recovery: confirm a restored goal, which rewrites nothing until then.
+    ConfirmGoal {
+        /// The options of `cairn redundancy set`.
+        flags: String,
+    },
+    /// Nothing is left to do.
+    Done,
+}
+
+impl RecoveryProgress {
+    /// The next step; `None` once the recovery is finished, when [`Survey::step_after_recovery`] has the rest.
+    pub fn next_step(&self) -> Option<RecoveryStep> {
+        let report = &self.report;
+        if report.finished.is_some() {
+            return None;
+        }
+        Some(if !report.disobeying.is_empty() {
+            RecoveryStep::Switch {
+                volumes: report.disobeying.clone(),
+                nodes: report.obeyed.clone(),
+            }
+        } else if !self.unregistered.is_empty() {
+            RecoveryStep::Register { servers: self.unregistered.clone() }
+        } else if !report.searching.is_empty() {
+            RecoveryStep::Search { volumes: report.searching.clone() }
+        } else if !report.silent.is_empty() || report.searched.is_empty() {
+            RecoveryStep::StartVolumes { volumes: report.silent.clone() }
+        } else if self.has_unsalvaged() {
+            RecoveryStep::PutBack
+        } else if self.losses != Losses::None {
+            RecoveryStep::DropLost { force: self.losses == Losses::InUnreadBlobs }
+        } else {
+            RecoveryStep::Finish { unread: report.unread_packs, locked: report.locked }
+        })
+    }
+
+    /// Whether there are unclaimed chunks that no salvage has looked at.
+    pub fn has_unsalvaged(&self) -> bool {
+        self.report.unclaimed > 0 && !self.salvaged
+    }
+}
+
+impl Survey {
+    /// What a cluster still needs after its recovery. `sources` are its replicated containers.
+    pub fn step_after_recovery(&self, sources: &[ReplicationStatus]) -> RecoveryStep {
+        if sources.iter().any(|source| source.paused.is_some()) {
+            return RecoveryStep::CheckReplication;
+        }
+        if self.is_exact() && matches!(self.health().verdict, Verdict::Lost { .. }) {
+            return RecoveryStep::ListLost;
+        }
+        let local = self.volumes().filter(|volume| !volume.is_remote());
+        let hosts = BTreeSet::from_iter(local.map(|volume| volume.location.host()));
+        if hosts.len() >= REDUNDANT_HOSTS && self.map.nodes.len() < REDUNDANT_HOSTS {
+            return RecoveryStep::AddMembers;
+        }
+        let goals = self.goals();
+        for status in self.goal_statuses() {
+            let is_dormant =
+                goals.covering(&status.policy).is_some_and(|goal| goals.is_dormant(goal));
+            if is_dormant && status.bytes_to_rewrite > 0 {
+                let flags = goal_flags(&status.policy, status.failures, status.shared_disks);
+                return RecoveryStep::ConfirmGoal { flags };
+            }
+        }
+        RecoveryStep::Done
+    }
+}
+
+impl RecoveryStep {
+    /// Whether some disk is neither searched nor marked out.
+    pub fn awaits_search(&self) -> bool {
+        matches!(
+            self,
+            Self::Switch { .. }
+                | Self::Register { .. }
+                | Self::Search { .. }
+                | Self::StartVolumes { .. }
+        )
+    }
+
+    /// What the step is for, without its command.
+    pub fn sentence(&self) -> String {
+        match self {
+            Self::Switch { volumes, nodes } => format!(
+                "wait for the volumes to switch: the cluster at {} still controls {}. They switch once a \
+                 majority of those nodes has been unreachable for the restored node's --takeover-after, \
+                 so stop those nodes if you are replacing them",
+                nodes.join(", "),
+                format_count(volumes.len() as u64, "volume")
+            ),
+            Self::Register { servers } => {
+                let texts = Vec::from_iter(servers.iter().map(UnregisteredServer::text));
+                format!("wait for all disks: {}", texts.join("; "))
+            }
+            Self::Search { volumes } => format!("wait for the search of {}", volume_list(volumes)),
+            Self::StartVolumes { volumes } if volumes.is_empty() => {
+                "start the chunk servers with this node's address: no volume has responded yet"
+                    .to_owned()
+            }
+            Self::StartVolumes { volumes } => format!(
+                "start the chunk servers: there is no response from {}. Only if all their disks are \
+                 dead, mark them out with `cairn volume rebuild {} --no-wait`",
+                volume_list(volumes),
+                volume_arguments(volumes)
+            ),
+            Self::PutBack => "put back the objects that the restored metadata lacks".to_owned(),
+            Self::DropLost { force: false } => "drop the versions whose data is gone".to_owned(),
+            Self::DropLost { force: true } => {
+                "bring back the disks of the unread blobs, which the nodes' logs name, or give up the \
+                 versions that may be in them"
+                    .to_owned()
+            }
+            Self::Finish { unread: 0, locked: 0 } => "finish the recovery".to_owned(),
+            Self::Finish { unread: 0, .. } => {
+                "check that the salvaged objects of buckets with object lock are complete, and finish \
+                 the recovery, which deletes their originals"
+                    .to_owned()
+            }
+            Self::Finish { unread, .. } => format!(
+                "finish the recovery, which gives up {} and all other unclaimed chunks, locked or not",
+                format_count(*unread, "unread blob")
+            ),
+            Self::CheckReplication => {
+                "resume the replication, which is paused because the other site may have newer data"
+                    .to_owned()
+            }
+            Self::ListLost => "look at the objects that are still unreadable".to_owned(),
+            Self::AddMembers => {
+                "add metadata nodes until there are three, each with a token for its machine".to_owned()
+            }
+            Self::ConfirmGoal { .. } => {
+                "confirm the restored redundancy goal, which rewrites nothing until then".to_owned()
+            }
+            Self::Done => "nothing: the recovery is finished".to_owned(),
+        }
+    }
+
+    /// The step's command, without the options of the connection.
+    pub fn command(&self) -> Option<String> {
+        let command = match self {
+            Self::Switch { .. }
+            | Self::Register { .. }
+            | Self::Search { .. }
+            | Self::StartVolumes { .. } => "cairn recovery show --wait 1h",
+            Self::PutBack => "cairn recovery put-back",
+            Self::DropLost { force: false } => "cairn recovery drop-lost",
+            Self::DropLost { force: true } => "cairn recovery drop-lost --force",
+            Self::Finish { unread: 0, locked: 0 } => "cairn recovery finish",
+            Self::Finish { .. } => "cairn recovery finish --force",
+            Self::CheckReplication => "cairn cluster health",
+            Self::ListLost => "cairn cluster lost",
+            Self::AddMembers => "cairn token --role meta",
+            Self::ConfirmGoal { flags } => return Some(format!("cairn redundancy set {flags}")),
+            Self::Done => return None,
+        };
+        Some(command.to_owned())
+    }
+
+    /// The sentence and the command.
+    pub fn text(&self) -> String {
+        match self.command() {
+            Some(command) if self.awaits_search() => {
+                format!("{}; `{command}` waits", self.sentence())
+            }
+            Some(command) => format!("{}: `{command}`", self.sentence()),
+            None => self.sentence(),
+        }
+    }
+}
+
+/// The problem of an unfinished recovery, with its next step if that is known.
+pub fn recovery_problem(step: Option<&RecoveryStep>) -> Problem {
+    problem::recovering(step.map(RecoveryStep::text))
+}

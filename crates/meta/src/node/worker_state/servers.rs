@@ -1,0 +1,167 @@
+//! During a recovery: the servers that may have volumes which the restored cluster map lacks.
+
+use diagnosis::UnregisteredServer;
+use model::ClusterMap;
+use parking_lot::Mutex;
+use proto::v1::list_volumes_response::Volume as ListedVolume;
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+
+/// How long a server that is no member counts after its last call. Nothing else can tell that it is gone for good.
+const MEMORY: Duration = Duration::from_secs(10 * 60);
+
+/// How long the result of a probe is used.
+const PROBE_LIFETIME: Duration = Duration::from_secs(2);
+
+const MAX_SERVERS: usize = 10_000;
+
+/// The members, and the chunk servers that have called without being in order, by address.
+#[derive(Default)]
+pub(crate) struct KnownServers(Mutex<BTreeMap<String, KnownServer>>);
+
+#[derive(Default)]
+struct KnownServer {
+    heard_at: Option<Instant>,
+    probed_at: Option<Instant>,
+    responds: bool,
+    /// Its last answer.
+    volumes: Option<Vec<ListedVolume>>,
+}
+
+impl KnownServers {
+    /// Notes a server that belongs to another generation, or cannot open a volume.
+    pub(crate) fn note_call(&self, address: &str) {
+        let mut servers = self.0.lock();
+        if servers.len() < MAX_SERVERS || servers.contains_key(address) {
+            servers.entry(address.to_owned()).or_default().heard_at = Some(Instant::now());
+        }
+    }
+
+    /// Whether [`Self::note_call`] has noted a server.
+    pub(crate) fn has_called(&self, address: &str) -> bool {
+        self.0.lock().get(address).is_some_and(|server| server.heard_at.is_some())
+    }
+
+    /// The addresses at which the probes have found volumes, by identity. A server may have moved since the backup.
+    pub(crate) fn addresses_of_volumes(&self) -> BTreeMap<String, String> {
+        let mut addresses = BTreeMap::new();
+        for (address, server) in self.0.lock().iter().filter(|(_, server)| server.responds) {
+            for volume in server.volumes.iter().flatten() {
+                addresses.insert(volume.identity.clone(), address.clone());
+            }
+        }
+        addresses
+    }
+
+    /// The addresses whose volumes have not been asked for lately.
+    pub(crate) fn due_for_probe(&self, map: &ClusterMap) -> Vec<String> {
+        let is_within = |at: Option<Instant>, age| at.is_some_and(|at| at.elapsed() < age);
+        let is_member = |address: &String| map.nodes.iter().any(|node| node.address == *address);
+        let mut servers = self.0.lock();
+        servers.retain(|address, server| is_member(address) || is_within(server.heard_at, MEMORY));
+        for node in &map.nodes {
+            servers.entry(node.address.clone()).or_default();
+        }
+        let due = servers.iter().filter(|(_, server)| !is_within(server.probed_at, PROBE_LIFETIME));
+        due.map(|(address, _)| address.clone()).collect()
+    }
+
+    /// Records the volumes of a server, or that it did not respond.
+    pub(crate) fn note_probe(&self, address: &str, volumes: Option<Vec<ListedVolume>>) {
+        if let Some(server) = self.0.lock().get_mut(address) {
+            server.probed_at = Some(Instant::now());
+            server.responds = volumes.is_some();
+            server.volumes = volumes.or(server.volumes.take());
+        }
+    }
+
+    /// The servers that have, or may have, volumes which `map` lacks.
+    pub(crate) fn unregistered(&self, map: &ClusterMap) -> Vec<UnregisteredServer> {
+        let servers = self.0.lock();
+        servers.iter().filter_map(|(address, server)| server.unregistered(address, map)).collect()
+    }
+}
+
+impl KnownServer {
+    fn unregistered(&self, address: &str, map: &ClusterMap) -> Option<UnregisteredServer> {
+        let silent = UnregisteredServer { address: address.to_owned(), volumes: 0, unopened: 0 };
+        let here = || map.volumes.iter().filter(|volume| volume.address == address);
+        let Some(listed) = &self.volumes else {
+            // The recovery waits for a server with known volumes anyway, until an operator marks them out.
+            return here().next().is_none().then_some(silent);
+        };
+        let is_unknown = |volume: &&ListedVolume| {
+            volume.cluster == map.cluster.0
+                && map.volumes.iter().all(|known| known.identity != volume.identity)
+        };
+        // A volume that is not open has no identity. The known volumes that the server lacks explain as many.
+        let nameless = listed.iter().filter(|volume| volume.identity.is_empty()).count();
+        let absent = here().filter(|known| listed.iter().all(|it| it.identity != known.identity));
+        let unopened = nameless.saturating_sub(absent.count()) as u32;
+        let volumes = listed.iter().filter(is_unknown).count() as u32 + unopened;
+        if volumes == 0 {
+            return None;
+        }
+        Some(if self.responds {
+            UnregisteredServer { volumes, unopened, ..silent }
+        } else {
+            silent
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MEMBER: &str = "member:1";
+
+    fn map() -> ClusterMap {
+        ClusterMap {
+            classes: Default::default(),
+            epoch: 1,
+            cluster: model::ClusterId([1; 16]),
+            default_policy: "SINGLE".parse().unwrap(),
+            policies: Vec::new(),
+            nodes: vec![model::Node { id: model::NodeId(1), address: MEMBER.to_owned() }],
+            volumes: Vec::new(),
+            partitions: Vec::new(),
+            slots: model::PartitionTable::even(1),
+        }
+    }
+
+    fn volume(cluster: &[u8]) -> ListedVolume {
+        ListedVolume { identity: "a".into(), cluster: cluster.to_vec(), ..Default::default() }
+    }
+
+    fn awaited(servers: &KnownServers) -> Vec<u32> {
+        servers.due_for_probe(&map());
+        servers.unregistered(&map()).iter().map(|server| server.volumes).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_member_is_awaited_until_it_shows_no_unknown_volume_of_this_cluster() {
+        let servers = KnownServers::default();
+        assert_eq!(awaited(&servers), [0]);
+        servers.note_probe(MEMBER, Some(vec![volume(&[1; 16]), volume(&[2; 16]), volume(&[])]));
+        assert_eq!(awaited(&servers), [1]);
+        servers.note_probe(MEMBER, None);
+        tokio::time::advance(MEMORY).await;
+        assert_eq!(awaited(&servers), [0]);
+        servers.note_probe(MEMBER, Some(Vec::new()));
+        servers.note_probe(MEMBER, None);
+        assert!(awaited(&servers).is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn another_server_is_awaited_for_a_while_after_its_last_call() {
+        let servers = KnownServers::default();
+        servers.note_call("chunk:1");
+        servers.due_for_probe(&map());
+        servers.note_probe(MEMBER, Some(Vec::new()));
+        servers.note_probe("chunk:1", Some(vec![volume(&[1; 16])]));
+        assert_eq!(awaited(&servers), [1]);
+        tokio::time::advance(MEMORY).await;
+        assert!(awaited(&servers).is_empty());
+    }
+}

@@ -1,0 +1,52 @@
+//! Finds the volumes that were added after the backup and have not registered. The search cannot know that it lacks them.
+
+use crate::node::Node;
+use diagnosis::UnregisteredServer;
+use futures::future::join_all;
+use model::{ClusterMap, Error};
+use proto::v1::{self, list_volumes_response::Volume as ListedVolume};
+use std::time::Duration;
+use tokio::time::timeout;
+use tonic::Code;
+
+/// Status waits for the probes.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Node {
+    /// Notes a chunk server that belongs to another generation, or cannot open a volume.
+    pub(crate) fn note_unsettled_server(&self, address: &str) {
+        if self.directory().recovery().is_some() {
+            self.workers.known_servers.note_call(address);
+        }
+    }
+
+    /// Those of the members and of the noted servers that have, or may have, volumes which the cluster map lacks.
+    pub(crate) async fn unregistered_servers(&self) -> Result<Vec<UnregisteredServer>, Error> {
+        let servers = &self.workers.known_servers;
+        let map = self.registry.logged_map()?;
+        let due = servers.due_for_probe(&map);
+        let answers = join_all(due.iter().map(|address| self.volumes_at(address, &map))).await;
+        for (address, volumes) in due.iter().zip(answers) {
+            servers.note_probe(address, volumes);
+        }
+        Ok(servers.unregistered(&*self.registry.logged_map()?))
+    }
+
+    /// `None` if nothing responds there.
+    async fn volumes_at(&self, address: &str, map: &ClusterMap) -> Option<Vec<ListedVolume>> {
+        let mut server = self.peers.volumes(address).ok()?;
+        let is_own = map.node(self.id()).is_some_and(|node| node.address == address);
+        match timeout(PROBE_TIMEOUT, server.list_volumes(v1::ListVolumesRequest {})).await {
+            Ok(Ok(response)) => Some(response.into_inner().volumes),
+            // The process is only a metadata node.
+            Ok(Err(status))
+                if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) =>
+            {
+                Some(Vec::new())
+            }
+            // Such a process may not reach its own address. If it has volumes, they call this node.
+            _ if is_own && !self.workers.known_servers.has_called(address) => Some(Vec::new()),
+            _ => None,
+        }
+    }
+}
