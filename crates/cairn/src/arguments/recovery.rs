@@ -144,11 +144,31 @@ Example: cairn recovery claim found --secret-file /etc/cairn/secret")]
         #[arg(long, short)]
         account: Option<OsString>,
     },
+    /// Drop the versions and open uploads whose data is gone, such as those that were deleted after the backup
+    #[command(after_help = "\
+Removes each version by its number, so it writes no delete marker, and an older version may become
+current. It keeps, and lists, the versions that are locked, or in a replicated or frozen bucket.
+
+Example: cairn recovery drop-lost --plan")]
+    DropLost {
+        /// Show what would be dropped and kept, and change nothing
+        #[arg(long)]
+        plan: bool,
+        /// Do not ask for confirmation
+        #[arg(long, short)]
+        yes: bool,
+        /// Also drop the versions whose data may be in unread packs or re-encoded blobs
+        #[arg(long)]
+        force: bool,
+    },
     /// Finish the recovery: unclaimed chunks become garbage, and deletion and expiry resume
     #[command(after_help = "Example: cairn recovery finish")]
     Finish {
         /// Also discard unreadable packs, and chunks of buckets with object lock
         #[arg(long)]
         force: bool,
+        /// Do not ask for confirmation if nothing was salvaged
+        #[arg(long, short)]
+        yes: bool,
     },
 }

@@ -312,6 +312,10 @@ async fn print_lost(
     if with_census {
         objects.extend(cluster.unreadable_objects().await?);
     }
+    let mut remedy = String::new();
+    if !objects.is_empty() && !output.json {
+        remedy = lost_remedy(cluster).await;
+    }
     let text = |objects: &[LostObject]| {
         if objects.is_empty() {
             return format!("{verdict}\n\nNo object is known to be unreadable.\n");
@@ -321,11 +325,24 @@ async fn print_lost(
             let names = [account.to_string(), container.to_string(), object.to_string()];
             table.row(names.into_iter().chain([version.to_string()]));
         }
-        format!("{verdict}\n\n{}", table.render())
+        format!("{verdict}\n\n{}\n{remedy}\n", table.render())
     };
     let objects = Vec::from_iter(objects);
     output.list(&objects, text)?;
     Ok(objects)
+}
+
+/// How to get rid of the listed versions. Without its number, a deletion would hit the current version.
+async fn lost_remedy(cluster: &Cluster) -> String {
+    let recovery = tokio::time::timeout(VERDICT_TIMEOUT, cluster.recovery()).await;
+    if matches!(recovery, Ok(Ok(Some(report))) if report.finished.is_none()) {
+        return "Once every disk is searched, `cairn recovery drop-lost` drops the versions whose data is \
+                gone. Delete none by hand: without --version, that would hit the current version."
+            .to_owned();
+    }
+    "If no volume and no other site can bring a version back, `cairn object delete BUCKET OBJECT \
+     --account ACCOUNT --version VERSION` removes it."
+        .to_owned()
 }
 
 /// The verdict for `cairn cluster status`. It starts a new census only in a small cluster, where that is cheap.

@@ -13,13 +13,17 @@ pub async fn require(warning: String, yes: bool, output: Output) -> anyhow::Resu
 
 /// Whether the user agrees to `question`. `None` unless run interactively.
 pub async fn ask(question: String, yes: bool, output: Output) -> anyhow::Result<Option<bool>> {
-    let terminals = [io::stdin().is_terminal(), output::stderr_is_terminal()];
-    if !should_prompt(terminals, yes, output) {
+    if !will_ask(yes, output) {
         return Ok(None);
     }
     // A blocking read in this task would keep Ctrl-C from being handled.
     let answer = tokio::task::spawn_blocking(move || prompt(&question)).await??;
     Ok(Some(is_yes(&answer)))
+}
+
+/// Whether the command is run interactively, and the user has not agreed in advance.
+pub fn will_ask(yes: bool, output: Output) -> bool {
+    should_prompt([io::stdin().is_terminal(), output::stderr_is_terminal()], yes, output)
 }
 
 /// Formats a bucket's name for a warning.

@@ -2,30 +2,41 @@
 //! restore the metadata.
 
 pub mod backup;
+mod drop_lost;
+mod next;
 pub mod rescue;
 
-use super::common::{input, session, waiting};
+use super::common::{confirm, input, session, waiting};
 use crate::{
-    arguments::{RecoveryAction, RecoveryCommand},
+    arguments::{RecoveryAction, RecoveryCommand, UserAccess},
     failure::usage,
-    output::{Output, printable, time, words::format_count},
+    output::{Output, time, words::format_count},
 };
-use client::{Cluster, RecoveryReport, VolumeId};
-use model::{ErrorKind, Subject};
+use client::Client;
+use drop_lost::DropOptions;
+use next::NextStep;
 use recovery::salvage::{self, SalvageSummary};
+use recovery::steps::{self, Progress, Step};
+use serde::Serialize;
 use std::time::Duration;
 
 pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()> {
     let client = session::open_for_users(&command.connection)?.client;
-    let cluster = client.cluster();
+    let connection = &command.connection;
     match command.action {
-        RecoveryAction::Show { wait } => show(&cluster, wait.map(|span| span.0), output).await,
-        RecoveryAction::Finish { force } => {
-            cluster.finish_recovery(force).await?;
-            show(&cluster, None, output).await
+        RecoveryAction::Show { wait } => {
+            show(&client, wait.map(|span| span.0), connection, output).await
+        }
+        RecoveryAction::DropLost { plan, yes, force } => {
+            drop_lost::run(&client, DropOptions { plan, yes, force }, connection, output).await
+        }
+        RecoveryAction::Finish { force, yes } => {
+            confirm_finish(&client, yes, output).await?;
+            steps::finish(&client, force).await?;
+            show(&client, None, connection, output).await
         }
         RecoveryAction::Claim { container, account } => {
-            let secret_file = command.connection.secret_file.ok_or_else(|| {
+            let secret_file = connection.secret_file.clone().ok_or_else(|| {
                 usage!(
                     "reading orphan chunks requires the cluster's secret: add --secret-file FILE"
                 )
@@ -34,100 +45,96 @@ pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()>
             let container = input::text(&container, "the bucket name")?.parse()?;
             let account = account.map(|account| input::account(&account)).transpose()?;
             let note = |line: &str| output.note(line);
+            let before = steps::progress(&client).await?;
             let summary =
                 salvage::claim(&client, secret, account.as_ref(), &container, &note).await?;
             output.show(&summary, SalvageSummary::text)?;
+            if summary.failure().is_none() {
+                steps::record_salvage(&client, &before).await?;
+            }
+            next::print(&client, connection, output).await?;
             summary.failure().map_or(Ok(()), |failure| Err(anyhow::anyhow!(failure)))
         }
     }
 }
 
+/// Asks before the end of a recovery gives up chunks that no salvage has looked at.
+async fn confirm_finish(client: &Client, yes: bool, output: Output) -> anyhow::Result<()> {
+    let progress = steps::progress(client).await?;
+    if progress.next_step() == Some(Step::PutBack) {
+        let warning = format!(
+            "This deletes {} of objects that `cairn recovery put-back` could bring back.",
+            format_count(progress.report.unclaimed, "chunk")
+        );
+        confirm::require(warning, yes, output).await?;
+    }
+    Ok(())
+}
+
+#[derive(Serialize)]
+struct ShowOutput {
+    #[serde(flatten)]
+    progress: Progress,
+    next: NextStep,
+}
+
 /// Prints the report. With `wait`, first waits up to that long for the search to end, and fails if it has not.
-async fn show(cluster: &Cluster, wait: Option<Duration>, output: Output) -> anyhow::Result<()> {
-    let pending_reason = |report: &Option<RecoveryReport>| pending_step(report.as_ref()?);
-    let report = waiting::poll(
-        wait.unwrap_or_default(),
-        output,
-        async || cluster.recovery().await,
-        pending_reason,
-    )
-    .await?;
-    let never_restored = || {
-        model::Error::new(ErrorKind::Conflict, Subject::Request, "the cluster was never restored")
+async fn show(
+    client: &Client,
+    wait: Option<Duration>,
+    connection: &UserAccess,
+    output: Output,
+) -> anyhow::Result<()> {
+    let pending_reason = |progress: &Progress| {
+        progress.next_step().filter(Step::awaits_search).map(|step| step.sentence())
     };
-    let report = report.ok_or_else(never_restored)?;
-    output.show(&report, text)?;
-    match pending_step(&report) {
-        Some(step) if wait.is_some() => anyhow::bail!("timed out waiting: {step}"),
+    let request = async || steps::progress(client).await;
+    let progress = waiting::poll(wait.unwrap_or_default(), output, request, pending_reason).await?;
+    let pending = pending_reason(&progress);
+    let next = NextStep::new(steps::after(client, &progress).await?, connection);
+    output.show(&ShowOutput { progress, next }, |it| text(&it.progress) + &it.next.text())?;
+    match pending {
+        Some(reason) if wait.is_some() => anyhow::bail!("timed out waiting; {reason}"),
         _ => Ok(()),
     }
 }
 
-/// Describes the next step of the recovery. Returns `None` once all volumes have been searched.
-fn pending_step(report: &RecoveryReport) -> Option<String> {
-    let volumes = |ids: &[VolumeId]| {
-        let numbers: Vec<_> = ids.iter().map(ToString::to_string).collect();
-        format!("{} {}", if ids.len() == 1 { "volume" } else { "volumes" }, numbers.join(", "))
-    };
-    let RecoveryReport { disobeying, obeyed, searching, silent, searched, .. } = report;
-    if !disobeying.is_empty() {
-        return Some(format!(
-            "the cluster at {} still controls {}. Volumes switch to this cluster once a \
-             majority of those nodes has been unreachable for the restored node's \
-             --takeover-after: stop those nodes if you are replacing them",
-            printable(&obeyed.join(", ")),
-            format_count(disobeying.len() as u64, "volume")
-        ));
-    }
-    if !searching.is_empty() {
-        return Some(format!("searching {}", volumes(searching)));
-    }
-    if !silent.is_empty() {
-        return Some(format!(
-            "no response from {}: start the chunk servers, or mark lost volumes out with \
-             `cairn volume rebuild VOLUME`",
-            volumes(silent)
-        ));
-    }
-    if searched.is_empty() {
-        return Some(
-            "no volume has responded yet: start the chunk servers with this node's address"
-                .to_owned(),
-        );
-    }
-    None
-}
-
-fn text(report: &RecoveryReport) -> String {
+fn text(progress: &Progress) -> String {
+    let report = &progress.report;
     let format_time = |micros: u64| time::rfc3339_from_seconds(micros / 1_000_000);
-    let backup = report.backup.map_or("without a backup".to_owned(), |micros| {
-        format!("from the backup of {}", format_time(micros))
-    });
+    let times =
+        progress.oldest_source.map(format_time).zip(progress.newest_source.map(format_time));
+    let source = match times {
+        None => "without a backup".to_owned(),
+        Some((oldest, newest)) if oldest == newest => format!("from the metadata of {oldest}"),
+        Some((oldest, newest)) => {
+            format!(
+                "from metadata that is of {oldest} in some partitions, and of up to {newest} in others"
+            )
+        }
+    };
     let mut lines = vec![
-        format!("restored    {}, {backup}", format_time(report.restored)),
+        format!("restored    {}, {source}", format_time(report.restored)),
         format!("searched    {}", format_count(report.searched.len() as u64, "volume")),
-        format!(
-            "adopted     {} that moved after the backup",
-            format_count(report.adopted, "chunk")
-        ),
-        format!(
-            "missing     {}; `cairn cluster health --lost` lists the unreadable objects",
-            format_count(report.missing, "chunk")
-        ),
-        format!(
-            "unclaimed   {} written after the backup, {} of them under object lock",
-            format_count(report.unclaimed, "chunk"),
-            report.locked
-        ),
+        format!("adopted     {} that had moved", format_count(report.adopted, "chunk")),
+        format!("missing     {}", format_count(report.missing, "chunk")),
     ];
+    let unclaimed = format_count(report.unclaimed, "chunk");
+    let locked = format!("{} of them under object lock", report.locked);
+    lines.push(if report.unclaimed == 0 {
+        format!("unclaimed   {unclaimed}")
+    } else if progress.salvaged {
+        format!("unclaimed   {unclaimed} that a salvage has looked at, {locked}")
+    } else if report.finished.is_some() {
+        format!(
+            "given up    {unclaimed} of objects that were neither put back nor claimed, {locked}"
+        )
+    } else {
+        format!("unclaimed   {unclaimed} of objects that the restored metadata lacks, {locked}")
+    });
     lines.extend((report.unread_packs > 0).then(|| {
         format!("unread      {}: see the node's log", format_count(report.unread_packs, "blob"))
     }));
-    lines.push(match (report.finished, pending_step(report)) {
-        (Some(finished), _) => format!("finished    {}", format_time(finished)),
-        (None, Some(step)) => format!("next        {step}"),
-        (None, None) => "next        Check that `cairn volume list` has every disk: the backup lacks those added later.\n            `cairn recovery claim BUCKET` salvages unclaimed data; `cairn recovery finish` lets the rest be deleted."
-            .to_owned(),
-    });
-    lines.join("\n")
+    lines.extend(report.finished.map(|at| format!("finished    {}", format_time(at))));
+    lines.join("\n") + "\n"
 }
