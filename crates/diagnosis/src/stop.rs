@@ -10,7 +10,7 @@ use crate::{
 };
 use model::{Liveness, Node, NodeId, PartitionId, PolicyName, SetsReport, Volume};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A replica has caught up if it lags by at most this many entries. Some lag is normal, because nodes are queried at
 /// different moments.
@@ -91,6 +91,34 @@ impl Survey {
             true => Ok(name.to_owned()),
             false => crate::domain(&self.map, name),
         }
+    }
+
+    /// The address, without a port, of the machine with this name that has metadata nodes and no volumes. `hosts` has the
+    /// name that each node reports, by its address.
+    ///
+    /// # Errors
+    /// `unknown`, with the addresses of such machines, unless exactly one has that name.
+    #[doc(hidden)]
+    pub fn metadata_machine_named(
+        &self,
+        name: &str,
+        hosts: &BTreeMap<String, String>,
+        mut unknown: model::Error,
+    ) -> Result<String, model::Error> {
+        let has_no_volumes = |address: &&String| {
+            self.volumes().all(|volume| strip_port(&volume.address) != strip_port(address))
+        };
+        let addresses = self.map.nodes.iter().map(|node| &node.address).filter(has_no_volumes);
+        let has_name = |address: &&String| hosts.get(*address).is_some_and(|host| host == name);
+        let named = addresses.clone().filter(has_name).map(|address| strip_port(address));
+        if let [machine] = Vec::from_iter(BTreeSet::from_iter(named))[..] {
+            return Ok(machine.to_owned());
+        }
+        if addresses.count() > 0 {
+            unknown.message += ". For a machine without volumes, give the address of its metadata \
+                                node, which `cairn member list` shows";
+        }
+        Err(unknown)
     }
 
     /// The remote volumes outside a site, rack or host that stop with its servers.

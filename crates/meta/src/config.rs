@@ -10,6 +10,8 @@ pub struct Config {
     pub data_dir: PathBuf,
     /// The address under which clients and peers reach this node, `host:port`.
     pub address: String,
+    /// The name of this node's machine, for operators; empty if it is not known.
+    pub host: String,
     /// The addresses of all metadata nodes, including this one. They bootstrap the cluster.
     /// Later they are used to find members that have moved.
     pub peers: Vec<String>,
@@ -98,6 +100,7 @@ impl Config {
             data_dir,
             peers: vec![address.clone()],
             join: Vec::new(),
+            host: String::new(),
             set: None,
             step_interval: Duration::from_secs(1),
             shared_settings: String::new(),

@@ -4789,6 +4789,9 @@ pub struct NodeStatus {
     /// The volumes that show that the metadata was rolled back.
     #[prost(uint32, repeated, tag = "22")]
     pub newer_volumes: ::prost::alloc::vec::Vec<u32>,
+    /// The name of the node's machine, as a location has it by default; empty if it is not known.
+    #[prost(string, tag = "40")]
+    pub host: ::prost::alloc::string::String,
     /// Absent in a cluster, and if no volume is on another disk than the metadata.
     #[prost(message, optional, tag = "24")]
     pub copies: ::core::option::Option<node_status::Copies>,

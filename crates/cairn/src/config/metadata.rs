@@ -263,6 +263,7 @@ impl MetadataSettings {
         meta::Config {
             peers,
             join: self.join.clone(),
+            host: super::host_location(),
             set: self.replica_set(),
             shared_settings: section.shared_settings(self.tls, partitions),
             takeover_after: section.takeover_after.map_or(default.takeover_after, |s| s.0),

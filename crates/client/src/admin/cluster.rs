@@ -267,6 +267,20 @@ impl Cluster {
         Ok(if report.sets.len() > 1 { report } else { SetsReport::default() })
     }
 
+    /// Like [`Survey::host_named`], but also knows the names of the machines that have only metadata nodes.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn host_named(&self, survey: &Survey, name: &str) -> Result<String, model::Error> {
+        match survey.host_named(name) {
+            Err(error) if error.kind == model::ErrorKind::NotFound => {
+                let statuses = self.refetch_statuses(survey).await.into_iter();
+                let hosts = statuses.map(|(address, status)| (address, status.host));
+                survey.metadata_machine_named(name, &hosts.collect(), error)
+            }
+            named => named,
+        }
+    }
+
     /// The address and the whole status of each node that responded to a survey, and responds again.
     pub(super) async fn refetch_statuses(&self, survey: &Survey) -> Vec<(String, v1::NodeStatus)> {
         let mut statuses = Vec::new();

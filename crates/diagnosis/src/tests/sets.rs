@@ -117,6 +117,16 @@ fn no_node_stops_while_the_voters_of_its_set_change() {
 }
 
 #[test]
+fn a_machine_without_volumes_is_found_by_the_name_that_its_node_reports() {
+    let survey = survey(6, [A, A, B], &[]);
+    let hosts = [(address(5), "node5".to_owned())].into();
+    let named =
+        |name| survey.metadata_machine_named(name, &hosts, survey.host_named(name).unwrap_err());
+    assert_eq!(named("node5").unwrap(), "10.0.1.5");
+    assert!(named("node6").unwrap_err().message.contains("address of its metadata node"));
+}
+
+#[test]
 fn a_goal_plan_omits_only_a_set_that_is_sure_to_leave() {
     let mut survey = survey(6, [A, A, B], &[]);
     survey.partitions = super::goals::cluster(6, 1).partitions;

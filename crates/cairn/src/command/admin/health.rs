@@ -213,7 +213,7 @@ async fn may_stop(
     let mut has_started_census = false;
     let request = async || {
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
-        let host = survey.host_named(host)?;
+        let host = cluster.host_named(&survey, host).await?;
         let (verdict, links) = stop_verdict(cluster, &survey, &host).await?;
         Ok(Advised { advice: survey.stop_advice_with(&verdict, &links), value: verdict })
     };

@@ -404,6 +404,7 @@ impl Services {
         }
         message.policy_uses = self.node.policy_uses();
         message.probed_links = probed_links;
+        message.host.clone_from(&self.node.config.host);
         if let Ok(map) = self.node.registry.map() {
             message.asleep = self.node.registry.sleep.asleep(&map).iter().map(|id| id.0).collect();
         }

@@ -29,6 +29,7 @@ pub(crate) fn status_to_proto(
         recovering: status.recovering,
         log_time_ahead: 0,
         offers_to_lead: false,
+        host: String::new(),
         gateways: Vec::new(),
         asleep: Vec::new(),
         policy_uses: Vec::new(),
