@@ -113,7 +113,7 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
             volume.address == *address && !(is_address_reused && volume.liveness == Liveness::Up)
         };
         let volumes: Vec<_> = map.volumes.iter().filter(is_on_old_machine).collect();
-        let advice = removal_advice(&volumes, is_empty);
+        let advice = removal_advice(&volumes, is_address_reused, is_empty);
         format!("The old node at {address} is no longer a member. {advice}\n")
     };
     Ok(output.show(&removal, |removal| removal.addresses.iter().map(line).collect())?)
@@ -154,7 +154,11 @@ fn check_goals(
 }
 
 /// The next steps for a former member that has these volumes.
-fn removal_advice(volumes: &[&Volume], is_empty: impl Fn(VolumeId) -> bool) -> String {
+fn removal_advice(
+    volumes: &[&Volume],
+    is_address_reused: bool,
+    is_empty: impl Fn(VolumeId) -> bool,
+) -> String {
     let (mut in_use, mut drained, mut dead) = (Vec::new(), Vec::new(), Vec::new());
     for volume in volumes {
         let list = match (volume.administrative, volume.liveness) {
@@ -166,6 +170,10 @@ fn removal_advice(volumes: &[&Volume], is_empty: impl Fn(VolumeId) -> bool) -> S
         list.push(volume.id.to_string());
     }
     let mut advice = match in_use.join(" ").as_str() {
+        "" if is_address_reused => {
+            "Keep its successor at that address running. Do not use the old node's data again."
+                .to_owned()
+        }
         "" => "You can shut it down. Do not use its data again.".to_owned(),
         ids => format!(
             "Volumes at that address are still in use: before you shut it down, drain them \
@@ -245,7 +253,10 @@ fn progress(report: &MembersReport) -> String {
         .filter(|node| !node.member.leaving && (node.copied < *groups || node.trouble.is_some()));
     let lagging_nodes = lagging_nodes.map(|node| match &node.trouble {
         Some(error) => format!("{}: {}; ", node.member.address, printable(error)),
-        None => format!("{} has copied {} of {groups} groups; ", node.member.address, node.copied),
+        None => {
+            let left = words::format_count((groups - node.copied).into(), "group");
+            format!("{} has {left} left to copy; ", node.member.address)
+        }
     });
     let step = if changed < groups {
         format!("the voters are up to date in {changed} of {groups} Raft groups")
@@ -298,14 +309,16 @@ fn view<'a>(node: &'a MemberReport, groups: u32, sets: &SetsReport) -> MemberVie
     let (id, address, trouble) = (member.id.to_string(), &member.address, trouble.as_deref());
     let set =
         sets.sets.iter().find(|set| set.nodes.iter().any(|other| other.member.id == member.id));
+    // The report on all members counts the groups of the other sets as copied.
+    let foreign_groups = set.map_or(0, |set| groups.saturating_sub(set.groups));
     MemberView {
         id,
         address,
         set: set.map(|set| set.set),
         state,
         votes: *votes,
-        copied: *copied,
-        groups,
+        copied: copied.saturating_sub(foreign_groups),
+        groups: groups - foreign_groups,
         leads: *leads,
         trouble,
     }
@@ -335,10 +348,27 @@ mod tests {
         let drained = volume(2, Administrative::Draining, Liveness::Up);
         let dead = volume(3, Administrative::In, Liveness::Down);
         let in_use = volume(4, Administrative::In, Liveness::Up);
-        let advice = |volumes: &[&Volume]| removal_advice(volumes, |id| id == drained.id);
+        let advice = |volumes: &[&Volume]| removal_advice(volumes, false, |id| id == drained.id);
         let text = advice(&[&out, &drained, &dead]);
         assert!(!text.contains("drain") && text.contains("shut it down"), "{text}");
         assert!(text.contains("remove 2`") && text.contains("rebuild 3`"), "{text}");
         assert!(advice(&[&out, &drained, &dead, &in_use]).contains("drain 4`"));
+        let replaced = removal_advice(&[&dead], true, |_| false);
+        assert!(!replaced.contains("shut") && replaced.contains("rebuild 3`"), "{replaced}");
+    }
+
+    #[test]
+    fn a_node_counts_only_the_groups_of_its_own_set() {
+        let member = model::Member { id: NodeId(4), address: "node4:1".into(), leaving: false };
+        let trouble = Some("it does not respond".to_owned());
+        let in_set = MemberReport { member, votes: true, copied: 0, leads: 0, trouble };
+        let in_cluster = MemberReport { copied: 15, ..in_set.clone() };
+        let mut set = model::SetReport::default();
+        set.groups = 2;
+        set.nodes = vec![in_set];
+        let mut sets = SetsReport::default();
+        sets.sets = vec![set];
+        let view = view(&in_cluster, 17, &sets);
+        assert_eq!((view.copied, view.groups), (0, 2));
     }
 }
