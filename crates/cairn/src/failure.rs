@@ -164,7 +164,7 @@ fn in_bucket_terms(cause: &(dyn std::error::Error + 'static)) -> String {
 }
 
 /// Whether the store has rejected a login for its key, and not for a suspension or for too many attempts.
-fn is_rejected_login(cause: &(dyn std::error::Error + 'static)) -> bool {
+pub fn is_rejected_login(cause: &(dyn std::error::Error + 'static)) -> bool {
     let Some(client::Error::Denied(denial)) = cause.downcast_ref() else { return false };
     denial.kind == ErrorKind::Unauthenticated && denial.message.contains("the key is wrong")
 }
@@ -207,7 +207,8 @@ fn data_error_kind(cause: &(dyn std::error::Error + 'static)) -> Option<&'static
     }
 }
 
-fn kind_of(cause: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
+/// The kind of one of an error's causes.
+pub fn kind_of(cause: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
     if cause.is::<UsageError>() {
         return Some(ErrorKind::Invalid);
     }

@@ -100,7 +100,7 @@ async fn run(
             return daemon::unless_interrupted(Box::pin(command::run(command, output))).await;
         }
     };
-    ended.map(|()| Exit::Ok).map_err(|error| variables.name_in(error))
+    ended.map(|()| Exit::Ok).map_err(|error| variables.name_in(daemon::advise_on_damage(error)))
 }
 
 /// Handles the cases in which clap stops parsing: help, the version, and usage errors.

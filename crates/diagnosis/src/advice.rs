@@ -118,6 +118,7 @@ fn health_advice(
     let mut reported = BTreeSet::new();
     let findings = health.findings.iter().filter_map(|finding| {
         match down_hosts.iter().find(|host| host.explains(finding)) {
+            Some(host) if host.lacks_majority => None,
             Some(host) => reported.insert(host.name).then(|| host.note(health.time)),
             None => Some(Note { volume: finding.volume(), ..findings::note_of(finding, health)? }),
         }

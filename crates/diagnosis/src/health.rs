@@ -4,6 +4,7 @@
 
 use crate::{
     Finding, Kind, Survey, WaitingStatus, WorkerHealth, leaders,
+    outage::SetOutage,
     survey::{is_in, volumes_in},
 };
 use model::{
@@ -219,10 +220,12 @@ impl Survey {
         let metachunks = counts.map(|count| count.lost).sum();
         let repair_found_loss =
             self.problems.iter().any(|problem| problem.kind == Kind::ObjectsLost);
+        // A leader that has lost its majority still reports its last census.
+        let has_outage = self.problems.iter().any(SetOutage::is_reported_by);
         match policies.iter().map(|row| row.now.losses).min() {
             _ if metachunks > 0 => Verdict::Lost { metachunks },
             Some(..0) => Verdict::Unknown { uncounted },
-            _ if uncounted > 0 || repair_found_loss => Verdict::Unknown { uncounted },
+            _ if uncounted > 0 || repair_found_loss || has_outage => Verdict::Unknown { uncounted },
             None => Verdict::Empty,
             Some(survives) if policies.iter().all(|row| row.now.losses >= row.at_best) => {
                 Verdict::Whole { survives }

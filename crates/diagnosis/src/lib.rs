@@ -16,6 +16,7 @@
 //! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
 //! - `node_hosts`: the hosts that metadata nodes run on.
 //! - `voters`, `quorums`, `sets`: the majorities and the warnings of a cluster with several replica sets.
+//! - [`outage`]: what to do when the metadata, or one replica set, has no majority.
 //! - `links`: the hosts that reach each other poorly or not at all.
 //! - `goal`: the plan for a redundancy goal, and whether a goal is met.
 //! - `replication`: the state of a bucket's copy at another site.
@@ -42,6 +43,7 @@ mod goal;
 mod health;
 mod links;
 mod node_hosts;
+pub mod outage;
 mod packing;
 mod plan;
 mod problem;

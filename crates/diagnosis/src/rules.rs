@@ -6,6 +6,7 @@ pub(crate) mod writable;
 
 use crate::{
     Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus, leaders,
+    outage::{NOT_ADMITTED, SetNames, SetOutage, silent_member_text},
     voters::has_sets,
     words::{format_count, format_metachunks},
 };
@@ -24,9 +25,8 @@ pub struct StatusResponse<'a> {
     pub status: Result<&'a NodeStatus, String>,
 }
 
-/// The advice for a silent node that cannot be replaced.
-pub(crate) const SET_WITHOUT_MAJORITY: &str = "its replica set has no majority: start the set's nodes, which \
-    `cairn member list` shows; if their data is lost, restore the cluster from a backup";
+/// The problem of a cluster without volumes.
+pub(crate) const NO_VOLUMES: &str = "there are no volumes";
 
 /// Finds all problems of a cluster that the nodes in `reports` know of. With only one node's report, the result has the
 /// problems of the cluster map and of the partitions which that node leads.
@@ -47,14 +47,10 @@ pub fn problems_naming_buckets(
         leaders: leaders(nodes.iter().copied()),
         nodes,
         queried: reports.iter().map(|report| report.node).collect(),
+        outages: Vec::new(),
         problems: Vec::new(),
     };
-    for report in reports {
-        if let Err(why) = &report.status {
-            let text = finder.lost_majority(report.node).unwrap_or_else(|| why.clone());
-            finder.report(Kind::NodeSilent, text);
-        }
-    }
+    finder.check_silent_nodes(reports);
     finder.check_nodes();
     finder.check_leaders();
     finder.check_volumes();
@@ -67,8 +63,14 @@ pub fn problems_naming_buckets(
 
 /// The problems that block writes, as far as the cluster map alone shows them.
 pub fn write_problems(map: &ClusterMap) -> Vec<Problem> {
-    let (nodes, queried, problems) = (Vec::new(), BTreeSet::new(), Vec::new());
-    let mut finder = ProblemFinder { map, nodes, queried, leaders: Leaders::new(), problems };
+    let mut finder = ProblemFinder {
+        map,
+        nodes: Vec::new(),
+        queried: BTreeSet::new(),
+        leaders: Leaders::new(),
+        outages: Vec::new(),
+        problems: Vec::new(),
+    };
     finder.check_policies(&[]);
     finder.problems
 }
@@ -80,6 +82,7 @@ struct ProblemFinder<'a> {
     /// All nodes that were queried.
     queried: BTreeSet<NodeId>,
     leaders: Leaders<'a>,
+    outages: Vec<SetOutage>,
     problems: Vec<Problem>,
 }
 
@@ -94,7 +97,14 @@ impl ProblemFinder<'_> {
             self.problems.push(crate::problem::recovering(None));
         }
         for node in &self.nodes {
-            self.problems.extend(nodes::problems(self.map, node));
+            let mut problems = nodes::problems(self.map, node);
+            // A survivor waits for the others of its set.
+            if self.is_in_outage(node.id) {
+                problems.retain(|problem| {
+                    !problem.text.contains(stall::STALLED) && !problem.text.ends_with(NOT_ADMITTED)
+                });
+            }
+            self.problems.extend(problems);
         }
     }
 
@@ -110,7 +120,8 @@ impl ProblemFinder<'_> {
             let mut replicas = self.nodes.iter().flat_map(|n| &n.replicas);
             let has_unqueried_leader = replicas
                 .any(|r| r.partition == id && r.leader.is_some_and(|l| !self.queried.contains(&l)));
-            if self.leaders.contains_key(&id) || has_unqueried_leader {
+            let is_reported = self.outages.iter().any(|outage| outage.partitions.contains(&id));
+            if self.leaders.contains_key(&id) || has_unqueried_leader || is_reported {
                 continue;
             }
             let name = match id {
@@ -121,19 +132,27 @@ impl ProblemFinder<'_> {
         }
     }
 
-    /// Describes a silent node whose replica set has no majority, while the directory has a leader.
-    fn lost_majority(&self, node: NodeId) -> Option<String> {
-        let is_silent = |id: &&NodeId| {
-            self.queried.contains(*id) && self.nodes.iter().all(|status| status.id != **id)
-        };
-        let is_lost = self.map.partitions.iter().any(|partition| {
-            let members = &partition.members;
-            members.contains(&node) && 2 * members.iter().filter(is_silent).count() > members.len()
-        });
+    /// Finds the nodes that do not respond, and the replica sets that have no majority without them.
+    fn check_silent_nodes(&mut self, reports: &[StatusResponse<'_>]) {
+        let failed = reports.iter().filter(|report| report.status.is_err());
         let may_have_sets = self.map.nodes.len() > model::MAX_VOTERS;
-        let silent_node = crate::words::format_silent_node(&self.map.node(node)?.address);
-        (may_have_sets && is_lost && self.leaders.contains_key(&PartitionId::DIRECTORY))
-            .then(|| format!("{silent_node}, and {SET_WITHOUT_MAJORITY}"))
+        if may_have_sets && self.leaders.contains_key(&PartitionId::DIRECTORY) {
+            self.outages = SetOutage::without(self.map, &failed.map(|it| it.node).collect());
+        }
+        let names = SetNames::default();
+        self.problems.extend(self.outages.iter().map(|outage| outage.problem(&names)));
+        for report in reports {
+            let Err(why) = &report.status else { continue };
+            let text = match self.map.node(report.node) {
+                Some(node) if self.is_in_outage(node.id) => silent_member_text(&node.address),
+                _ => why.clone(),
+            };
+            self.report(Kind::NodeSilent, text);
+        }
+    }
+
+    fn is_in_outage(&self, node: NodeId) -> bool {
+        self.outages.iter().any(|outage| outage.members.contains(&node))
     }
 
     fn check_volumes(&mut self) {
@@ -204,7 +223,7 @@ impl ProblemFinder<'_> {
     fn check_policies(&mut self, uses: &[PolicyUse]) {
         let map = self.map;
         if map.volumes.iter().all(|v| v.administrative == Administrative::Out) {
-            self.report(Kind::NoVolumes, "there are no volumes".to_owned());
+            self.report(Kind::NoVolumes, NO_VOLUMES.to_owned());
             return;
         }
         if map.is_full() {

@@ -4,6 +4,7 @@ mod goals;
 mod health;
 mod hosts;
 mod links;
+mod outage;
 mod sets;
 mod space;
 mod speed;

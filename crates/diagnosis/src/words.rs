@@ -1,6 +1,6 @@
 //! Human-readable sizes, counts and durations.
 
-use model::{ErrorCondition, Method};
+use model::{ErrorCondition, Method, Policy, PolicyName};
 
 /// An error's message for a user of buckets. The errors with these conditions say "container", and must keep that word
 /// on the wire, because other releases match them.
@@ -61,6 +61,21 @@ pub fn format_method(method: Method) -> String {
     }
 }
 
+/// The method that the name of a built-in policy suggests, if the policy has another one.
+pub(crate) fn method_in_name(policy: &PolicyName, method: Method) -> Option<Method> {
+    let built_in = Policy::built_in().into_iter().find(|built_in| built_in.name == *policy)?;
+    (built_in.method != method).then_some(built_in.method)
+}
+
+/// Follows a policy's method: ` (changed from 3 copies)`, or nothing.
+pub fn former_code(policy: &PolicyName, method: Method) -> String {
+    let former = method_in_name(policy, method).map(format_method);
+    former.map(|former| format!(" (changed from {former})")).unwrap_or_default()
+}
+
+/// The error of a member that does not respond, in the reports of members and sets.
+pub const SILENT_MEMBER: &str = "it does not respond";
+
 /// The beginning of the message about a metadata node that does not respond.
 pub fn format_silent_node(address: &str) -> String {
     format!("metadata node {address} does not respond")
@@ -87,6 +102,14 @@ pub fn format_duration(seconds: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_that_suggests_another_code_is_explained() {
+        let code = Method::Erasure { data: 4, parity: 2 };
+        let suffix = |name: &str| former_code(&name.parse().unwrap(), code);
+        assert_eq!(suffix("THREECOPIES"), " (changed from 3 copies)");
+        assert_eq!(suffix("EC42") + &suffix("STANDARD"), "");
+    }
 
     #[test]
     fn sizes_have_three_digits_and_a_unit() {

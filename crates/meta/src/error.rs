@@ -45,10 +45,9 @@ pub enum Error {
     #[error(
         "the data directory {path} is quarantined: {why}. It may lack changes that this node \
          has acknowledged, so the node stays out of the cluster. If you have a newer copy of \
-         the directory, use that. Otherwise empty the directory, start the node with \
-         `--join`, and run `cairn member replace OLD_HOST:PORT`. To restore all metadata nodes from copies, \
-         use copies that were made while all nodes were stopped, or run `cairn backup \
-         --offline DIR --out FILE` on the copies and restore that backup"
+         the directory, use that; copies of all nodes start together only if they were made \
+         while all nodes were stopped. {}",
+        diagnosis::outage::unusable_directory_advice()
     )]
     Quarantined {
         /// The data directory.
@@ -152,6 +151,14 @@ pub enum Error {
     },
 }
 
+/// Whether the log is damaged, as opposed to locked or out of reach.
+fn is_damaged(log: &wal::Error) -> bool {
+    match log {
+        wal::Error::Failed(cause) => is_damaged(cause),
+        _ => matches!(log, wal::Error::Damaged { .. } | wal::Error::Corrupt { .. }),
+    }
+}
+
 fn path_list(paths: &[PathBuf]) -> String {
     Vec::from_iter(paths.iter().map(|path| path.to_string_lossy())).join(", ")
 }
@@ -167,6 +174,15 @@ impl Error {
             cause = error.source();
         }
         self
+    }
+
+    /// Whether the files in the data directory are damaged, or do not fit together.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Log { source, .. } => is_damaged(source),
+            Self::Io { source, .. } => source.kind() == std::io::ErrorKind::InvalidData,
+            _ => false,
+        }
     }
 }
 

@@ -45,7 +45,7 @@ fn one_node_grows_to_three_and_five_and_shrinks_again() {
         .assert_error_with_notes(6, &["two at a time"]);
     operator
         .run(&format!("cairn member remove {}", names(&[third, fourth, fifth])))
-        .assert_error_with_notes(6, &["3 of 5", "cairn restore"]);
+        .assert_error_with_notes(6, &["3 of 5", "cairn cluster status"]);
 
     for [one, other] in [[fourth, fifth], [second, third]] {
         operator.substitute("node4:7800", cluster.address(one));

@@ -53,7 +53,7 @@ fn lost_metadata_is_reported_and_recovery_salvages_what_a_key_opens() {
     std::fs::remove_dir_all(data.join("meta")).unwrap();
 
     let log = scene.daemon("server", &arguments).try_ready().unwrap_err().log;
-    assert!(log.contains("cairn restore") && log.contains("cairn rescue"), "{log}");
+    assert!(log.contains("cairn restore") && log.contains("backup files"), "{log}");
     let restore = operator
         .run("cairn restore /backups/cairn.backup --data /var/lib/cairn/meta --address node1:7800");
     assert!(

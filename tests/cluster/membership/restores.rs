@@ -262,6 +262,11 @@ fn offline_backup_of_the_only_surviving_node_has_every_object() {
     let address = cluster.address(survivor).to_owned();
     eventually("the node has caught up", TIMEOUT, || caught_up(&scene, &client, &address));
     destroy(&mut cluster, &[DaemonId::Meta(1), DaemonId::Meta(2)]);
+    let advice = format!("stop the surviving nodes ({address}), and run `cairn restore");
+    eventually("status names the survivor", TIMEOUT, || {
+        let status = cluster.store.cli(&["cluster", "status", "--timeout", "1s"]);
+        (status.code == Some(3) && status.stderr.contains(&advice)).then_some(())
+    });
 
     operator.substitute("/var/lib/cairn/meta", cluster.data(survivor).display());
     let offline = "cairn backup --offline /var/lib/cairn/meta --out /backups/cairn.backup";

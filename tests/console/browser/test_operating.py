@@ -211,7 +211,7 @@ def test_without_a_majority_health_names_the_silent_nodes(new_tab, tmp_path):
         tab.says("Most metadata nodes are not responding")
         for address, count in zip(addresses, (0, 1, 1), strict=True):
             expect(tab.page.locator("li", has_text=address)).to_have_count(count)
-        tab.says("Start the missing nodes")
+        tab.says("Start the missing metadata nodes")
         stranger.log_in("root", "a key")
         stranger.says("Most metadata nodes are not responding")
         assert addresses[1] not in stranger.page.content()

@@ -1,24 +1,18 @@
 //! `cairn ready`: the health check of an image that has no shell and no HTTP client.
 
-use super::common::waiting;
+use super::common::{readiness, waiting};
 use crate::{
     arguments::ReadyCommand,
     config::{DEFAULT_DATA, DEFAULT_LISTEN, moved_address, store_directory},
     failure::usage,
     output::{Output, printable},
 };
+use diagnosis::outage::Readiness;
 use serde::Serialize;
-use std::{io, path::PathBuf, time::Duration};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-};
+use std::{path::PathBuf, time::Duration};
 
 /// The timeout of one check.
 const TIMEOUT: Duration = Duration::from_secs(4);
-
-/// The rest of a longer response is not read.
-const MAX_RESPONSE_BYTES: u64 = 4096;
 
 #[derive(Serialize)]
 struct ReadyView<'a> {
@@ -79,28 +73,15 @@ fn parse_address(text: &str) -> anyhow::Result<String> {
 }
 
 async fn check(address: &str) -> Result<(), String> {
-    let response = tokio::time::timeout(TIMEOUT, get_readiness(address)).await;
+    let response = tokio::time::timeout(TIMEOUT, readiness::fetch(address)).await;
     let response = response.map_err(|_| format!("no response within {TIMEOUT:?}"))?;
-    let response =
-        response.map_err(|error| format!("{error}; check that the daemon runs there"))?;
-    let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
-    match head.split(' ').nth(1) {
-        Some("200") => Ok(()),
-        Some("503") => Err(printable(body.trim())),
+    match response.map_err(|error| format!("{error}; check that the daemon runs there"))? {
+        Some(Readiness::Ready(_)) => Ok(()),
+        Some(Readiness::NotReady(reason)) => Err(printable(&reason)),
         _ => Err("this port has no readiness check; use the --listen address of a server, or the \
                   --admin-listen address of a gateway"
             .to_owned()),
     }
-}
-
-/// With HTTP/1.0, the body has no framing and ends with the connection.
-async fn get_readiness(address: &str) -> io::Result<String> {
-    let mut stream = TcpStream::connect(address).await?;
-    let request = format!("GET /health/ready HTTP/1.0\r\nhost: {address}\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    let mut response = Vec::new();
-    stream.take(MAX_RESPONSE_BYTES).read_to_end(&mut response).await?;
-    Ok(String::from_utf8_lossy(&response).into_owned())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use super::{
     auto_upgrade::shell_quote,
     data_dir::DataDir,
-    lost_metadata::{is_served_elsewhere, rejoin_if_lost, rescue_command},
+    lost_metadata::{is_served_elsewhere, rejoin_if_lost, restore_command},
     server_files::{SERVER_FILES, check_secret_of_copy, has_node},
 };
 use crate::{
@@ -176,7 +176,7 @@ fn too_few_copies(config: &ServerSettings, data: &DataDir, takeover: &Takeover) 
             )
         }
     };
-    let mut command = rescue_command(config, &meta);
+    let mut command = restore_command(config, &meta);
     if meta.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         let meta = shell_quote(&meta);
         command = format!("mv {meta} {meta}-old && {command}");

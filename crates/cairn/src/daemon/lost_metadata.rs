@@ -1,10 +1,11 @@
 //! Keeps a server that has lost its metadata from bootstrapping a new cluster beside its old volumes.
 
 use super::auto_upgrade::shell_quote;
-use crate::config::ServerSettings;
+use crate::{config::ServerSettings, failure::chain};
 use anyhow::Context;
 use chunk::identity::{KnownVolumes, VolumeIdentity};
 use client::{Client, Credentials};
+use diagnosis::outage::{RestoreAdvice, unusable_directory_advice};
 use disk::{Disk, OsDisk};
 use model::{ClusterId, MAX_VOTERS, SetId};
 use std::{io::ErrorKind::WouldBlock, path::Path, time::Duration};
@@ -51,18 +52,30 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
         config.metadata.rejoin(others.collect(), map.partitions.len() as u32);
         return Ok(());
     }
-    let rescue = rescue_command(config, &meta);
-    let meta = shell_quote(&meta);
+    let advice =
+        RestoreAdvice { command: Some(restore_command(config, &meta)), ..Default::default() };
     anyhow::bail!(
-        "the metadata in {meta} is missing, but the volumes belong to cluster {cluster}. If \
-         other metadata nodes are running, add --join HOST:PORT. Otherwise run `cairn restore \
-         FILE --data {meta} --address {address}`, or without a backup file `{rescue}`. A new store \
-         needs an empty data directory and empty volumes"
+        "the metadata in {} is missing, but the volumes belong to cluster {cluster}. A new store \
+         needs an empty data directory and empty volumes. If the cluster works without this server, \
+         add --join HOST:PORT. If it does not, {}",
+        shell_quote(&meta),
+        advice.text()
     )
 }
 
+/// Adds the next step to the error of a daemon whose metadata is damaged.
+pub fn advise_on_damage(error: anyhow::Error) -> anyhow::Error {
+    let is_damage = |cause: &(dyn std::error::Error + 'static)| {
+        cause.downcast_ref().is_some_and(meta::Error::is_damage)
+    };
+    if !error.chain().any(is_damage) {
+        return error;
+    }
+    anyhow::anyhow!("{}. {}", chain(&error), unusable_directory_advice())
+}
+
 /// The command that restores the metadata from the volumes that are there.
-pub fn rescue_command(config: &ServerSettings, meta: &Path) -> String {
+pub fn restore_command(config: &ServerSettings, meta: &Path) -> String {
     let address = config.address.advertise.as_ref().unwrap_or(&config.address.listen);
     let volumes = config.chunk.volumes.iter().filter(|volume| volume.remote.is_none());
     let present = volumes.filter(|volume| volume.path.join("volume.json").exists());
@@ -70,7 +83,7 @@ pub fn rescue_command(config: &ServerSettings, meta: &Path) -> String {
     if sources.is_empty() {
         sources = "VOLUME...".to_owned();
     }
-    format!("cairn rescue {sources} --data {} --address {address}", shell_quote(meta))
+    format!("cairn restore {sources} --data {} --address {address}", shell_quote(meta))
 }
 
 /// Whether a directory has entries other than the lock file that a failed restore leaves, and those of other

@@ -82,12 +82,11 @@ pub async fn heartbeat_failure(
 ) -> anyhow::Error {
     match heartbeats.await {
         Ok(Err(error)) if error.kind == model::ErrorKind::Conflict => anyhow::Error::new(error)
-            .context(
+            .context(format!(
                 "the cluster rejected all of these volumes (if it was bootstrapped in place of \
-             lost metadata, stop it, and run `cairn restore FILE --data DIR --address HOST:PORT` or \
-             `cairn rescue VOLUME... --data DIR --address HOST:PORT` into an empty \
-             directory)",
-            ),
+                 lost metadata, stop it, and move its new directories away. Then {})",
+                diagnosis::outage::RestoreAdvice::default().restore_step()
+            )),
         Ok(Err(error)) => {
             anyhow::Error::new(error).context("the cluster rejected all of these volumes")
         }

@@ -16,6 +16,7 @@ pub(crate) mod level;
 mod links;
 pub(crate) mod maintenance;
 pub(crate) mod members;
+mod outage;
 pub(crate) mod recovery;
 pub(crate) mod replication;
 pub(crate) mod sets;

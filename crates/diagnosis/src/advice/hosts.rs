@@ -4,7 +4,8 @@ use super::{Note, note, volume_list};
 use crate::{
     Finding, Kind, Problem,
     links::host_name,
-    rules::{SET_WITHOUT_MAJORITY, volume_label},
+    outage::is_consequence,
+    rules::volume_label,
     words::{format_duration, format_silent_node},
 };
 use model::{Administrative, ClusterMap, Liveness, Node, Volume, error_condition::SERVER_STOPPED};
@@ -19,18 +20,19 @@ pub(super) struct DownHost<'a> {
     silent_nodes: Vec<&'a Node>,
     /// Whether one of its metadata nodes responds.
     is_running: bool,
-    /// Whether the replica set of a silent node has no majority.
-    lacks_majority: bool,
+    /// Whether the replica set of a silent node has no majority. The set's problem then stands for the host.
+    pub lacks_majority: bool,
 }
 
-/// The text of each problem, for people. A host that is down has one line for its volumes and its metadata node.
+/// The text of each problem, for people. A host that is down has one line for its volumes and its metadata node, and
+/// a replica set without a majority has one for all its hosts.
 pub fn problem_lines(map: &ClusterMap, problems: &[Problem]) -> Vec<String> {
     let hosts = DownHost::all(map, problems);
     let mut reported = BTreeSet::new();
     let mut lines = Vec::new();
-    for Problem { kind, text } in problems {
+    for Problem { kind, text } in problems.iter().filter(|problem| !is_consequence(problem)) {
         match hosts.iter().find(|host| host.explains_problem(*kind, text)) {
-            Some(host) if reported.insert(host.name) => {
+            Some(host) if !host.lacks_majority && reported.insert(host.name) => {
                 lines.push(format!("{}; {}", host.text(None), host.step()));
             }
             Some(_) => {}
@@ -79,9 +81,8 @@ impl<'a> DownHost<'a> {
         if is_running && volumes.len() == 1 {
             return None;
         }
-        let lacks_majority = problems.iter().any(|Problem { kind, text }| {
-            text.ends_with(SET_WITHOUT_MAJORITY)
-                && silent_nodes.iter().any(|node| is_about_node(node, *kind, text))
+        let lacks_majority = problems.iter().filter(|it| is_consequence(it)).any(|problem| {
+            silent_nodes.iter().any(|node| is_about_node(node, problem.kind, &problem.text))
         });
         Some(Self { name, volumes, silent_nodes, is_running, lacks_majority })
     }
@@ -155,9 +156,6 @@ impl<'a> DownHost<'a> {
     }
 
     fn step(&self) -> String {
-        if self.lacks_majority {
-            return SET_WITHOUT_MAJORITY.to_owned();
-        }
         let step = self.short_step();
         let will_return = self.is_stopped() && !self.is_out();
         match self.silent_nodes.first() {

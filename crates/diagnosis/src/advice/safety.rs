@@ -6,11 +6,12 @@ use super::{
     volume_arguments, volume_list, warnings::hardware_to_add,
 };
 use crate::{
-    Finding, Health, Kind, PolicyHealth, Survey, Verdict, Warning,
+    Finding, Health, Kind, PolicyHealth, Problem, Survey, Verdict, Warning,
+    outage::{SetOutage, is_consequence},
     rules::stall::STALLED,
-    words::{format_count, format_metachunks, format_method, format_number},
+    words::{format_count, format_metachunks, format_method, format_number, former_code},
 };
-use model::ReplicationStatus;
+use model::{ReplicationStatus, Worker};
 use std::collections::BTreeSet;
 
 /// Everything that a front end shows about the safety of a cluster's data.
@@ -79,6 +80,10 @@ impl SafetyReport {
         };
         let down_hosts = DownHost::all(&survey.map, &survey.problems);
         let mut advice = health_advice(&health, &warnings, hosts, &down_hosts);
+        let outages = SetOutage::all(&survey.map, &survey.problems);
+        if !outages.is_empty() {
+            advice = during_outage(advice, survey, &health, &outages);
+        }
         if warnings.iter().any(|warning| matches!(warning, Warning::DisksAsleep { .. })) {
             advice.verdict.push_str(" Sleeping disks were not checked.");
         }
@@ -101,6 +106,7 @@ impl SafetyReport {
         matches!(self.health.verdict, Verdict::Lost { .. } | Verdict::Reduced { survives: 0 })
             || has_problem(&self.health, Kind::ObjectsLost)
             || self.has_stall()
+            || self.health.findings.iter().any(reports_outage)
     }
 
     /// Whether a partition, a listing or a gateway is stalled.
@@ -130,6 +136,48 @@ impl SafetyReport {
             .filter(is_setup)
             .any(|warning| warning.note_among(&self.warnings) == *note)
     }
+}
+
+fn reports_outage(finding: &Finding) -> bool {
+    let Finding::Problem { problem, text } = finding else { return false };
+    SetOutage::is_reported_by(&Problem { kind: *problem, text: text.clone() })
+}
+
+/// Puts the replica sets without a majority first. Their silent nodes, and the workers that need them, are no news.
+fn during_outage(
+    advice: Advice,
+    survey: &Survey,
+    health: &Health,
+    outages: &[SetOutage],
+) -> Advice {
+    let has_text = |note: &Note, is_wanted: fn(&Problem) -> bool| {
+        survey.problems.iter().any(|problem| problem.text == note.text && is_wanted(problem))
+    };
+    let mut notes = advice.notes;
+    notes.retain(|note| !has_text(note, is_consequence) && !is_failure_for_lack_of_set(note));
+    notes.sort_by_key(|note| !has_text(note, SetOutage::is_reported_by));
+    let sets = match outages.len() {
+        1 => "A replica set has".to_owned(),
+        count => format!("{count} replica sets have"),
+    };
+    let unavailable: usize = outages.iter().map(|outage| outage.partitions.len()).sum();
+    let data = match health.verdict {
+        Verdict::Lost { .. } => state(health, &[], HostLoss::Unknown),
+        _ => "It is not known whether all objects are intact.".to_owned(),
+    };
+    let steps = Vec::from_iter(outages.iter().map(SetOutage::short_step));
+    let verdict = format!(
+        "{sets} no majority, so the buckets in {unavailable} of {} cannot be read or written. {data} \
+         Next: {}.",
+        format_count(survey.map.partitions.len() as u64, "partition"),
+        steps.join(", and ")
+    );
+    Advice { verdict, notes }
+}
+
+/// A backup needs every set, so its worker cannot succeed.
+fn is_failure_for_lack_of_set(note: &Note) -> bool {
+    note.text.starts_with(&format!("the {} worker is failing", Worker::Backup))
 }
 
 /// The heading that people see for a [note's label](Note::label). The labels themselves are part of the JSON output.
@@ -164,7 +212,7 @@ impl PolicyRow {
         let zero_tolerance_text = || if exact { "survives none" } else { "unknown" }.to_owned();
         Self {
             policy: row.policy.to_string(),
-            encoding: format_method(row.method),
+            encoding: format_method(row.method) + &former_code(&row.policy, row.method),
             redundancy,
             volume_failures: if tolerance > 0 {
                 format!("survives {tolerance}")

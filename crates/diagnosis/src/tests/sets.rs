@@ -8,15 +8,15 @@ use model::{
 };
 use std::sync::Arc;
 
-const A: &[u64] = &[1, 2, 3];
-const B: &[u64] = &[4, 5, 6];
+pub(super) const A: &[u64] = &[1, 2, 3];
+pub(super) const B: &[u64] = &[4, 5, 6];
 
-fn address(id: u64) -> String {
+pub(super) fn address(id: u64) -> String {
     format!("10.0.1.{id}:6000")
 }
 
 /// `voters` are those of the directory and of two data partitions. The first voter that responds leads.
-fn survey(count: u64, voters: [&[u64]; 3], silent: &[u64]) -> Survey {
+pub(super) fn survey(count: u64, voters: [&[u64]; 3], silent: &[u64]) -> Survey {
     let mut map = map();
     map.nodes = (1..=count).map(|id| Node { id: NodeId(id), address: address(id) }).collect();
     for (partition, voters) in map.partitions.iter_mut().zip(&voters[1..]) {
@@ -41,7 +41,7 @@ fn survey(count: u64, voters: [&[u64]; 3], silent: &[u64]) -> Survey {
     Survey { nodes, ..Survey::new(Arc::new(map), Vec::new()) }
 }
 
-fn report(sets: &[&[u64]]) -> SetsReport {
+pub(super) fn report(sets: &[&[u64]]) -> SetsReport {
     let node = |id: &u64| {
         let member = Member { id: NodeId(*id), address: address(*id), leaving: false };
         MemberReport { member, votes: true, copied: 0, leads: 0, trouble: None }

@@ -65,7 +65,10 @@ impl HealthCache {
             }
             let listed = timeout(SOURCES_TIMEOUT, client.list_replications(None)).await;
             let mut sources = if let Ok(Ok(all)) = listed { all.sources } else { Vec::new() };
-            let mut warnings = cluster.access_warnings(&survey).await;
+            let mut problems = survey.problems.clone();
+            let naming = client.name_outages(&survey.map, &mut problems);
+            let (mut warnings, ()) = tokio::join!(cluster.access_warnings(&survey), naming);
+            survey.problems = problems;
             warnings.extend(client.declaration_warnings(now).await);
             let safety = SafetyReport::with_warnings(&survey, warnings).with_replication(&sources);
             sources.sort_by_key(|source| Reverse(source.lag()));

@@ -130,7 +130,8 @@ async fn export_from_any_holder(node: &Node, id: PartitionId) -> Result<ExportSt
 fn aborted(node: &Node, error: &Error) -> Error {
     let nodes = if node.has_sets() { "a set" } else { "the metadata nodes" };
     Error::unavailable(format!(
-        "the backup was aborted: {error}. If a majority of {nodes} is lost, use --offline"
+        "the backup was aborted: {error}. If a majority of {nodes} is lost, `cairn cluster status` \
+         says what to do"
     ))
 }
 

@@ -293,7 +293,7 @@ impl Node {
     /// Why this node cannot serve, apart from problems of its partitions.
     pub(crate) fn unavailable_reason(&self) -> Option<String> {
         if !self.admission.is_admitted() {
-            return Some("the other metadata nodes have not admitted this one yet".to_owned());
+            return Some(diagnosis::outage::NOT_ADMITTED.to_owned());
         }
         if self.is_removed.load(Ordering::Acquire) {
             return Some("this metadata node is no longer a member".to_owned());
@@ -303,6 +303,10 @@ impl Node {
 
     /// Whether this node can serve: the cluster exists and every partition that it serves has a leader.
     pub fn ready(&self) -> Result<(), String> {
+        let has_cluster = self.identity.lock().cluster.is_some();
+        if !has_cluster && self.registry.logged_map().is_err() {
+            return Err(diagnosis::outage::EMPTY_NODE.to_owned());
+        }
         if let Some(why) = self.unavailable_reason() {
             return Err(why);
         }
@@ -322,7 +326,7 @@ impl Node {
             && !directory.has_own_stall()
             && !self.is_in_majority()
         {
-            return Err("it cannot reach a majority of the metadata nodes".to_owned());
+            return Err(diagnosis::outage::NO_MAJORITY.to_owned());
         }
         let is_needed =
             |p: &Partition| !self.has_sets() || p.id() == PartitionId::DIRECTORY || p.is_serving();

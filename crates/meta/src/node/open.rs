@@ -296,7 +296,8 @@ fn begin_boot(
         return Err(Error::Identity {
             path: config.data_dir.clone(),
             why: format!(
-                "{missing_part}; this node cannot start without it, so keep the remaining files"
+                "{missing_part}; this node cannot start without it, so keep the remaining files. {}",
+                diagnosis::outage::unusable_directory_advice()
             ),
         });
     }

@@ -21,6 +21,7 @@
 mod round;
 
 use crate::{Error, node::Node, storage::identity::NodeIdentity};
+use diagnosis::outage::RestoreAdvice;
 use round::AdmissionRound;
 use std::{sync::atomic::Ordering, time::Duration};
 use tokio::time::Instant;
@@ -100,11 +101,11 @@ impl Node {
             if last_logged.elapsed() >= ANNOUNCE_INTERVAL {
                 last_logged = Instant::now();
                 let advice = if round.distrusted.is_empty() {
-                    "If a majority is permanently lost, stop this node, run `cairn backup --offline \
-                     DIR --out FILE` and follow the manual's restore"
+                    format!("If they stay away, {}", RestoreAdvice::default().text())
                 } else {
                     "They run, but this server's secret differs from the cluster's, or they require \
                      TLS: give every server the same --secret file and --cluster-tls"
+                        .to_owned()
                 };
                 tracing::warn!(
                     silent = round.describe_silent(),

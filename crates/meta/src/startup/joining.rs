@@ -2,7 +2,8 @@
 
 use super::admission::{ANNOUNCE_INTERVAL, RETRY_DELAY};
 use crate::{Error, consensus::partition::Partition, node::Node, peers::clock_skew::MAX_JOIN_SKEW};
-use model::{ErrorCondition, ErrorKind, Holder, PartitionId, SetId, level};
+use diagnosis::outage::RestoreAdvice;
+use model::{ErrorCondition, ErrorKind, Holder, PartitionId, SetId, Subject, level};
 use proto::v1;
 use tokio::time::{Instant, sleep};
 
@@ -117,8 +118,18 @@ impl Node {
             }
             leader = proto::leader_of(&status).map(str::to_owned);
             if leader.is_none() && last_logged.is_none_or(|at| at.elapsed() >= ANNOUNCE_INTERVAL) {
+                let has_responded = proto::level_of(&status).is_some();
+                let lacks_leader = !has_responded || error.subject == Subject::Partition;
+                // The servers of a cluster seldom start at the same moment, so the first line has no advice.
+                let advice = match lacks_leader && last_logged.is_some() {
+                    true => format!(
+                        ". If it has lost most of its metadata nodes, {}",
+                        RestoreAdvice::default().text()
+                    ),
+                    false => String::new(),
+                };
                 last_logged = Some(Instant::now());
-                tracing::warn!(address, %error, "waiting to join the cluster");
+                tracing::warn!(address, %error, "waiting to join the cluster{advice}");
             }
             sleep(RETRY_DELAY).await;
         }

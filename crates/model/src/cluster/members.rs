@@ -111,9 +111,7 @@ impl Members {
         if before.len() - remaining.len() > 2 || remaining.is_empty() {
             return Err(conflict(format!(
                 "cannot remove {} of {} voters in one step: remove at most two at a time, \
-                 and keep one. If a majority is lost, recover from the remaining nodes with \
-                 `cairn backup --offline DIR --out FILE` and \
-                 `cairn restore FILE --data DIR --address HOST:PORT`",
+                 and keep one. If a majority is lost, `cairn cluster status` says what to do",
                 before.len() - remaining.len(),
                 before.len()
             )));

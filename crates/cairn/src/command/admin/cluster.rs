@@ -3,13 +3,13 @@
 use super::{clock, health, min_parity, policies_bind};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
-    command::common::{jobs::JobTotals, session},
+    command::common::{jobs::JobTotals, readiness, session},
     failure::Exit,
     identity::now_micros,
     output::{Output, Table, time, words},
 };
 use client::{Client, Cluster, Levels, NodeId, NodeReport, ReplicaStatus, Warning};
-use diagnosis::{Kind, Leaders, Problem, WaitingStatus, leaders};
+use diagnosis::{Kind, Leaders, Problem, WaitingStatus, leaders, outage::SetOutage};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -112,6 +112,14 @@ struct VolumeCounts {
 }
 
 pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit> {
+    let access = command.access.clone();
+    match Box::pin(run_action(command, output)).await {
+        Err(error) => Err(readiness::explain_outage(error, &access).await),
+        exit => exit,
+    }
+}
+
+async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<Exit> {
     let (check, wait) = match command.action {
         ClusterAction::Status { check, wait } => (check, wait),
         ClusterAction::Health(args) => return health::run(&command.access, &args, output).await,
@@ -228,7 +236,8 @@ async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
     let responding = reports.iter().filter(|report| report.status.is_ok());
     let responding: Vec<_> = responding.map(|report| report.node.id).collect();
     let links = client.cluster().link_warnings(&map, &responding).await;
-    let problems = client.cluster().problems(&map, &reports).await;
+    let mut problems = client.cluster().problems(&map, &reports).await;
+    client.name_outages(&map, &mut problems).await;
     let mut status = StatusOutput::new(&map, &reports, problems, &links);
     // The status must not wait for a partition that has no leader.
     if !status.problem_kinds.contains(&Kind::NoLeader.name()) {
@@ -250,12 +259,15 @@ impl StatusOutput {
         links: &[Warning],
     ) -> Self {
         diagnosis::remove_link_symptoms(&mut problems, links);
+        let outages = SetOutage::all(map, &problems);
         let (broken, slow): (Vec<_>, Vec<_>) = links.iter().partition(|link| link.is_problem());
         let describe = |link: &&Warning| {
             let note = link.note();
             format!("{}; {}", note.text, note.step.unwrap_or_default())
         };
-        let leaders = leaders(reports.iter().filter_map(|r| r.status.as_ref().ok()));
+        let mut leaders = leaders(reports.iter().filter_map(|r| r.status.as_ref().ok()));
+        // A Raft leader keeps its role when it loses its majority.
+        leaders.retain(|id, _| outages.iter().all(|outage| !outage.partitions.contains(id)));
         let mut volumes = VolumeCounts::default();
         let (mut capacity, mut free) = (0u64, 0u64);
         for volume in map.volumes.iter().filter(|volume| volume.exists()) {

@@ -9,7 +9,7 @@ use crate::{
 use client::{
     Client, Cluster, Error, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning,
 };
-use diagnosis::{Note, Objection, PolicyRow, SafetyReport, domain};
+use diagnosis::{Note, Objection, PolicyRow, SafetyReport, domain, outage::SetOutage};
 use model::NodeId;
 use serde::Serialize;
 use std::{
@@ -132,7 +132,9 @@ async fn check_tolerance(
         }
     };
     let timeout = args.wait.map(|span| span.0).unwrap_or_default();
-    let (survey, obstacles, _) = waiting::poll(timeout, output, request, pending_reason).await?;
+    let (mut survey, obstacles, _) =
+        waiting::poll(timeout, output, request, pending_reason).await?;
+    client.name_outages(&survey.map, &mut survey.problems).await;
     // The verdict must not wait for a partition that has no leader.
     let listed = client.until(Instant::now() + VERDICT_TIMEOUT).list_replications(None).await;
     let mut warnings = cluster.access_warnings(&survey).await;
@@ -355,6 +357,8 @@ pub async fn quick_verdict(client: &Client) -> String {
     }
     let verdict = verdict_or_error(&cluster(), &survey).await;
     match survey {
+        // No scan can finish then.
+        Ok(survey) if survey.problems.iter().any(SetOutage::is_reported_by) => verdict,
         Ok(survey) if !is_cheap || !survey.health().counted => {
             format!("{verdict} {FROM_LAST_CENSUS}")
         }

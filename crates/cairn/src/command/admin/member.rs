@@ -3,20 +3,15 @@
 use super::{sets, volume::latest_census};
 use crate::{
     arguments::{MemberAction, MemberCommand},
-    command::common::{session, waiting},
+    command::common::{readiness, session, waiting},
     output::{Output, Table, printable, words},
 };
 use client::{Cluster, Error, MemberReport, MembersReport, NodeId, SetOrder};
 use model::{
-    Administrative, ErrorCondition, ErrorKind, Goals, Liveness, SetId, SetsReport, Subject, Volume,
-    VolumeId,
+    Administrative, ErrorKind, Goals, Liveness, SetId, SetsReport, Subject, Volume, VolumeId,
 };
 use serde::Serialize;
 use std::time::Duration;
-
-const NO_MAJORITY: &str = "a majority of the metadata nodes must be reachable. If they are permanently lost, stop the \
- rest, and run `cairn backup --offline DIR --out FILE` and \
- `cairn restore FILE --data DIR --address HOST:PORT`";
 
 const WAITING_HINT: &str = "\nA waiting node becomes a voter when a second node joins, or with \
  `cairn member replace OLD_HOST:PORT`.\n";
@@ -49,26 +44,30 @@ struct RemovalView {
 }
 
 pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
-    let client = session::open(&command.access, output).await?;
-    let cluster = client.cluster();
-    let initial_report = cluster.members().await.map_err(with_majority_hint)?;
-    let (leaving, wait_args) = match command.action {
-        MemberAction::List { voters: None, .. } => {
-            return list(&initial_report, &cluster.sets_if_several().await?, output);
+    let access = command.access.clone();
+    match Box::pin(run_action(command, output)).await {
+        Err(error) => Err(readiness::explain_outage(error, &access).await),
+        done => done,
+    }
+}
+
+async fn run_action(command: MemberCommand, output: Output) -> anyhow::Result<()> {
+    let client = match command.action {
+        MemberAction::List { wait: Some(_), .. } => {
+            session::wait_for_credentials(&command.access).await;
+            session::open_without_waiting(&command.access)?
         }
-        MemberAction::List { voters: Some(voters), wait } => {
-            let wait = wait.map(|span| span.0).unwrap_or_default();
-            let advice = join_advice(&cluster, &initial_report, voters).await;
-            let report = waiting::poll(
-                wait,
-                output,
-                async || cluster.members().await,
-                |report| unmet_requirement(report, voters, advice),
-            )
-            .await?;
-            list(&report, &cluster.sets_if_several().await?, output)?;
-            return unmet_requirement(&report, voters, advice)
-                .map_or(Ok(()), |message| Err(anyhow::anyhow!(message)));
+        _ => session::open(&command.access, output).await?,
+    };
+    let cluster = client.cluster();
+    if let MemberAction::List { voters: Some(voters), wait } = command.action {
+        let wait = wait.map(|span| span.0).unwrap_or_default();
+        return list_voters(&cluster, voters, wait, output).await;
+    }
+    let initial_report = cluster.members().await?;
+    let (leaving, wait_args) = match command.action {
+        MemberAction::List { .. } => {
+            return list(&initial_report, &cluster.sets_if_several().await?, output);
         }
         MemberAction::Replace { node, wait_args } => {
             (cluster.replace_member(&node).await, wait_args)
@@ -79,7 +78,7 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
             (remove_set(&cluster, SetId(set)).await, wait_args)
         }
         MemberAction::Remove { nodes, set: None, wait_args } => {
-            let (_, goals) = client.map_and_goals().await.map_err(with_majority_hint)?;
+            let (_, goals) = client.map_and_goals().await?;
             check_goals(&goals, &initial_report.nodes, &nodes)?;
             for set in cluster.sets_if_several().await?.sets {
                 check_goals(&goals, &set.nodes, &nodes)?;
@@ -87,7 +86,7 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
             (cluster.remove_members(&nodes).await, wait_args)
         }
     };
-    let leaving = leaving.map_err(with_majority_hint)?;
+    let leaving = leaving?;
     if !wait_args.no_wait {
         wait_until_removed(&cluster, &leaving, output).await?;
     }
@@ -117,6 +116,23 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
         format!("The old node at {address} is no longer a member. {advice}\n")
     };
     Ok(output.show(&removal, |removal| removal.addresses.iter().map(line).collect())?)
+}
+
+/// Lists the nodes once there are this many healthy voters, or else fails after `wait`.
+async fn list_voters(
+    cluster: &Cluster,
+    voters: usize,
+    wait: Duration,
+    output: Output,
+) -> anyhow::Result<()> {
+    let request = async || {
+        let report = cluster.members().await?;
+        let unmet = unmet_requirement(&report, voters, join_advice(cluster, &report, voters).await);
+        Ok((report, unmet))
+    };
+    let (report, unmet) = waiting::poll(wait, output, request, |(_, unmet)| unmet.clone()).await?;
+    list(&report, &cluster.sets_if_several().await?, output)?;
+    unmet.map_or(Ok(()), |message| Err(anyhow::anyhow!(message)))
 }
 
 /// Removes a replica set, and returns its nodes.
@@ -189,17 +205,6 @@ fn removal_advice(
         advice += &format!(" If its down volumes are lost, run `cairn volume rebuild {ids}`.");
     }
     advice
-}
-
-fn with_majority_hint(error: Error) -> anyhow::Error {
-    let has_other_cause = matches!(
-        error.condition(),
-        Some(ErrorCondition::NeedsLevel | ErrorCondition::OtherPublicKey)
-    );
-    match error {
-        Error::Unavailable(_) if !has_other_cause => anyhow::Error::new(error).context(NO_MAJORITY),
-        error => error.into(),
-    }
 }
 
 async fn wait_until_removed(

@@ -7,6 +7,7 @@ use crate::{
     output::{Output, Table, printable, words},
 };
 use client::{Cluster, SetOrder};
+use diagnosis::outage::SetOutage;
 use model::{MoveReport, MoveSettings, MoveStage, PartitionId, SetId, SetReport, SetsReport};
 use serde::Serialize;
 
@@ -144,7 +145,7 @@ fn is_settled(report: &SetsReport) -> bool {
 
 fn remaining_work(report: &SetsReport) -> String {
     if let Some(set) = report.sets.iter().find(|set| lacks_majority(set)) {
-        return majority_advice(set);
+        return majority_advice(report, set);
     }
     let Some(next) = running(report).next().or(report.moves.first()) else {
         return format!("{}; see `cairn member list`", obstacle(report));
@@ -191,11 +192,14 @@ fn lacks_majority(set: &SetReport) -> bool {
     set.set != SetId::FIRST && !set.partitions.is_empty() && 2 * working <= voters.count()
 }
 
-fn majority_advice(set: &SetReport) -> String {
-    format!(
-        "set {} has no majority: start its nodes; if their data is lost, restore the cluster from a backup",
-        set.set
-    )
+fn majority_advice(report: &SetsReport, set: &SetReport) -> String {
+    let nodes = report.sets.iter().flat_map(|set| &set.nodes);
+    let is_member = |id| set.nodes.iter().any(|node| node.member.id == id);
+    printable(&format!(
+        "set {} has no majority: {}",
+        set.set,
+        SetOutage::steps_for(nodes, is_member)
+    ))
 }
 
 fn state(set: &SetReport) -> &'static str {
@@ -240,7 +244,7 @@ pub fn render(report: &SetsReport) -> String {
     }
     let mut sections = vec![sets.render()];
     for set in report.sets.iter().filter(|set| lacks_majority(set)) {
-        sections.push(format!("Replica {}.\n", majority_advice(set)));
+        sections.push(format!("Replica {}.\n", majority_advice(report, set)));
     }
     if !report.moves.is_empty() {
         let mut moves = Table::new(&["PARTITION", "FROM", "TO", ">SIZE", "PROGRESS"]);

@@ -8,6 +8,7 @@ pub mod input;
 pub mod jobs;
 pub mod listing;
 pub mod locks;
+pub mod readiness;
 pub mod session;
 pub mod swift_properties;
 pub mod timestamp;

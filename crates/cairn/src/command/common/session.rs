@@ -23,6 +23,9 @@ const DEFAULT_ACCOUNT: &str = "default";
 
 const CREDENTIALS_VARIABLE: &str = "CAIRN_CREDENTIALS";
 
+/// Ends the error of a command that gets no cluster map.
+pub const SEE_STATUS: &str = "; `cairn cluster status` says why, and what to do";
+
 /// How long a command waits for a response before it prints a note.
 const SLOW_RESPONSE_NOTICE: Duration = Duration::from_secs(1);
 
@@ -149,7 +152,7 @@ async fn wait_for_map(
     let timeout = access.request_timeout();
     let print_slow_notice = async {
         tokio::time::sleep(SLOW_RESPONSE_NOTICE).await;
-        let addresses = addresses.join(" or ");
+        let addresses = any_of(addresses);
         output.note(&format!("waiting for a response from {addresses} (up to {timeout:?}) ..."));
         std::future::pending::<()>().await;
     };
@@ -162,13 +165,33 @@ async fn wait_for_map(
     };
     let cluster = client.cluster();
     tokio::select! {
-        map = cluster.cached_map() => map.map(drop).map_err(Into::into),
+        map = cluster.cached_map() => map.map(drop).map_err(|error| refer_to_status(error).into()),
         () = print_slow_notice => Ok(()),
         () = all_refused => Err(anyhow::Error::new(model::Error::unavailable(format!(
             "nothing listens at {}: start the store, or wait for it with --timeout TIME",
-            addresses.join(" or ")
+            any_of(addresses)
         )))),
     }
+}
+
+/// Names the addresses of which one has to respond.
+fn any_of(addresses: &[String]) -> String {
+    match addresses {
+        [first, others @ ..] if others.len() > 2 => {
+            format!("{first} or any of {} other metadata nodes", others.len())
+        }
+        _ => addresses.join(" or "),
+    }
+}
+
+fn refer_to_status(mut error: client::Error) -> client::Error {
+    let has_known_cause = error.condition().is_some();
+    if let client::Error::Unavailable(cause) = &mut error
+        && !has_known_cause
+    {
+        cause.message += SEE_STATUS;
+    }
+    error
 }
 
 /// Returns once every address has refused connections for a while.

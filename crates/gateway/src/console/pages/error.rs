@@ -9,7 +9,8 @@ use crate::console::{
     session::{self, with_timeout},
 };
 use askama::Template;
-use client::{ErrorKind, ProblemKind};
+use client::ErrorKind;
+use diagnosis::{outage::RestoreAdvice, words::format_silent_node};
 
 #[derive(Template)]
 #[template(path = "error.html")]
@@ -20,6 +21,7 @@ struct ErrorPage {
     /// Whether the page retries automatically.
     is_live: bool,
     is_outage: bool,
+    outage_steps: Markup,
     nodes: Vec<Markup>,
 }
 
@@ -31,25 +33,34 @@ pub async fn page(
 ) -> PageContent {
     let (status, title, step) = error.presentation();
     let is_unavailable = error.kind == ErrorKind::Unavailable;
-    let mut nodes = Vec::new();
+    let mut advice = RestoreAdvice::default();
     if is_unavailable && session::is_recent_operator(request) {
-        nodes = with_timeout(Box::pin(unresponsive_nodes(request))).await.unwrap_or_default();
+        advice = with_timeout(Box::pin(find_survivors(request))).await.unwrap_or_default();
     }
     let is_outage = *error == ConsoleError::outage();
     let title = if is_outage { "Most metadata nodes are not responding" } else { title };
     let text = prose(&sentence(&error.text));
-    let template =
-        ErrorPage { title, text, step, is_live: is_unavailable && is_repeatable, is_outage, nodes };
+    let describe = |address: &String| prose(&sentence(&format_silent_node(address)));
+    let template = ErrorPage {
+        title,
+        text,
+        step,
+        is_live: is_unavailable && is_repeatable,
+        is_outage,
+        outage_steps: prose(&sentence(&advice.text())),
+        nodes: advice.missing.iter().map(describe).collect(),
+    };
     let mut page = PageContent::new(Section::None, title, &template);
     page.status = status;
     page
 }
 
-/// Lists the metadata nodes that do not respond. Each node is queried directly, so this needs no majority.
-async fn unresponsive_nodes(request: &ConsoleRequest) -> Result<Vec<Markup>, ConsoleError> {
-    let cluster = request.gateway_cluster();
-    let (map, reports) = (cluster.cached_map().await?, cluster.status().await?);
-    let problems = client::problems(&map, &reports).into_iter();
-    let unresponsive = problems.filter(|problem| problem.kind == ProblemKind::NodeSilent);
-    Ok(unresponsive.map(|problem| prose(&sentence(&problem.text))).collect())
+/// Finds the metadata nodes that respond, and those that do not. Each node is queried directly, so this needs no majority.
+async fn find_survivors(request: &ConsoleRequest) -> Result<RestoreAdvice, ConsoleError> {
+    let mut advice = RestoreAdvice::default();
+    for report in request.gateway_cluster().status().await? {
+        let list = if report.status.is_ok() { &mut advice.survivors } else { &mut advice.missing };
+        list.push(report.node.address);
+    }
+    Ok(advice)
 }

@@ -9,7 +9,7 @@ use crate::{
         rules::{MIN_VOTERS, check_departure, check_join},
     },
 };
-use diagnosis::is_loopback;
+use diagnosis::{is_loopback, outage::SetOutage};
 use model::{
     Error, ErrorKind, MAX_VOTERS, Members, MembersReport, NodeId, SetId, SetLayout, Subject,
     error_condition::{cluster_needs_level, join_clock_skew},
@@ -205,10 +205,8 @@ fn check_majority(
     if set == SetId::FIRST || !has_partitions || 2 * working > members.voters.len() {
         return Ok(());
     }
-    let message = format!(
-        "set {set} has no majority, so its nodes cannot be replaced: start or repair the nodes for \
-         which `cairn member list` shows an error; if their data is lost, restore the cluster from a backup"
-    );
+    let steps = SetOutage::steps_for(&report.nodes, |id| members.voters.contains(&id));
+    let message = format!("set {set} has no majority, so its nodes cannot be replaced: {steps}");
     Err(Error::new(ErrorKind::Conflict, Subject::Node, message))
 }
 

@@ -286,8 +286,10 @@ fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVer
             "it belongs to a new node, {id}, which is not a member of the existing cluster \
              at {address}. A node whose data was lost or wiped cannot resume its old role, \
              because the changes that it acknowledged are gone. Restore its data, or start it \
-             with `--join {address}` and run `cairn member replace {}`",
-            node.config.address
+             with `--join {address}` and run `cairn member replace {}`. That needs a majority of \
+             the other nodes. Without one, {}",
+            node.config.address,
+            diagnosis::outage::RestoreAdvice::default().text()
         ),
     }))
 }

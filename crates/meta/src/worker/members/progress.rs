@@ -6,6 +6,7 @@ use super::{
     stages::{MoveStep, next_step},
 };
 use crate::{consensus::partition::Partition, node::Node, worker::status::status_to_proto};
+use diagnosis::words::SILENT_MEMBER;
 use futures::future::join_all;
 use model::{
     ClusterMap, Error, Member, MemberReport, Members, MembersReport, MoveReport, MoveStage, NodeId,
@@ -13,8 +14,6 @@ use model::{
 };
 use proto::v1;
 use std::{collections::BTreeMap, sync::Arc};
-
-const SILENT: &str = "it does not respond";
 
 /// Why nodes cannot serve.
 type Troubles = BTreeMap<NodeId, String>;
@@ -131,7 +130,7 @@ impl Node {
     }
 
     fn trouble(&self, status: Option<&v1::NodeStatus>, votes: bool) -> Option<String> {
-        let Some(status) = status else { return Some(SILENT.to_owned()) };
+        let Some(status) = status else { return Some(SILENT_MEMBER.to_owned()) };
         if !status.trouble.is_empty() {
             return Some(status.trouble.clone());
         }
