@@ -8,7 +8,8 @@ use crate::{
         words::{self, format_count},
     },
 };
-use client::{Client, RepairStatus, ReplicaStatus, SearchStatus};
+use client::{Client, Problem, ProblemKind, RepairStatus, ReplicaStatus, SearchStatus};
+use diagnosis::outage::SetOutage;
 use model::{Administrative, ClusterMap, Liveness, Volume, VolumeId};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -60,6 +61,8 @@ struct RebuildView {
     unreadable: u64,
     /// Why repairs are paused, if they are.
     paused: Option<String>,
+    /// Why some partitions cannot search or repair, if any cannot.
+    waits_for: Option<String>,
     /// The last error of a repair.
     trouble: Option<String>,
     /// The remaining seconds at the rate so far; null while unknown.
@@ -217,6 +220,7 @@ impl RebuildView {
             without_target: 0,
             unreadable: 0,
             paused: None,
+            waits_for: None,
             trouble: None,
             estimate: None,
         }
@@ -262,10 +266,21 @@ async fn fetch_progress(client: &Client, volume: VolumeId) -> Result<RebuildView
         view.paused = view.paused.or(repairs.paused);
         view.trouble = view.trouble.or(repairs.trouble);
     }
+    view.waits_for = obstacle(&client::problems(&map, &reports));
     view.searched = searched / map.partitions.len().max(1) as u32;
     let still_out = map.volume(volume).is_some_and(|v| v.administrative == Administrative::Out);
     view.done = done && view.waiting == 0 && still_out;
     Ok(view)
+}
+
+/// Why the rebuild cannot finish, if the metadata is the cause.
+fn obstacle(problems: &[Problem]) -> Option<String> {
+    let problem = problems.iter().find(|problem| problem.kind == ProblemKind::NoLeader)?;
+    let cause = match SetOutage::is_reported_by(problem) {
+        true => "a replica set has no majority",
+        false => problem.text.as_str(),
+    };
+    Some(format!("{cause}; see `cairn cluster status`"))
 }
 
 /// The remaining seconds at the rate so far. There is no reliable estimate until the search is complete and repairs
@@ -302,7 +317,9 @@ fn progress_line(view: &RebuildView) -> String {
         words::format_bytes(view.bytes_per_second),
         format_count(view.waiting, "metachunk")
     ));
-    if let Some(seconds) = view.estimate {
+    if let Some(cause) = &view.waits_for {
+        line.push_str(&format!("; waiting, because {cause}"));
+    } else if let Some(seconds) = view.estimate {
         line.push_str(&format!("; about {} left", crate::output::time::format_duration(seconds)));
     }
     line
@@ -356,6 +373,14 @@ mod tests {
             RebuildView { found: 38, left: 30, repaired: 177, ..RebuildView::new(VolumeId(1)) };
         let line = progress_line(&view);
         assert!(line.contains("38 chunks found, 30 left") && !line.contains("177"), "{line}");
+    }
+
+    #[test]
+    fn the_progress_names_a_partition_without_a_leader() {
+        let text = "partition 3 has no leader".to_owned();
+        let waits_for = obstacle(&[Problem { kind: ProblemKind::NoLeader, text }]);
+        let line = progress_line(&RebuildView { waits_for, ..RebuildView::new(VolumeId(1)) });
+        assert!(line.contains("waiting, because partition 3 has no leader"), "{line}");
     }
 
     #[test]
