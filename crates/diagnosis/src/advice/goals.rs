@@ -4,7 +4,7 @@ use super::{Advice, Note, note, volume_list};
 use crate::{
     GoalPlan, GoalStatus, Warning,
     goal::{goal_flags, implies},
-    words::{format_bytes, format_count, format_duration, format_method},
+    words::{format_bytes, format_count, format_duration, format_method, method_in_name},
 };
 use model::{Class, Failures, Method, PolicyName};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +28,11 @@ impl GoalPlan {
                 format_count(present.quorum() as u64, "volume")
             );
             notes.push(note("why", text, None));
+        }
+        if let Some(named) = method_in_name(policy, self.method) {
+            let text =
+                format!("{policy} keeps its name, but no longer means {}", format_method(named));
+            notes.push(note("name", text, None));
         }
         notes.push(note("space", self.space_text(), None));
         notes.push(note("work", self.work_text(), None));

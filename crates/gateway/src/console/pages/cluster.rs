@@ -134,7 +134,8 @@ fn policy_row(
     if let Some(goal) = goals.iter().find(|goal| goal.replaces.contains(&policy.name)) {
         return (policy.name.clone(), String::new(), format!("replaced by {}", goal.policy));
     }
-    let method = diagnosis::words::format_method(policy.method);
+    let method = diagnosis::words::format_method(policy.method)
+        + &diagnosis::words::former_code(&policy.name, policy.method);
     let (class, width) = (map.classes.get(&policy.name), policy.method.width());
     let volume_count = map.pool(class).iter().filter(|volume| volume.exists()).count();
     let notes = [
