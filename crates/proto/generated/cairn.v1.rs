@@ -819,6 +819,9 @@ pub struct ClusterMap {
     /// As in `NodeStatus`.
     #[prost(uint64, tag = "16")]
     pub log_time_ahead: u64,
+    /// The replica set of each partition that is not in set 0.
+    #[prost(map = "uint32, uint32", tag = "17")]
+    pub partition_sets: ::std::collections::HashMap<u32, u32>,
 }
 /// The fields are as in `model::clock::ClockStep`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4802,6 +4805,9 @@ pub struct NodeStatus {
     /// Some containers for each of the `policies` of the replicas.
     #[prost(message, repeated, tag = "23")]
     pub policy_uses: ::prost::alloc::vec::Vec<PolicyUse>,
+    /// The addresses of the processes that still run, although their metadata nodes are no longer members.
+    #[prost(string, repeated, tag = "34")]
+    pub former_members: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {
@@ -5357,6 +5363,9 @@ pub struct AdmitRequest {
     pub address: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "10")]
     pub circle: ::core::option::Option<Circle>,
+    /// Whether the sender knows that it is no longer a member, and only tells that its process still runs.
+    #[prost(bool, tag = "11")]
+    pub is_removed: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AdmitResponse {
@@ -5608,6 +5617,20 @@ pub struct ReportLossesRequest {
     #[prost(uint32, repeated, tag = "1")]
     pub volumes: ::prost::alloc::vec::Vec<u32>,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct MarkQuotasRequest {
+    /// The partition that has the records of the accounts, and the log index at which it was read.
+    #[prost(uint32, tag = "1")]
+    pub partition: u32,
+    #[prost(uint64, tag = "2")]
+    pub index: u64,
+    /// Whether each account has a quota.
+    #[prost(map = "string, bool", tag = "3")]
+    pub accounts: ::std::collections::HashMap<::prost::alloc::string::String, bool>,
+    /// Whether every quota of the partition is marked after this request.
+    #[prost(bool, tag = "4")]
+    pub completes: bool,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct ExportPart {
@@ -5786,6 +5809,17 @@ pub mod peer_client {
                 request.into_request(),
             )
         }
+        /// Records which accounts have a quota. Served by the directory partition's leader.
+        pub fn mark_quotas(
+            &mut self,
+            request: impl tonic::IntoRequest<super::MarkQuotasRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/MarkQuotas",
+                request.into_request(),
+            )
+        }
         /// Streams a partition for a backup, with every write acknowledged before the call.
         pub async fn export_partition(
             &mut self,
@@ -5868,6 +5902,11 @@ pub mod peer_server {
         async fn report_losses(
             &self,
             request: tonic::Request<super::ReportLossesRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Records which accounts have a quota. Served by the directory partition's leader.
+        async fn mark_quotas(
+            &self,
+            request: tonic::Request<super::MarkQuotasRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
         /// Streams a partition for a backup, with every write acknowledged before the call.
         async fn export_partition(
@@ -5955,6 +5994,9 @@ pub mod peer_server {
                 }
                 "/cairn.v1.Peer/ReportLosses" => {
                     call.unary(|service, request| service.report_losses(request))
+                }
+                "/cairn.v1.Peer/MarkQuotas" => {
+                    call.unary(|service, request| service.mark_quotas(request))
                 }
                 "/cairn.v1.Peer/ExportPartition" => {
                     call.server_streaming(|service, request| {
@@ -12575,6 +12617,7 @@ crate::rpc::impl_payload!(LoginResponse);
 crate::rpc::impl_payload!(LookUpAliasesRequest);
 crate::rpc::impl_payload!(LookUpAliasesResponse);
 crate::rpc::impl_payload!(MakeCurrentRequest);
+crate::rpc::impl_payload!(MarkQuotasRequest);
 crate::rpc::impl_payload!(MarkVolumeRequest);
 crate::rpc::impl_payload!(MasterKey);
 crate::rpc::impl_payload!(MeasureFilesRequest);

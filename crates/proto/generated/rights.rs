@@ -657,6 +657,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::ReportLossesRequest>,
             },
             Rpc {
+                name: "MarkQuotas",
+                right: Right::Daemon,
+                action: "cairn:MarkQuotas",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::MarkQuotasRequest>,
+            },
+            Rpc {
                 name: "ExportPartition",
                 right: Right::Daemon,
                 action: "cairn:ExportPartition",
@@ -1995,6 +2002,7 @@ impl ResourceNames for crate::v1::MakeCurrentRequest {
         Some(&self.object)
     }
 }
+impl ResourceNames for crate::v1::MarkQuotasRequest {}
 impl ResourceNames for crate::v1::MarkVolumeRequest {}
 impl ResourceNames for crate::v1::MeasureFilesRequest {}
 impl ResourceNames for crate::v1::OpenSessionRequest {}
@@ -2332,10 +2340,11 @@ macro_rules! impl_for_requests_without_extra_checks {
         {} impl $name for $crate::v1::LocateRequest {} impl $name for
         $crate::v1::LockObjectRequest {} impl $name for $crate::v1::LoginRequest {} impl
         $name for $crate::v1::LookUpAliasesRequest {} impl $name for
-        $crate::v1::MakeCurrentRequest {} impl $name for $crate::v1::MarkVolumeRequest {}
-        impl $name for $crate::v1::MeasureFilesRequest {} impl $name for
-        $crate::v1::OpenSessionRequest {} impl $name for $crate::v1::PrepareRequest {}
-        impl $name for $crate::v1::PromoteReplicaRequest {} impl $name for
+        $crate::v1::MakeCurrentRequest {} impl $name for $crate::v1::MarkQuotasRequest {}
+        impl $name for $crate::v1::MarkVolumeRequest {} impl $name for
+        $crate::v1::MeasureFilesRequest {} impl $name for $crate::v1::OpenSessionRequest
+        {} impl $name for $crate::v1::PrepareRequest {} impl $name for
+        $crate::v1::PromoteReplicaRequest {} impl $name for
         $crate::v1::PublishSnapshotRequest {} impl $name for
         $crate::v1::PurgeContainerRequest {} impl $name for
         $crate::v1::PutDocumentRequest {} impl $name for $crate::v1::PutIdentityRequest

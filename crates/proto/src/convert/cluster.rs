@@ -139,6 +139,7 @@ impl TryFrom<v1::ClusterMap> for ClusterMap {
             policies_bind_all: _,
             clock_steps: _,
             log_time_ahead: _,
+            partition_sets: _,
         } = m;
         let slot = |v1::SlotRange { first, partition }| {
             Ok((Slot(narrow(first, "slot")?), PartitionId(partition)))
@@ -172,6 +173,7 @@ impl From<ClusterMap> for v1::ClusterMap {
             policies_bind_all: false,
             clock_steps: Vec::new(),
             log_time_ahead: 0,
+            partition_sets: Default::default(),
             epoch: map.epoch,
             cluster: map.cluster.0.to_vec(),
             nodes: encode(map.nodes),

@@ -234,6 +234,7 @@ fn admit_request(
         takes_part,
         address: node.config.address.clone(),
         circle: Some(node.peer_set().into()),
+        is_removed: false,
     });
     request.set_timeout(ADMIT_TIMEOUT);
     Ok(request)

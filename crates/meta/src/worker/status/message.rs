@@ -40,6 +40,7 @@ pub(crate) fn status_to_proto(
         unresponsive_log: false,
         copies: None,
         newer_volumes: Vec::new(),
+        former_members: Vec::new(),
         overdue_bucket: String::new(),
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),

@@ -81,6 +81,7 @@ fn cluster_maps_round_trip() {
         policies_bind_all: false,
         clock_steps: Vec::new(),
         log_time_ahead: 0,
+        partition_sets: Default::default(),
     });
     round_trip::<ClockStep, _>(v1::ClockStep { before: 1, after: 2, micros: -3 });
 }
