@@ -33,6 +33,9 @@ const SLOW_RESPONSE_NOTICE: Duration = Duration::from_secs(1);
 /// server comes back within this time.
 const REFUSED_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long an error waits for a look-up that only improves it. The account may be on an absent replica set.
+const HINT_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// The interval between connection probes.
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -220,7 +223,7 @@ pub async fn name_missing_container(
     container: &OsStr,
 ) -> anyhow::Error {
     let Some(client::Error::NoSuchContainer(_)) = error.downcast_ref() else { return error };
-    let lookup = client.show_account(account).await;
+    let lookup = client.until(Instant::now() + HINT_TIMEOUT).show_account(account).await;
     if let Err(account_error @ client::Error::NoSuchAccount(_)) = lookup {
         return advise_account_option(account_error, account).into();
     }

@@ -65,7 +65,7 @@ impl Services {
         let mut account =
             account.ok_or_else(|| Error::invalid("name the bucket's account with --account"))?;
         if ACCOUNT_ACTIONS.contains(&action) {
-            let records = self.records(&account, None, None).await?;
+            let records = self.records(context.protocol, &account, None, None).await?;
             return Ok(decide(AccessRequest::new(context, action, &account, None), &records));
         }
         let resource = resource
@@ -81,7 +81,8 @@ impl Services {
             !matches!(action, "s3:PutObject" | "s3:DeleteObject" | "s3:DeleteObjectVersion");
         let looked_up = if reads_object { key.as_ref() } else { None };
 
-        let mut records = self.records(&account, Some(&bucket), looked_up).await?;
+        let mut records =
+            self.records(context.protocol, &account, Some(&bucket), looked_up).await?;
         let may_be_foreign = named_account.is_none() && context.protocol == Protocol::S3;
         if records.container.is_none() && may_be_foreign {
             let claim = self.confirmed_owner_of_name(&bucket).await?;
@@ -93,7 +94,8 @@ impl Services {
                     return Err(Error::new(ErrorKind::Denied, model::Subject::Request, why).into());
                 }
                 account = claim.account;
-                records = self.records(&account, Some(&bucket), looked_up).await?;
+                records =
+                    self.records(context.protocol, &account, Some(&bucket), looked_up).await?;
             }
         }
         let is_stranger = context.caller.account_in(&account) != Some(&account);
@@ -138,16 +140,20 @@ impl Services {
 
     async fn records(
         &self,
+        protocol: Protocol,
         account: &AccountName,
         bucket: Option<&ContainerName>,
         key: Option<&ObjectName>,
     ) -> Result<Records, RequestError> {
         let mut records = Records::default();
-        let reads = [PartitionRead::Account(account.clone())];
-        let view = self.read_slot(account.slot(), &reads).await?.view;
-        let shown = read::show_account(&*view, account);
-        records.account_properties =
-            if_found(shown)?.map(|shown| shown.properties).unwrap_or_default();
+        // Only Swift has an ACL of the account, whose replica set may be absent.
+        if protocol == Protocol::Swift {
+            let reads = [PartitionRead::Account(account.clone())];
+            let view = self.read_slot(account.slot(), &reads).await?.view;
+            let shown = read::show_account(&*view, account);
+            records.account_properties =
+                if_found(shown)?.map(|shown| shown.properties).unwrap_or_default();
+        }
         let Some(bucket) = bucket else { return Ok(records) };
         let id = ContainerId::of(account, bucket);
         let lookup = Lookup { which: Which::Current, rules: None, markers: false };
