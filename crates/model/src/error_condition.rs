@@ -8,7 +8,7 @@ mod replica;
 
 pub use replica::ReplicaRefusal;
 
-use crate::{AccountName, ContainerName, Error, ErrorKind, PartitionId, Subject, TraceId};
+use crate::{AccountName, ContainerName, Error, ErrorKind, PartitionId, SetId, Subject, TraceId};
 use std::time::Duration;
 
 /// Precedes the trace ID that the client library appends to a message. A closing parenthesis follows the ID.
@@ -51,6 +51,8 @@ const DISKS_OVERLOADED: &str = "too many concurrent transfers wait for the disks
      chunk servers: run fewer at a time, and see `cairn top`";
 
 const VOLUMES_STAY_DOWN: &str = "too many volumes are down for uploads: see `cairn cluster status`";
+
+const SET_STAYS_DOWN: &str = " has stopped responding: see `cairn member list`";
 
 const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
 
@@ -112,6 +114,8 @@ pub enum ErrorCondition {
     VolumesStayDown,
     /// The disk of a metadata node is so full that deleting objects fails too.
     DeletesRefused,
+    /// The call needs another replica set, which has had no leader for longer than an election takes.
+    SetStaysDown,
 }
 
 impl Error {
@@ -142,6 +146,9 @@ impl Error {
             }
             (Unavailable, Subject::Volume) if message.ends_with(VOLUMES_STAY_DOWN) => {
                 Some(ErrorCondition::VolumesStayDown)
+            }
+            (Unavailable, Subject::Request) if message.ends_with(SET_STAYS_DOWN) => {
+                Some(ErrorCondition::SetStaysDown)
             }
             (Unavailable | Indeterminate, Subject::Request)
                 if message.ends_with(OVERLOADED) || message.ends_with(DISKS_OVERLOADED) =>
@@ -306,6 +313,11 @@ pub fn disks_overloaded() -> Error {
 /// Builds [`ErrorCondition::VolumesStayDown`] from the reason for which a metachunk cannot be placed.
 pub fn volumes_stay_down(reason: &str) -> Error {
     Error::new(ErrorKind::Unavailable, Subject::Volume, format!("{reason}; {VOLUMES_STAY_DOWN}"))
+}
+
+/// Builds [`ErrorCondition::SetStaysDown`] from what has failed.
+pub fn set_stays_down(failure: &str, set: SetId) -> Error {
+    Error::unavailable(format!("{failure}, because replica set {set}{SET_STAYS_DOWN}"))
 }
 
 /// Builds [`ErrorCondition::UpgradeContinues`].

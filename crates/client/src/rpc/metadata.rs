@@ -454,7 +454,11 @@ impl MetadataRpc {
         let may_be_applied = may_be_applied && effect == CallEffect::Write;
         if failure.retryable {
             let (map, partition) = current_route();
+            let has_no_leader = explanation.is_none();
             add_cause(&mut failure.error.message, explanation, &map, partition);
+            if has_no_leader {
+                self.add_set(&mut failure.error.message, partition);
+            }
             return Err(timed_out(self.gave_up_error(failure.error, may_be_applied)));
         }
         let is_final = failure.is_partition_verdict() && !is_abandoned.load(Ordering::Relaxed);

@@ -22,7 +22,7 @@ use futures::{
     stream::FuturesUnordered,
 };
 use kvstore::{Excerpt, Read};
-use model::{Error, PartitionId, SetId, Slot};
+use model::{Error, PartitionId, SetId, Slot, error_condition::set_stays_down};
 use parking_lot::Mutex;
 use proto::v1;
 use std::{
@@ -281,6 +281,9 @@ impl Node {
     }
 
     fn unreadable(&self, id: PartitionId, why: &str) -> Error {
+        if let Some(set) = self.absent_set(id) {
+            return set_stays_down(&format!("partition {id} cannot be read"), set);
+        }
         let set = self.home_of(id);
         Error::unavailable(format!(
             "partition {id} on set {set} cannot be read ({why}): try again, or see `cairn member list`"

@@ -1,6 +1,6 @@
 //! Delivers the counters of containers to their accounts, which may be in other partitions.
 
-use super::PartitionLeader;
+use super::{IDLE, PartitionLeader};
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,
@@ -29,6 +29,15 @@ const BATCH_DELAY: Duration = Duration::from_millis(300);
 /// How long the creation or deletion of a container waits for its account to be updated.
 const SYNC_WAIT: Duration = Duration::from_secs(1);
 
+/// The result of one pass over an outbox.
+#[derive(PartialEq, Eq)]
+enum Delivery {
+    Empty,
+    Sent,
+    /// All states are for absent replica sets.
+    AwaitsSet,
+}
+
 pub(super) struct OutboxWorker {
     leader: PartitionLeader,
     applied: watch::Receiver<u64>,
@@ -53,10 +62,14 @@ impl BackgroundTask for OutboxWorker {
             return Ok(NextStep::Wait(BATCH_DELAY));
         }
         self.applied.mark_unchanged();
-        let delivered = self.leader.node.deliver(&self.leader.partition).await?;
-        self.is_empty = !delivered;
-        // Under a steady load the outbox is never empty, and each delivery costs two commands.
-        Ok(NextStep::Wait(if delivered { BATCH_DELAY } else { Duration::ZERO }))
+        let delivery = self.leader.node.deliver(&self.leader.partition).await?;
+        self.is_empty = delivery == Delivery::Empty;
+        Ok(match delivery {
+            Delivery::Empty => NextStep::Wait(Duration::ZERO),
+            // Under a steady load the outbox is never empty, and each delivery costs two commands.
+            Delivery::Sent => NextStep::Wait(BATCH_DELAY),
+            Delivery::AwaitsSet => IDLE,
+        })
     }
 }
 
@@ -65,13 +78,13 @@ impl Node {
     /// is delivered in the background.
     pub(crate) async fn deliver_outbox(&self, partition: PartitionId) {
         let Ok(partition) = self.partition(partition) else { return };
-        let deliver_all = async { while let Ok(true) = self.deliver(partition).await {} };
+        let deliver_all = async { while let Ok(Delivery::Sent) = self.deliver(partition).await {} };
         let _ = tokio::time::timeout(SYNC_WAIT, deliver_all).await;
     }
 
-    /// Delivers the pending states, and returns whether there were any. An unreachable destination does not block the
-    /// others.
-    async fn deliver(&self, partition: &Partition) -> Result<bool, RequestError> {
+    /// Delivers the pending states. An unreachable destination does not block the others. An absent set is no failure,
+    /// because the worker's backoff would delay the others by minutes.
+    async fn deliver(&self, partition: &Partition) -> Result<Delivery, RequestError> {
         let mut cursors = partition.lock_cursors().await;
         let slots = self.registry.logged_map()?.slots.clone();
         let (mut after, mut any_delivered, mut failure) = (cursors.outbox, false, None);
@@ -92,6 +105,9 @@ impl Node {
             }
             let mut indexes = Vec::new();
             for (destination, states) in destinations {
+                if self.absent_set(destination).is_some() {
+                    missed.insert(destination);
+                }
                 if missed.contains(&destination) {
                     continue;
                 }
@@ -110,14 +126,19 @@ impl Node {
                 partition.propose(self.now(), None, delivered).await?;
             }
             after = batch.upto;
-            if failure.is_none() {
+            if missed.is_empty() {
                 cursors.outbox = after;
             }
             if !batch.more {
                 break;
             }
         }
-        failure.map_or(Ok(any_delivered), Err)
+        match failure {
+            Some(error) => Err(error),
+            None if any_delivered => Ok(Delivery::Sent),
+            None if missed.is_empty() => Ok(Delivery::Empty),
+            None => Ok(Delivery::AwaitsSet),
+        }
     }
 
     async fn send_states(

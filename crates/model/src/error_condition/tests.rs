@@ -36,6 +36,7 @@ fn examples(name: &str) -> Vec<(Error, ErrorCondition)> {
         (upgrade_continues(), ErrorCondition::UpgradeContinues),
         (overloaded(ErrorKind::Indeterminate, "no response"), ErrorCondition::Overloaded),
         (volumes_stay_down("policy EC42"), ErrorCondition::VolumesStayDown),
+        (set_stays_down("partition 2 cannot be read", SetId(1)), ErrorCondition::SetStaysDown),
     ];
     for refusal in ReplicaRefusal::ALL {
         examples.push((refusal.error(&container), ErrorCondition::Replica(refusal)));
@@ -82,6 +83,7 @@ fn the_texts_do_not_change() {
         "the upgrade is still reading the ACLs of all objects",
         "no response; the store is overloaded: send fewer requests, and see `cairn top`",
         "policy EC42; too many volumes are down for uploads: see `cairn cluster status`",
+        "partition 2 cannot be read, because replica set 1 has stopped responding: see `cairn member list`",
         "container c is a read-only replica; to make it writable, end its import with `cairn \
          import --finish`, or its mirror with `cairn replication promote`",
         "container c is not a replica; `cairn replication accept` makes it one",

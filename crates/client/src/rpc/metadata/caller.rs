@@ -75,10 +75,13 @@ impl MetadataRpc {
         }
     }
 
-    /// Ends the retries of a waiting client's upload while volumes stay down.
+    /// Ends the retries of a waiting client's call while volumes or another replica set stay down.
     pub(super) fn final_if_pointless(&self, failure: AttemptError) -> AttemptError {
-        let is_pointless =
-            self.fails_fast && failure.error.condition() == Some(ErrorCondition::VolumesStayDown);
+        let stays_down = matches!(
+            failure.error.condition(),
+            Some(ErrorCondition::VolumesStayDown | ErrorCondition::SetStaysDown)
+        );
+        let is_pointless = self.fails_fast && stays_down;
         AttemptError { retryable: failure.retryable && !is_pointless, ..failure }
     }
 
@@ -97,8 +100,9 @@ impl MetadataRpc {
             sleep(CHECK_INTERVAL).await;
             let outage = self.extend_outage(partition);
             if self.fails_fast && outage >= MIN_OUTAGE {
-                let error = leader_unresponsive(kind, partition, outage).into();
-                return explain_timeout(error, self.links.highest_lag() >= OVERLOAD_LAG);
+                let mut error = leader_unresponsive(kind, partition, outage);
+                self.add_set(&mut error.message, partition);
+                return explain_timeout(error.into(), self.links.highest_lag() >= OVERLOAD_LAG);
             }
             if effect == CallEffect::Write && self.has_caller_gone().await {
                 return Error::indeterminate(CALLER_HAS_GONE);

@@ -2,9 +2,9 @@
 
 use super::{MAX_MESSAGE_BYTES, MetadataRpc, inline_limits::InlineLimits};
 use crate::Error;
-use model::{ClusterFeatures, ClusterMap, Goals, PoliciesBind};
+use model::{ClusterFeatures, ClusterMap, Goals, PartitionId, PoliciesBind, SetId};
 use proto::v1;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// Age at which the map is refreshed in the background.
@@ -19,6 +19,8 @@ pub(super) struct CachedMap {
     /// The goals of the map's epoch.
     goals: Arc<Goals>,
     features: ClusterFeatures,
+    /// The replica set of each partition that is not in set 0.
+    partition_sets: BTreeMap<PartitionId, SetId>,
     refreshing: bool,
     pub(super) inline_limits: InlineLimits,
 }
@@ -78,6 +80,18 @@ impl MetadataRpc {
         self.map.lock().features
     }
 
+    /// The replica set of each partition that is not in set 0, by the cached map.
+    pub(crate) fn known_sets(&self) -> BTreeMap<PartitionId, SetId> {
+        self.map.lock().partition_sets.clone()
+    }
+
+    /// Ends the error of a call to a partition with its replica set, unless that is set 0.
+    pub(super) fn add_set(&self, message: &mut String, partition: PartitionId) {
+        if let Some(set) = self.map.lock().partition_sets.get(&partition) {
+            *message += &format!("; partition {partition} is on replica set {set}");
+        }
+    }
+
     /// Caches a map that was requested at `sent_at`, unless the cached map is newer. Returns the newer of the two.
     pub(crate) fn cache_map(
         &self,
@@ -87,6 +101,7 @@ impl MetadataRpc {
         self.time.update(response.time, sent_at);
         let v1::ClusterMap { small_bytes, level, policies_bind_all, .. } = response;
         let goals = Goals::try_from(response.goals.take().unwrap_or_default())?;
+        let partition_sets = std::mem::take(&mut response.partition_sets);
         let map: Arc<ClusterMap> = Arc::new(response.try_into()?);
         let mut cached = self.map.lock();
         if let Some((newer, fetched_at)) = &mut cached.map
@@ -104,6 +119,8 @@ impl MetadataRpc {
         }
         cached.inline_limits.map_limit = small_bytes.into();
         cached.goals = Arc::new(goals);
+        cached.partition_sets =
+            partition_sets.into_iter().map(|(id, set)| (PartitionId(id), SetId(set))).collect();
         cached.map = Some((map.clone(), Instant::now()));
         Ok(map)
     }

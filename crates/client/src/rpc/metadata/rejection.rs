@@ -68,6 +68,12 @@ impl AttemptError {
             ErrorKind::Internal => true,
             // An earlier attempt may still reach the log after the feature level is upgraded.
             ErrorKind::Unavailable if needs_higher_level(&self.error) => true,
+            // An earlier attempt may have passed this check.
+            ErrorKind::Unavailable
+                if self.error.condition() == Some(ErrorCondition::SetStaysDown) =>
+            {
+                true
+            }
             ErrorKind::Exhausted => self.error.subject == Subject::Node,
             // A server with a stale map does not have the newest policies.
             _ => self.error.subject == Subject::Policy,

@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use futures::future::join_all;
-use model::{Error, PartitionId, SetLayout};
+use model::{Error, PartitionId, SetId, SetLayout};
 use proto::v1;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::timeout;
@@ -10,12 +10,17 @@ use tokio::time::timeout;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// A set is absent once this many polls have found no leader of a partition. An election spoils only one.
+const ABSENT_AFTER_POLLS: u32 = 2;
+
 /// The last reports. Those of a silent set stay, as the state of a replica that is cut off does.
 #[derive(Default)]
 pub(super) struct ForeignReports {
     groups: BTreeMap<PartitionId, ForeignGroup>,
     /// In microseconds, as the partition's leader reported for its node.
     log_time_ahead: BTreeMap<PartitionId, u64>,
+    /// The polls that have begun since the last report, the running one included.
+    unanswered_polls: BTreeMap<PartitionId, u32>,
 }
 
 /// A leader's report on a partition of another set.
@@ -44,6 +49,15 @@ impl Node {
         self.foreign.reports.lock().groups.get(&id).copied()
     }
 
+    /// The partition's replica set, if that is another one and has had no leader of the partition for about ten seconds.
+    pub(crate) fn absent_set(&self, id: PartitionId) -> Option<SetId> {
+        let polls = self.foreign.reports.lock().unanswered_polls.get(&id).copied()?;
+        if polls <= ABSENT_AFTER_POLLS || self.readable(id).is_some() {
+            return None;
+        }
+        Some(self.home_of(id)).filter(|set| *set != self.set)
+    }
+
     /// As [`Self::log_time_ahead`], for the partitions of the other sets.
     pub(crate) fn foreign_log_time_ahead(&self) -> u64 {
         self.foreign.reports.lock().log_time_ahead.values().copied().max().unwrap_or(0)
@@ -57,6 +71,12 @@ impl Node {
         }
         let layout = self.registry.layout()?;
         let map = self.registry.logged_map()?;
+        for id in self.data_partition_ids() {
+            let is_foreign = self.readable(id).is_none();
+            let mut reports = self.foreign.reports.lock();
+            let polls = reports.unanswered_polls.entry(id).or_default();
+            *polls = if is_foreign { polls.saturating_add(1) } else { 0 };
+        }
         let mut polls = Vec::new();
         for node in &map.nodes {
             if layout.set_of(node.id) != Some(self.set) {
@@ -88,6 +108,7 @@ impl Node {
                 has_blobs: group.has_blobs,
             };
             reports.groups.insert(id, reported);
+            reports.unanswered_polls.remove(&id);
             reports.log_time_ahead.insert(id, report.log_time_ahead);
             self.foreign.leaders.lock().insert(id, address.clone());
         }

@@ -7,7 +7,7 @@ use crate::{
     worker::status::status_to_proto,
 };
 use model::{
-    Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy,
+    Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy, SetId,
     Subject, Vitals, VolumeId, VolumeReport, Worker, error_condition::cluster_needs_level, level,
 };
 use proto::v1::{self, heartbeat_response::Noted};
@@ -360,6 +360,9 @@ impl Services {
         } else {
             model::clock::ClockSteps::default()
         };
+        let layout = self.node.registry.layout()?;
+        let homes = layout.assignments.iter().map(|(id, assignment)| (*id, assignment.home.set));
+        let further = homes.filter(|(_, set)| *set != SetId::FIRST);
         let map = ClusterMap {
             volumes: if message.without_volumes { Vec::new() } else { map.volumes.clone() },
             nodes: map.nodes.clone(),
@@ -377,6 +380,7 @@ impl Services {
             small_bytes,
             goals,
             level,
+            partition_sets: further.map(|(id, set)| (id.0, set.0)).collect(),
             policies_bind_all: bind == model::PoliciesBind::All,
             ..map.into()
         })
