@@ -157,3 +157,6 @@ pub const SEPARATE_DOWNTIMES: u32 = 14;
 
 /// The feature level from which a recovery records which of its steps remain, and drops lost versions.
 pub const RECOVERY_STEPS: u32 = 14;
+
+/// The feature level from which the directory knows which accounts have a quota, if there are several replica sets.
+pub const QUOTA_MARKS: u32 = 14;

@@ -50,7 +50,7 @@ pub use queue::{
     AnnouncedChunk, DamagedChunk, DeletionKey, IntactPositions, MAX_LOST, PackCursor, PartCursor,
     PartId, PostponedDeletion, RecordScan, RepairKey, ScanCursor, ScanStep, SwapChunk,
 };
-pub use quota::WithinQuota;
+pub use quota::{MarkQuotas, WithinQuota};
 pub use reencode::{FinishTransition, QueueTransition, ReplaceExtent, SetGoal, VersionKey};
 pub use replication::{
     HealData, RecordReplication, SetReplica, SetReplication, SyncObject, SyncedVersion,
@@ -431,6 +431,8 @@ pub enum Command {
     ChangeSets(Box<model::SetChange>),
     /// Replaces the note on the steps of a recovery. Returns `Done`.
     NoteRecovery(model::RecoveryNote),
+    /// Records in the directory which accounts have a quota. Returns `Done`.
+    MarkQuotas(MarkQuotas),
 }
 
 impl From<Conversion> for Command {

@@ -211,6 +211,10 @@ kinds! {
     MoveSettings = 0x9D,
     /// A volume that is newer than the metadata.
     NewerVolume = 0x9E,
+    /// Whether an account has a quota.
+    QuotaMark = 0x9F,
+    /// A partition whose quotas are all marked.
+    MarkedPartition = 0xA0,
 }
 
 /// A type that is stored as the value of a key.

@@ -57,7 +57,7 @@ pub use command::{
     StorePack, StorePart, SwapChunk, SyncObject, SyncedVersion, Truncate, Unpack, UpdateContainer,
     UpdateObject, VersionKey, VersionPayload, VolumeMark, WithinQuota,
 };
-pub use command::{HealData, PutExpiringKey, SetSuspended, SuspensionTarget};
+pub use command::{HealData, MarkQuotas, PutExpiringKey, SetSuspended, SuspensionTarget};
 pub use command::{SetBucketSite, SetSite, Share};
 pub use compat::format1::{VERSIONS_ENABLED, pointed_version};
 pub use digest::StateHash;

@@ -41,7 +41,10 @@ pub use crate::kv::{
 };
 pub use access_key::{find_access_key, list_access_keys, master_key};
 pub(crate) use account::existing as existing_account;
-pub use account::{account_quota, account_usage, list_accounts, list_containers, show_account};
+pub use account::{
+    account_quota, account_usage, are_quotas_marked, has_quota_mark, list_accounts,
+    list_containers, show_account,
+};
 pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{

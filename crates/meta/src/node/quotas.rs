@@ -6,13 +6,14 @@
 //! one at a time.
 
 mod foreign;
+mod marks;
 
 use super::{
     Node,
     foreign::{Freshness, PartitionRead},
 };
 use crate::{config::PlantedFault, consensus::partition::Partition, storage::fence};
-use foreign::{QuotaCache, silent_set};
+use foreign::QuotaCache;
 use futures::future::try_join;
 use kvstore::Read;
 use model::{AccountName, Error, Quota, Usage};
@@ -198,7 +199,7 @@ impl Node {
             // Read the usage after reserving, so that every other write counts in the usage, the reservations, or
             // both.
             let state = timeout_at(deadline, self.quota_state(account, Some(quota), partition));
-            let state = state.await.map_err(|_| silent_set(account))??;
+            let state = state.await.map_err(|_| self.silent_set(account))??;
             if quota.allows((0..nodes).fold(state.here + state.elsewhere, |sum, _| sum + reserved))
             {
                 return Ok((reservation, state));

@@ -20,6 +20,7 @@ pub(crate) mod members;
 mod moves;
 mod outbox;
 mod parts;
+mod quota_marks;
 pub(crate) mod reconcile;
 pub(crate) mod recovery;
 mod removal;
@@ -147,6 +148,7 @@ impl Node {
         workers.spawn_on_leader(Worker::Comparison, partition, reconcile::ReconcileWorker::new);
         workers.spawn_examination(partition);
         workers.spawn_restart_check(partition);
+        workers.spawn_quota_marker(partition);
         workers.spawn_on_leader(Worker::Scrub, partition, |leader| damage::DamageWorker { leader });
         workers.spawn_on_leader(Worker::Recovery, partition, recovery::RecoveryWorker::new);
         workers.tasks
@@ -247,6 +249,19 @@ impl WorkerTasks {
         let is_active = move || directory.is_leader();
         let new = move || members::PartitionMover::new(leader.clone());
         self.tasks.spawn(async move {
+            node.wait_until_layout(SetLayout::has_sets).await;
+            node.run_worker(Worker::Members, is_active, new).await;
+        });
+    }
+
+    /// The marker starts with the second replica set.
+    fn spawn_quota_marker(&mut self, partition: &Partition) {
+        let node = self.node.clone();
+        let partition = partition.clone();
+        let leader = PartitionLeader { node: node.clone(), partition: partition.clone() };
+        let is_active = move || partition.is_leader();
+        let new = move || quota_marks::QuotaMarker::new(leader.clone());
+        self.spawn_scanning(async move {
             node.wait_until_layout(SetLayout::has_sets).await;
             node.run_worker(Worker::Members, is_active, new).await;
         });

@@ -65,6 +65,7 @@ impl Command {
                 | Self::SetWorker(_)
                 | Self::SetMembers(_)
                 | Self::ChangeSets(_)
+                | Self::MarkQuotas(_)
                 | Self::PutToken { .. }
                 | Self::UseToken { .. }
                 | Self::FinishRecovery

@@ -165,6 +165,7 @@ impl Command {
             Self::RecordKeyUses(_) => level::KEY_USE,
             Self::ChangeSets(_) => level::SETS,
             Self::NoteRecovery(_) => level::RECOVERY_STEPS,
+            Self::MarkQuotas(_) => level::QUOTA_MARKS,
             Self::SetSite(_) | Self::SetBucketSite(_) => level::SITES,
             Self::HealData(command) => level::HEALING.max(method(command.extent.method)),
             Self::VerifyData { .. }

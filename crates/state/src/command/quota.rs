@@ -1,8 +1,9 @@
 //! Writes under the quota of an account, from feature level 12 on.
 
 use super::{Command, ImportBody};
-use model::{Quota, Usage};
+use model::{AccountName, PartitionId, Quota, Usage};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A command that is rejected if it would exceed the quota of its container's account. The proposer reads
 /// the account's record and its other containers, because they are in other partitions.
@@ -13,6 +14,19 @@ pub struct WithinQuota {
     /// The account's usage in all other partitions.
     pub elsewhere: Usage,
     pub command: Command,
+}
+
+/// What a partition tells the directory about the quotas of its accounts, from feature level 14 on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MarkQuotas {
+    /// The partition that has the records of the accounts.
+    pub partition: PartitionId,
+    /// The log index at which that partition was read. A mark from a later index stays.
+    pub index: u64,
+    /// Whether each account has a quota, or is about to get one.
+    pub accounts: BTreeMap<AccountName, bool>,
+    /// Whether every quota of the partition is marked after this command.
+    pub completes: bool,
 }
 
 impl Command {

@@ -6,4 +6,5 @@ pub(crate) mod bucket_name;
 pub(crate) mod inbound;
 pub(crate) mod listing;
 pub(crate) mod outbox;
+pub(crate) mod quota_mark;
 pub(crate) mod usage;

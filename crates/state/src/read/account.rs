@@ -9,14 +9,18 @@ use crate::{
     error::ApplyError,
     kv::{
         self,
-        accounts::{account, listing, usage},
+        accounts::{
+            account, listing,
+            quota_mark::{self, MarkedPartition},
+            usage,
+        },
         key::{KeyParser, RecordKey},
         properties,
     },
     reason::Reason,
 };
 use kvstore::Read;
-use model::{Account, AccountName, ContainerEntry, ListQuery, Listing, Quota, Usage};
+use model::{Account, AccountName, ContainerEntry, ListQuery, Listing, PartitionId, Quota, Usage};
 use std::ops::Bound;
 
 /// An account with its properties.
@@ -38,6 +42,18 @@ pub fn show_account(view: &dyn Read, name: &AccountName) -> Result<Account, Fail
 pub fn account_quota(view: &dyn Read, name: &AccountName) -> Result<Option<Quota>, Failure> {
     let properties = properties::read(view, &properties::account_key(name))?;
     Ok(Quota::of(&properties, Quota::ACCOUNT_PROPERTIES))
+}
+
+/// Whether the directory has marked an account as one with a quota.
+pub fn has_quota_mark(directory: &dyn Read, name: &AccountName) -> Result<bool, Failure> {
+    Ok(quota_mark::read(directory, name)?.has_quota)
+}
+
+/// Whether the directory has marked all quotas of a partition, so that an account without a mark has none.
+pub fn are_quotas_marked(directory: &dyn Read, partition: PartitionId) -> Result<bool, Failure> {
+    let key = quota_mark::partition_key(partition);
+    let marked: Option<MarkedPartition> = kv::get(directory, key.as_bytes())?;
+    Ok(marked == Some(MarkedPartition::current(directory)?))
 }
 
 /// The usage of the containers that an account has in this partition, unfinished snapshots included. Zero below feature

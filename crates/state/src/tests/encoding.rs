@@ -88,7 +88,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..112).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..114).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -339,6 +339,8 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::sets::AssignmentRecord>(key, value);
     let _ = kv::decode::<kv::admin::sets::MoveSettingsRecord>(key, value);
     let _ = kv::decode::<kv::clock::EarlierSteps>(key, value);
+    let _ = kv::decode::<kv::accounts::quota_mark::QuotaMark>(key, value);
+    let _ = kv::decode::<kv::accounts::quota_mark::MarkedPartition>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<IndexEntry>(key, value);
 }

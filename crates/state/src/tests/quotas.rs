@@ -5,8 +5,8 @@ use super::{
     objects::{container, make_current, set_versioning},
     uploads,
 };
-use crate::{Command, UpdateContainer, WithinQuota, read};
-use model::{ErrorKind, Quota, Subject, Usage, Versioning, level};
+use crate::{Command, MarkQuotas, UpdateContainer, WithinQuota, read};
+use model::{ErrorKind, PartitionId, Quota, Subject, Usage, Versioning, level};
 
 impl TestPartition {
     fn usage(&self) -> (u64, u64) {
@@ -109,4 +109,46 @@ fn the_quota_of_an_account_counts_its_containers_snapshots_and_other_partitions(
         ErrorKind::Exhausted
     );
     assert_eq!(partition.usage(), (40, 2));
+}
+
+/// Marks the account `a` of partition 2.
+pub(super) fn mark(index: u64, has_quota: bool, completes: bool) -> Command {
+    let accounts = [("a".parse().unwrap(), has_quota)].into();
+    Command::MarkQuotas(MarkQuotas { partition: PartitionId(2), index, accounts, completes })
+}
+
+#[test]
+fn a_late_mark_does_not_hide_a_quota() {
+    let mut directory = TestPartition::at_highest_level(Versioning::Suspended);
+    let account = "a".parse().unwrap();
+    for (index, has_quota, expected) in [
+        (5, true, true),
+        (4, false, true),
+        (5, false, true),
+        (6, false, false),
+        (5, true, false),
+        (6, true, true),
+    ] {
+        directory.apply_ok(mark(index, has_quota, false));
+        assert_eq!(read::has_quota_mark(&directory.memory, &account).unwrap(), expected, "{index}");
+    }
+}
+
+#[test]
+fn the_marks_of_a_partition_are_complete_until_a_restore() {
+    let mut directory = TestPartition::at_highest_level(Versioning::Suspended);
+    let are_marked = |directory: &TestPartition, partition| {
+        read::are_quotas_marked(&directory.memory, PartitionId(partition)).unwrap()
+    };
+    directory.apply_ok(mark(5, true, false));
+    assert!(!are_marked(&directory, 2));
+    directory.apply_ok(mark(5, true, true));
+    assert!(are_marked(&directory, 2) && !are_marked(&directory, 1));
+    directory.apply_ok(super::users::init_cluster());
+    let node = model::Node { id: model::NodeId(9), address: "restored:1".into() };
+    let restore = crate::BeginRecovery { generation: 5, backup_time: 4, node };
+    directory.apply_ok(Command::BeginRecovery(restore));
+    assert!(!are_marked(&directory, 2));
+    directory.apply_ok(mark(6, true, true));
+    assert!(are_marked(&directory, 2));
 }

@@ -1,11 +1,14 @@
 //! The quotas of the accounts whose records another replica set holds. Every write of a tenant needs one.
+//!
+//! The directory knows which accounts have none (`marks`). The cache saves the others a call, and stands in for the marks
+//! below feature level 14.
 
 use super::{TIMEOUT, internal_error};
 use crate::node::{
     Node,
     foreign::{Freshness, PartitionRead},
 };
-use model::{AccountName, Error, Quota};
+use model::{AccountName, Error, Quota, error_condition::set_stays_down};
 use parking_lot::Mutex;
 use state::read;
 use std::{collections::BTreeMap, time::Duration};
@@ -78,11 +81,36 @@ impl QuotaCache {
 }
 
 impl Node {
-    /// The quota as of a second ago. While its set is silent the last value holds, as in a replica without a leader.
+    /// The quota as of a second ago.
     pub(super) async fn foreign_quota(
         &self,
         account: &AccountName,
     ) -> Result<Option<Quota>, Error> {
+        let directory = self.directory();
+        let view = directory.local_view();
+        let is_marked = read::has_quota_mark(&*view, account).map_err(internal_error)?;
+        let partition = self.partition_id(account.slot())?;
+        let are_all_marked = read::are_quotas_marked(&*view, partition).map_err(internal_error)?;
+        drop(view);
+        if is_marked {
+            // An older value may be from before the quota.
+            return match self.ledgers.foreign_quotas.look_up(account, Instant::now()) {
+                CacheLookup::Usable(Some(quota)) => Ok(Some(quota)),
+                _ => self.read_quota_in_time(account).await,
+            };
+        }
+        if !are_all_marked {
+            return self.last_known_quota(account).await;
+        }
+        let has_recent_marks = directory.is_leader() || directory.leader_silence() < MAX_AGE;
+        if has_recent_marks {
+            return Ok(None);
+        }
+        Ok(self.read_quota_in_time(account).await.unwrap_or(None))
+    }
+
+    /// While the account's set is silent the last value holds, as in a replica without a leader.
+    async fn last_known_quota(&self, account: &AccountName) -> Result<Option<Quota>, Error> {
         let cache = &self.ledgers.foreign_quotas;
         match cache.look_up(account, Instant::now()) {
             CacheLookup::Usable(quota) => Ok(quota),
@@ -101,7 +129,19 @@ impl Node {
 
     async fn read_quota_in_time(&self, account: &AccountName) -> Result<Option<Quota>, Error> {
         let quota = timeout(TIMEOUT, self.read_quota(account, Freshness::Local)).await;
-        quota.map_err(|_| silent_set(account))?
+        quota.map_err(|_| self.silent_set(account))?
+    }
+
+    /// The error for a read of an account's quota or usage that has timed out.
+    pub(super) fn silent_set(&self, account: &AccountName) -> Error {
+        let failure = format!("cannot check the quota of account {account}");
+        match self.data_partition_ids().into_iter().find_map(|id| self.absent_set(id)) {
+            Some(set) => set_stays_down(&failure, set),
+            None => Error::unavailable(format!(
+                "{failure}, because a replica set did not respond in time: try again, and see \
+                 `cairn member list`"
+            )),
+        }
     }
 
     /// Reads a quota from its partition, and caches the result.
@@ -120,13 +160,6 @@ impl Node {
     }
 }
 
-pub(super) fn silent_set(account: &AccountName) -> Error {
-    Error::unavailable(format!(
-        "cannot check the quota of account {account}, because a replica set did not respond in \
-         time: try again, and see `cairn member list`"
-    ))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -138,13 +171,13 @@ mod tests {
         let start = Instant::now();
         let second = |count| start + Duration::from_secs(count);
         assert_eq!(cache.look_up(&account, start), CacheLookup::MustRead);
-        assert!(cache.fall_back(&account, silent_set(&account), start).is_err());
+        assert!(cache.fall_back(&account, Error::unavailable("silent"), start).is_err());
 
         cache.insert(&account, None, start);
         assert_eq!(cache.look_up(&account, start), CacheLookup::Usable(None));
         assert_eq!(cache.look_up(&account, second(1)), CacheLookup::MustRead);
 
-        assert!(cache.fall_back(&account, silent_set(&account), second(2)).is_ok());
+        assert!(cache.fall_back(&account, Error::unavailable("silent"), second(2)).is_ok());
         assert_eq!(cache.look_up(&account, second(3)), CacheLookup::LastKnown(None));
         assert_eq!(cache.look_up(&account, second(3)), CacheLookup::Usable(None));
         assert_eq!(cache.look_up(&account, second(3) + SILENCE), CacheLookup::MustRead);

@@ -261,6 +261,14 @@ impl v1::peer_server::Peer for Services {
         Ok(Response::new(v1::Empty {}))
     }
 
+    async fn mark_quotas(
+        &self,
+        request: Request<v1::MarkQuotasRequest>,
+    ) -> Result<Response<v1::Empty>, Status> {
+        self.node.store_marks(request.into_inner()).await.map_err(error_status)?;
+        Ok(Response::new(v1::Empty {}))
+    }
+
     async fn read_index(
         &self,
         request: Request<v1::ReadIndexRequest>,

@@ -1,14 +1,17 @@
 //! Accounts.
 
 use crate::{
-    consensus::partition::RequestError,
+    consensus::partition::{Partition, RequestError},
     service::{
         Services,
         auth::properties::{self, PropertyOwner},
         property_changes_from, read_failed, unexpected_result,
     },
 };
-use model::{AccountName, ContainerId, ListQuery, Listing, PartitionId, Right, level};
+use model::{
+    AccountName, ContainerId, Error, ErrorKind, ListQuery, Listing, PartitionId, Properties, Quota,
+    Right, level,
+};
 use proto::{convert::properties_from, v1};
 use state::{Command, CommandResponse};
 
@@ -23,8 +26,12 @@ impl Services {
         let account: AccountName = message.account.parse()?;
         let properties = properties_from(message.properties)?;
         let partition = self.node.partition_for_account(&account)?;
-        let command = Command::CreateAccount { account, properties };
-        match self.propose(partition, &message.request_id, command).await? {
+        let sets_quota = has_quota(&properties);
+        let command = Command::CreateAccount { account: account.clone(), properties };
+        match self
+            .change_account(partition, &account, &message.request_id, command, sets_quota)
+            .await?
+        {
             CommandResponse::Created { created } => Ok(v1::CreatedResponse { created }),
             other => Err(unexpected_result(other)),
         }
@@ -68,8 +75,9 @@ impl Services {
             let present = record.map(|record| record.properties).unwrap_or_default();
             PropertyOwner::Account.narrow(&mut properties, present, highest_right);
         }
-        let command = Command::UpdateAccount { account, properties };
-        self.propose(partition, &message.request_id, command).await?;
+        let sets_quota = has_quota(&properties.set);
+        let command = Command::UpdateAccount { account: account.clone(), properties };
+        self.change_account(partition, &account, &message.request_id, command, sets_quota).await?;
         Ok(v1::Empty {})
     }
 
@@ -91,9 +99,40 @@ impl Services {
             // The command reports a missing account, and one that lists containers.
             _ => {}
         }
-        let command = Command::DeleteAccount { account };
-        self.propose(partition, &message.request_id, command).await?;
+        let command = Command::DeleteAccount { account: account.clone() };
+        self.change_account(partition, &account, &message.request_id, command, false).await?;
         Ok(v1::Empty {})
+    }
+
+    /// Proposes a command that may change an account's quota, and keeps the quota's mark in the directory.
+    async fn change_account(
+        &self,
+        partition: &Partition,
+        account: &AccountName,
+        request_id: &[u8],
+        command: Command,
+        sets_quota: bool,
+    ) -> Result<CommandResponse, RequestError> {
+        partition.check_is_leader()?;
+        let quota = || state::read::account_quota(&*partition.local_view(), account);
+        let had_quota = quota().map_err(read_failed)?.is_some();
+        if sets_quota {
+            let marked = Box::pin(self.node.mark_quota(partition, account, true)).await;
+            marked.map_err(|error| Error::unavailable(error.message))?;
+        }
+        let response = self.propose(partition, request_id, command).await;
+        let is_decided = match &response {
+            Ok(_) => true,
+            Err(RequestError::Failed(error)) => error.kind != ErrorKind::Indeterminate,
+            Err(RequestError::NotLeader { .. }) => false,
+        };
+        let has_lost_quota = had_quota && quota().map_err(read_failed)?.is_none();
+        // Meanwhile another change may have cleared the first mark, or the cluster may have begun to mark quotas.
+        if is_decided && (sets_quota || has_lost_quota) {
+            let marked = Box::pin(self.node.mark_quota(partition, account, false)).await;
+            marked.map_err(|error| Error::indeterminate(error.message))?;
+        }
+        response
     }
 
     pub(crate) async fn list_accounts(
@@ -140,4 +179,8 @@ impl Services {
         let next = next.map(|id| id.0.to_vec()).unwrap_or_default();
         Ok(v1::FindContainersResponse { containers, next, accounts })
     }
+}
+
+fn has_quota(properties: &Properties) -> bool {
+    Quota::of(properties, Quota::ACCOUNT_PROPERTIES).is_some()
 }

@@ -2,10 +2,16 @@
 
 use super::bucket_name;
 use crate::{
-    Command, Fatal, WithinQuota,
+    Command, CommandResponse, Fatal, MarkQuotas, WithinQuota,
     error::ApplyError,
     kv::{
-        self, RecordKind, accounts::usage, containers::container::ContainerRecord, key::RecordKey,
+        self, RecordKind,
+        accounts::{
+            quota_mark::{self, MarkedPartition, QuotaMark},
+            usage,
+        },
+        containers::container::ContainerRecord,
+        key::RecordKey,
         properties,
     },
     machine::ApplyContext,
@@ -108,4 +114,22 @@ pub(crate) fn count_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
         usage::write(&mut cx.txn, &account, sum)?;
     }
     Ok(())
+}
+
+/// Records which accounts have a quota. Marks can arrive out of order, so a removed quota keeps its record.
+pub(crate) fn mark(
+    cx: &mut ApplyContext,
+    command: &MarkQuotas,
+) -> Result<CommandResponse, ApplyError> {
+    for (account, &has_quota) in &command.accounts {
+        let mark = QuotaMark { index: command.index, has_quota };
+        if mark > quota_mark::read(&cx.txn, account)? {
+            kv::put(&mut cx.txn, quota_mark::key(account), &mark)?;
+        }
+    }
+    if command.completes {
+        let marked = MarkedPartition::current(&cx.txn)?;
+        kv::put(&mut cx.txn, quota_mark::partition_key(command.partition), &marked)?;
+    }
+    Ok(CommandResponse::Done)
 }

@@ -85,11 +85,14 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             vec![Command::ConfirmClock],
         ]
         .concat(),
-        14 => vec![Command::NoteRecovery(model::RecoveryNote {
-            era: 5,
-            losses: model::Losses::Droppable,
-            salvaged: Some([model::VolumeId(1)].into()),
-        })],
+        14 => vec![
+            Command::NoteRecovery(model::RecoveryNote {
+                era: 5,
+                losses: model::Losses::Droppable,
+                salvaged: Some([model::VolumeId(1)].into()),
+            }),
+            crate::tests::quotas::mark(7, true, true),
+        ],
         _ => panic!("level {level} needs samples"),
     }
 }
