@@ -225,6 +225,14 @@ pub enum Warning {
         /// The volumes.
         volumes: Vec<VolumeId>,
     },
+    /// A process still runs, although its metadata node is no longer a member. This is no fault.
+    #[non_exhaustive]
+    FormerMember {
+        /// The process's address.
+        address: String,
+        /// The volumes that it serves.
+        volumes: Vec<VolumeId>,
+    },
     /// A worker that runs in gateways is paused. It has the kind of the finding about other workers.
     #[non_exhaustive]
     #[serde(rename = "worker_paused")]
@@ -386,6 +394,18 @@ impl Warning {
         (!volumes.is_empty()).then(|| Self::DisksAsleep { volumes: Vec::from_iter(volumes) })
     }
 
+    /// The warning about a former member that has recently reported, unless the map shows that it has stopped since.
+    #[doc(hidden)]
+    pub fn of_former_member(map: &model::ClusterMap, address: &str) -> Option<Self> {
+        let has_successor = map.nodes.iter().any(|node| node.address == address);
+        let here = map.volumes.iter().filter(|volume| volume.exists() && volume.address == address);
+        let is_up = |volume: &&Volume| volume.liveness == model::Liveness::Up;
+        let has_volumes = here.clone().next().is_some();
+        let volumes = Vec::from_iter(here.filter(is_up).map(|volume| volume.id));
+        let has_stopped = has_successor || (has_volumes && volumes.is_empty());
+        (!has_stopped).then(|| Self::FormerMember { address: address.to_owned(), volumes })
+    }
+
     /// The warning about volumes that are newer than the metadata, if there are any.
     #[doc(hidden)]
     pub fn of_newer_volumes(volumes: BTreeSet<VolumeId>) -> Option<Self> {
@@ -453,6 +473,7 @@ impl Warning {
             Self::SyncsSlow { .. } => "syncs_slow",
             Self::DiskUnresponsive { .. } => "disk_unresponsive",
             Self::DisksAsleep { .. } => "disks_asleep",
+            Self::FormerMember { .. } => "former_member",
             Self::VaultFailing { .. } => "vault_failing",
             Self::VaultTokenExpiring { .. } => "vault_token_expiring",
             Self::ReplicationBehind { .. } => "replication_behind",

@@ -55,6 +55,18 @@ pub enum Error {
         /// How the directory differs from the peers' records, or from the node's own.
         why: String,
     },
+    /// The node is no longer a member. It serves nothing from then on, so its process may go on without it.
+    #[error(
+        "the data directory {path} cannot be used: node {node} is no longer a member of its \
+         cluster, according to {peer}. To join as a new node, empty the metadata directory"
+    )]
+    Removed {
+        /// The data directory.
+        path: PathBuf,
+        node: model::NodeId,
+        /// The address of the member that has said so.
+        peer: String,
+    },
     /// The cluster knows this node at another address, or another process runs as this node.
     #[error("metadata node {node} at {address} cannot take part in its cluster: {why}")]
     Misplaced {

@@ -8,11 +8,15 @@ use metrics_exporter_prometheus::{
     Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder,
 };
 use model::activity::LATENCY_BOUNDS_MICROS;
-use std::sync::Arc;
+use parking_lot::RwLock;
+use std::{collections::BTreeSet, sync::Arc};
 use transport::App;
 
 /// The end of the names of histograms. Other distributions are summaries.
 const HISTOGRAM_SUFFIX: &str = "_duration_seconds";
+
+/// The names of the gauges that the metadata node has set.
+static NODE_GAUGES: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
 
 /// Installs the recorder of this process.
 pub fn install(detail: MetricsDetail) -> anyhow::Result<PrometheusHandle> {
@@ -26,13 +30,27 @@ pub fn install(detail: MetricsDetail) -> anyhow::Result<PrometheusHandle> {
     Ok(handle)
 }
 
-/// Adds the sizes of accounts and buckets, if metrics may name them.
-pub fn with_usage(app: App, node: &Node, detail: MetricsDetail) -> App {
-    if detail == MetricsDetail::Totals {
-        return app;
-    }
+/// Exports the metrics of a process with a metadata node, with the sizes of accounts and buckets if metrics may name them.
+/// A removed node knows only the past, so its gauges are left out.
+pub fn with_node(app: App, metrics: PrometheusHandle, node: &Node, detail: MetricsDetail) -> App {
     let node = node.clone();
-    app.with_metrics_text(Arc::new(move || node.usage_metrics()))
+    app.with_metrics_text(Arc::new(move || {
+        let mut text = metrics.render();
+        if node.is_removed() {
+            return without_node_gauges(&text);
+        }
+        if detail != MetricsDetail::Totals {
+            text.push_str(&node.usage_metrics());
+        }
+        text
+    }))
+}
+
+fn without_node_gauges(text: &str) -> String {
+    let gauges = NODE_GAUGES.read();
+    let is_kept =
+        |line: &&str| line.split(['{', ' ']).next().is_none_or(|name| !gauges.contains(name));
+    text.split_inclusive('\n').filter(is_kept).collect()
 }
 
 /// Discards the series that name an account or a bucket, unless the operator has asked for them.
@@ -66,6 +84,9 @@ impl Recorder for FilteredRecorder {
     }
 
     fn register_gauge(&self, key: &Key, metadata: &Metadata<'_>) -> Gauge {
+        if metadata.target().starts_with("meta::") && !NODE_GAUGES.read().contains(key.name()) {
+            NODE_GAUGES.write().insert(key.name().to_owned());
+        }
         if self.hides(key) { Gauge::noop() } else { self.inner.register_gauge(key, metadata) }
     }
 

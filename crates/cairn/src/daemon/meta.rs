@@ -56,9 +56,9 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     let packing = PackerTask::start(&node, client.clone(), config.metadata.packer());
 
     let routes = Services::routes(node.clone());
-    let app = App::new(node.gate(), routes, None, health(&node), Some(metrics))
-        .with_warnings(warnings(&node));
-    let app = exporter::with_usage(app, &node, config.metrics);
+    let app =
+        App::new(node.gate(), routes, None, health(&node), None).with_warnings(warnings(&node));
+    let app = exporter::with_node(app, metrics, &node, config.metrics);
     let app = process::with_tls(app, &keys.secret, config.tls)?;
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(listener, app, stop.clone())?;
@@ -88,7 +88,7 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     };
     let outcome = tokio::select! {
         outcome = process.run(start, process::watch_links(&client, &address)) => outcome,
-        error = wait_for_fatal_error(failures) => return Err(error),
+        error = wait_for_fatal_error(failures, |_| true) => return Err(error),
     };
     node.resign().await;
     let closed = process
@@ -102,12 +102,13 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     outcome.and(closed)
 }
 
-/// Runs the node's workers and the backups until stopped.
+/// Runs the node's workers and the backups until stopped, or until the node is no longer a member.
 pub fn spawn_workers(node: &Node, client: Client, stop: &StopSignal) -> JoinHandle<()> {
     let (node, stopped) = (node.clone(), stop.wait());
     tokio::spawn(async move {
         tokio::select! {
             () = node.run(stopped) => {}
+            () = node.removed() => {}
             () = Box::pin(backups::run(node.clone(), client)) => {}
         }
     })
@@ -190,9 +191,17 @@ pub async fn wait_until_ready(node: Node) {
 
 /// Waits for a fatal error of the node. The process must then exit immediately, without a graceful shutdown,
 /// because its responses and writes can no longer be trusted.
-pub async fn wait_for_fatal_error(mut failures: UnboundedReceiver<meta::Error>) -> anyhow::Error {
-    let Some(error) = failures.recv().await else { return std::future::pending().await };
-    let error = anyhow::Error::new(error);
+pub async fn wait_for_fatal_error(
+    mut failures: UnboundedReceiver<meta::Error>,
+    is_fatal: fn(&meta::Error) -> bool,
+) -> anyhow::Error {
+    let error = loop {
+        match failures.recv().await {
+            Some(error) if is_fatal(&error) => break anyhow::Error::new(error),
+            Some(_) => {}
+            None => return std::future::pending().await,
+        }
+    };
     tracing::error!(error = format!("{error:#}"), "the metadata node has failed");
     error
 }

@@ -138,9 +138,9 @@ pub async fn run(
     );
     let app = match node {
         Some(node) => {
-            let app = App::new(node.gate(), routes, Some(handler), health, Some(metrics))
+            let app = App::new(node.gate(), routes, Some(handler), health, None)
                 .with_warnings(meta::warnings(node));
-            exporter::with_usage(app, node, config.metrics)
+            exporter::with_node(app, metrics, node, config.metrics)
         }
         None => {
             let log = audit.log.clone();
@@ -178,16 +178,22 @@ pub async fn run(
 
     let gateway_handle = parking_lot::Mutex::new(None);
     let watch_cluster = async {
-        match node {
-            Some(node) => {
-                peers::find_other_cluster(node, &all_peers, &shared_connector, &key).await
+        if let Some(node) = node {
+            let other = peers::find_other_cluster(node, &all_peers, &shared_connector, &key).await;
+            if let Some(error) = other {
+                return error;
             }
-            None => Some(poll_map(&client, &latest_map).await),
+            node.removed().await;
+            tracing::warn!(
+                "this server's metadata node is no longer a member: the server goes on without it, \
+                 and serves its volumes and its gateway"
+            );
         }
+        poll_map(&client, &latest_map).await
     };
     let failure = async {
         tokio::select! {
-            Some(error) = Box::pin(watch_cluster) => error,
+            error = Box::pin(watch_cluster) => error,
             error = volumes::heartbeat_failure(&mut heartbeats) => error,
             never = reload.serve(&server, &directory) => never,
             never = Box::pin(declared.watch()) => never,
@@ -212,9 +218,14 @@ pub async fn run(
                 config.metadata.replica_set().is_some_and(|set| set != SetId::FIRST);
             let register = Box::pin(register_while_joining(&client, &upgraded));
             tokio::select! {
-                joined = Box::pin(join) => joined?,
+                joined = Box::pin(join) => {
+                    if !node.is_removed() {
+                        joined?;
+                    }
+                }
+                () = node.removed() => {}
                 never = register, if is_in_further_set => match never {},
-            };
+            }
         }
         listen::check_moved_port(&client, data.path()).await?;
         let file = data.path().join(Credentials::FILE);
@@ -256,7 +267,7 @@ pub async fn run(
         Box::pin(apply_declarations(&data, is_new_store, apply)).await?;
         // Fetch the map after the upgrade: the gateway's client takes the inline size limit from it.
         let map = client.cluster().map().await;
-        let seams = match node {
+        let seams = match node.filter(|node| !node.is_removed()) {
             // The system clock is also the clock of this process's metadata node.
             Some(_) => gateway::GatewayEnv::system(),
             None => gateway::GatewayEnv::with_cluster_time(&client),
@@ -299,7 +310,7 @@ pub async fn run(
             None => Ok(()),
         }
     };
-    let fatal_error = async { Some(meta::wait_for_fatal_error(failures?).await) };
+    let fatal_error = async { Some(meta::wait_for_fatal_error(failures?, is_fatal).await) };
     let outcome = tokio::select! {
         outcome = process.run(Box::pin(start), failure) => outcome,
         Some(error) = fatal_error => {
@@ -330,6 +341,11 @@ pub async fn run(
         .await;
     audit.close(None).await;
     outcome.and(closed)
+}
+
+/// A server outlives the membership of its node, because its volumes may take days to drain.
+fn is_fatal(error: &::meta::Error) -> bool {
+    !matches!(error, ::meta::Error::Removed { .. })
 }
 
 /// Returns once the metadata node is ready.
@@ -379,7 +395,8 @@ fn volume_paths(server: &ChunkServer) -> Vec<PathBuf> {
     server.volumes().all().iter().map(|v| v.path().to_path_buf()).collect()
 }
 
-/// The readiness check: the metadata node and the chunk server must be ready, and the APIs must be served.
+/// The readiness check: the metadata node, or without one the cluster, and the chunk server must be ready, and the APIs
+/// must be served.
 fn health(
     node: Option<Node>,
     latest_map: Arc<LatestMap>,
@@ -388,7 +405,7 @@ fn health(
     started: Arc<OnceLock<()>>,
 ) -> Health {
     Arc::new(move || {
-        match &node {
+        match node.as_ref().filter(|node| !node.is_removed()) {
             Some(node) => node.ready()?,
             None if latest_map.lock().is_some() => {}
             None => return Err("the metadata nodes are not responding".to_owned()),

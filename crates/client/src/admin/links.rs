@@ -177,7 +177,8 @@ impl Cluster {
     }
 }
 
-/// The warnings about links, slow hosts, gateways, overdue locks and a rollback that follow from the statuses of the nodes.
+/// The warnings about links, slow hosts, gateways, overdue locks, former members and a rollback that follow from the
+/// statuses of the nodes.
 fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
     let probed = statuses.iter().flat_map(|status| &status.probed_links);
@@ -205,6 +206,9 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
         .extend(statuses.iter().filter_map(|it| Warning::of_overdue_bucket(&it.overdue_bucket)));
     warnings
         .extend(statuses.iter().filter_map(|status| super::copies::status_of(status)?.problem()));
+    let former = BTreeSet::from_iter(statuses.iter().flat_map(|status| &status.former_members));
+    warnings
+        .extend(former.into_iter().filter_map(|address| Warning::of_former_member(map, address)));
     let newer = statuses.iter().flat_map(|status| &status.newer_volumes);
     warnings.extend(Warning::of_newer_volumes(newer.copied().map(VolumeId).collect()));
     warnings

@@ -125,6 +125,7 @@ impl SafetyReport {
                     | Warning::StrongerGoal { .. }
                     | Warning::ClockUnconfirmed { .. }
                     | Warning::DisksAsleep { .. }
+                    | Warning::FormerMember { .. }
                     | Warning::MetadataCopies { .. }
                     | Warning::PoliciesBindS3
                     | Warning::NoMinParity { .. }

@@ -63,6 +63,19 @@ impl Warning {
                     volume_arguments(volumes)
                 ),
             ),
+            Self::FormerMember { address, volumes } if volumes.is_empty() => note(
+                "member",
+                format!("{address} still runs, but is no longer a member and has no volumes"),
+                "shut it down, unless clients use its gateway".to_owned(),
+            ),
+            Self::FormerMember { address, volumes } => note(
+                "member",
+                format!(
+                    "{address} runs without its metadata node, which is no longer a member, and serves {}",
+                    volume_list(volumes)
+                ),
+                format!("before you switch it off, run `cairn volume drain {}`", volume_arguments(volumes)),
+            ),
             Self::DisksAsleep { volumes } => note(
                 "disks",
                 format!("asleep, and not checked: {}", volume_list(volumes)),

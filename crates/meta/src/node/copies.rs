@@ -71,7 +71,7 @@ impl CopySource for Node {
         };
         let is_joining = self.identity.lock().joining;
         is_joining
-            || self.peer_set().nodes.len() > 1
+            || self.peer_set().nodes.into_keys().any(|id| id != self.id.0)
             || self.registry.layout().map_or(0, members) > 1
     }
 

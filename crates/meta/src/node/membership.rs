@@ -23,7 +23,8 @@ impl Node {
 
     /// The addresses of all metadata nodes, as far as this node knows them.
     pub fn member_addresses(&self) -> BTreeSet<String> {
-        self.peer_set().nodes.into_values().collect()
+        let members = self.former_members.remaining().unwrap_or_else(|| self.peer_set());
+        members.nodes.into_values().collect()
     }
 
     /// Adopts a peer's membership if it is newer and includes this node.

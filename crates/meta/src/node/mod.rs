@@ -10,6 +10,7 @@ pub(crate) mod chunk_rpc;
 pub(crate) mod copies;
 pub(crate) mod downloads;
 pub(crate) mod foreign;
+pub(crate) mod former_members;
 mod gateways;
 mod handover;
 pub(crate) mod key_checker;
@@ -54,10 +55,7 @@ use model::{AccountName, ContainerId, NodeId, PartitionId, SetId, Slot, level};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 use tokio::{sync::mpsc, task::JoinHandle};
@@ -96,8 +94,7 @@ pub struct NodeState {
     pub(crate) received_peer_set: Mutex<PeerSet>,
     /// Whether the task that announces this node to its peers is running.
     pub(crate) is_announcing: AtomicBool,
-    /// Whether the peers reported that this node is no longer a member.
-    pub(crate) is_removed: AtomicBool,
+    pub(crate) former_members: former_members::FormerMembers,
     /// Whether the replicas are being stopped on purpose.
     is_closing: Arc<AtomicBool>,
     /// The nodes that have failed to take over a partition: which partition, and when.
@@ -210,7 +207,7 @@ impl Node {
 
     /// Whether this node is the only metadata node, learners included.
     pub fn is_single(&self) -> bool {
-        self.peer_set().nodes.len() == 1
+        self.peer_set().nodes.into_keys().eq([self.id.0])
     }
 
     /// Whether this node is responsible for backups: it leads the directory, the feature level supports backups, and no
@@ -292,11 +289,11 @@ impl Node {
 
     /// Why this node cannot serve, apart from problems of its partitions.
     pub(crate) fn unavailable_reason(&self) -> Option<String> {
+        if self.is_removed() {
+            return Some("this metadata node is no longer a member".to_owned());
+        }
         if !self.admission.is_admitted() {
             return Some(diagnosis::outage::NOT_ADMITTED.to_owned());
-        }
-        if self.is_removed.load(Ordering::Acquire) {
-            return Some("this metadata node is no longer a member".to_owned());
         }
         self.admission.clock_skew().map(|skew| skew.to_string())
     }

@@ -129,7 +129,7 @@ impl Node {
                 process_id: u64::from_le_bytes(seams.random_bytes()),
                 received_peer_set: Mutex::default(),
                 is_announcing: AtomicBool::new(false),
-                is_removed: AtomicBool::new(false),
+                former_members: Default::default(),
                 is_closing: Arc::default(),
                 failed_handovers: Mutex::default(),
                 grant_scan: Default::default(),

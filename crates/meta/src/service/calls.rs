@@ -82,6 +82,7 @@ macro_rules! calls {
                     request: Request<$request>,
                 ) -> Result<Response<$response>, Status> {
                     let started = tokio::time::Instant::now();
+                    self.node.check_is_member().map_err(error_status)?;
                     let services = self.for_call(&request);
                     let legacy_request = LegacyRequest::of(&request);
                     $($(let $fact = $fact(&request);)+)?

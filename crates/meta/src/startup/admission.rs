@@ -20,10 +20,18 @@
 
 mod round;
 
-use crate::{Error, node::Node, storage::identity::NodeIdentity};
+use crate::{
+    Error,
+    node::{Node, NodeState, former_members::REPORT_INTERVAL},
+    peers::peer_set::PeerSet,
+    storage::identity::NodeIdentity,
+};
 use diagnosis::outage::RestoreAdvice;
 use round::AdmissionRound;
-use std::{sync::atomic::Ordering, time::Duration};
+use std::{
+    sync::{Arc, Weak, atomic::Ordering},
+    time::Duration,
+};
 use tokio::time::Instant;
 
 /// How long a node with a quorum of responses waits for its other peers: longer than they need to
@@ -43,8 +51,10 @@ pub(crate) const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) enum AdmissionError {
     /// The peer has seen a newer state of the node than its data directory holds.
     RolledBack(String),
-    /// The node is not a member.
+    /// The node is new, and not a member.
     NotMember(String),
+    /// The node was a member. `peer` is the address of one of the remaining `members`.
+    Removed { peer: String, members: PeerSet },
     /// Another process responds at the node's known address.
     Misplaced(String),
 }
@@ -134,6 +144,13 @@ impl Node {
                 Error::Quarantined { path, why: first_reason }
             }
             AdmissionError::NotMember(why) => Error::Identity { path, why },
+            AdmissionError::Removed { peer, members } => {
+                if !self.is_removed() {
+                    self.former_members.note_own_removal(members);
+                    tokio::spawn(keep_reporting(Arc::downgrade(&self.inner)));
+                }
+                Error::Removed { path, node: self.id, peer }
+            }
             AdmissionError::Misplaced(why) => {
                 Error::Misplaced { node: self.id, address: self.config.address.clone(), why }
             }
@@ -160,11 +177,29 @@ async fn keep_announcing(mut announcement: AdmissionRound) {
                 pause.await;
             }
             Ok(()) => {}
-            Err(AdmissionError::NotMember(_)) if !is_first => {
-                tracing::warn!("this metadata node is no longer a member, and can be shut down");
-                return node.is_removed.store(true, Ordering::Release);
+            Err(removal @ AdmissionError::Removed { .. }) if !is_first => {
+                tracing::warn!(
+                    "this metadata node is no longer a member, and serves no more calls"
+                );
+                return drop(node.admission_failure(removal));
             }
             Err(error) => return drop(node.fatal.send(node.admission_failure(error))),
         }
+    }
+}
+
+/// Tells the members that the process of a removed node still runs, and follows their later changes.
+async fn keep_reporting(node: Weak<NodeState>) {
+    let remaining = || node.upgrade()?.former_members.remaining();
+    while let Some(members) = remaining() {
+        let peers = Vec::from_iter(members.nodes);
+        for rejection in round::rejections(&node, &peers).await {
+            if let AdmissionError::Removed { members, .. } = rejection
+                && let Some(node) = node.upgrade()
+            {
+                node.former_members.note_own_removal(members);
+            }
+        }
+        tokio::time::sleep(REPORT_INTERVAL).await;
     }
 }

@@ -66,6 +66,9 @@ impl Node {
 
     /// The cluster problems known to this node, one sentence each.
     pub fn problems(&self) -> Vec<String> {
+        if self.is_removed() {
+            return Vec::new();
+        }
         let (Ok(status), Ok(map)) = (self.status(), self.registry.map()) else {
             return Vec::new();
         };

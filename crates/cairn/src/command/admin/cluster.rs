@@ -35,6 +35,8 @@ struct StatusOutput {
     problem_kinds: Vec<&'static str>,
     /// The hosts with a slow link or a slow metadata disk, a sentence each.
     slow_hosts: Vec<String>,
+    /// The processes that still run, although their metadata nodes are no longer members, a sentence each.
+    former_members: Vec<String>,
     epoch: u64,
     /// The feature levels; null while a metadata node does not respond or is older than the others.
     levels: Option<Levels>,
@@ -261,6 +263,8 @@ impl StatusOutput {
         diagnosis::remove_link_symptoms(&mut problems, links);
         let outages = SetOutage::all(map, &problems);
         let (broken, slow): (Vec<_>, Vec<_>) = links.iter().partition(|link| link.is_problem());
+        let (former, slow): (Vec<_>, Vec<_>) =
+            slow.into_iter().partition(|it| matches!(it, Warning::FormerMember { .. }));
         let describe = |link: &&Warning| {
             let note = link.note();
             format!("{}; {}", note.text, note.step.unwrap_or_default())
@@ -308,6 +312,7 @@ impl StatusOutput {
                 .chain(problems.into_iter().map(|problem| problem.text))
                 .collect(),
             slow_hosts: slow.iter().map(describe).collect(),
+            former_members: former.iter().map(describe).collect(),
             epoch: map.epoch,
             levels: Levels::of(reports, &[]).ok(),
             default_policy: map.default_policy.to_string(),
@@ -367,6 +372,9 @@ impl StatusOutput {
         }
         for host in &self.slow_hosts {
             text.push_str(&format!("slow        {host}\n"));
+        }
+        for member in &self.former_members {
+            text.push_str(&format!("note        {member}\n"));
         }
         text.push('\n');
         let mut table = Table::new(&["METADATA NODE", "ADDRESS", "VERSION", ">PARTITIONS LED"]);

@@ -193,7 +193,7 @@ fn removal_advice(
         "" => "You can shut it down. Do not use its data again.".to_owned(),
         ids => format!(
             "Volumes at that address are still in use: before you shut it down, drain them \
-             (`cairn volume drain {ids}`), or serve them with `cairn chunk`."
+             (`cairn volume drain {ids}`). Their server goes on without its metadata node."
         ),
     };
     if !drained.is_empty() {

@@ -415,6 +415,7 @@ impl Services {
         message.unresponsive_volumes =
             self.node.registry.unresponsive_volumes().iter().map(|id| id.0).collect();
         message.newer_volumes = self.node.registry.newer_volumes()?.iter().map(|id| id.0).collect();
+        message.former_members = self.node.former_members.running();
         message.unresponsive_log = self.node.admission.hang_detector().is_unresponsive();
         message.slow_syncs = self.node.admission.loads.slow_syncs();
         message.copies = self.node.copies.status().map(crate::worker::status::copies_to_proto);

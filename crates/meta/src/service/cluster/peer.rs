@@ -181,6 +181,9 @@ impl v1::peer_server::Peer for Services {
             ..Default::default()
         };
         if is_bootstrapped && !response.members.contains(&message.id) {
+            if message.is_removed {
+                self.node.former_members.record_report(&message.address);
+            }
             return Ok(Response::new(response));
         }
         // Ignore the requester's records about itself.

@@ -9,16 +9,17 @@ use crate::{
         set_voters::SetVoters,
     },
 };
+use futures::future::join_all;
 use model::{ErrorCondition, ErrorKind, SetId, Subject};
 use proto::v1;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Weak},
 };
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::timeout};
 
 /// A node's id, 0 where only the address is known, and its address.
-type AdmissionPeer = (u64, String);
+pub(super) type AdmissionPeer = (u64, String);
 
 /// A peer's response.
 enum PeerVerdict {
@@ -185,6 +186,24 @@ impl AdmissionRound {
     }
 }
 
+/// Asks these peers once, and returns their rejections.
+pub(super) async fn rejections(
+    node: &Weak<NodeState>,
+    peers: &[AdmissionPeer],
+) -> Vec<AdmissionError> {
+    let mut calls = Vec::new();
+    for peer in peers {
+        calls.push(timeout(ADMIT_TIMEOUT, ask_peer(node.clone(), peer, false)));
+    }
+    let mut rejections = Vec::new();
+    for verdict in join_all(calls).await {
+        if let Ok(Ok(PeerVerdict::Rejects(rejection))) = verdict {
+            rejections.push(rejection);
+        }
+    }
+    rejections
+}
+
 /// Asks a peer once. Holds no strong reference to the node meanwhile, so that the node can be closed and reopened.
 async fn ask_peer(
     node: Weak<NodeState>,
@@ -234,7 +253,7 @@ fn admit_request(
         takes_part,
         address: node.config.address.clone(),
         circle: Some(node.peer_set().into()),
-        is_removed: false,
+        is_removed: node.is_removed(),
     });
     request.set_timeout(ADMIT_TIMEOUT);
     Ok(request)
@@ -265,32 +284,30 @@ fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVer
             set_voters,
         };
     }
-    let is_behind =
-        response.circle.is_some_and(|theirs| node.peer_set().is_newer_than(&PeerSet::from(theirs)));
+    let members = response.circle.map(PeerSet::from);
+    let is_behind = members.as_ref().is_some_and(|theirs| node.peer_set().is_newer_than(theirs));
     if is_behind || node.is_joining() {
         return PeerVerdict::Undecided("it does not know this node yet".to_owned());
     }
-    let (id, nodes) = (node.id, node.peer_set().nodes);
+    let id = node.id;
+    let nodes = node.former_members.remaining().unwrap_or_else(|| node.peer_set()).nodes;
     // Ignore a responder that this node does not know as a member: it may be a test restore at a member's address.
     if !nodes.is_empty() && response.id != 0 && !nodes.contains_key(&response.id) {
         return PeerVerdict::Undecided(
             "another node responds there, and does not list this node as a member".to_owned(),
         );
     }
-    PeerVerdict::Rejects(AdmissionError::NotMember(match node.identity.lock().cluster {
-        Some(_) => format!(
-            "node {id} is no longer a member of its cluster, according to {address}. To join \
-             as a new node, empty the metadata directory. `cairn chunk` serves volumes \
-             without a metadata node"
-        ),
-        None => format!(
-            "it belongs to a new node, {id}, which is not a member of the existing cluster \
-             at {address}. A node whose data was lost or wiped cannot resume its old role, \
-             because the changes that it acknowledged are gone. Restore its data, or start it \
-             with `--join {address}` and run `cairn member replace {}`. That needs a majority of \
-             the other nodes. Without one, {}",
-            node.config.address,
-            diagnosis::outage::RestoreAdvice::default().text()
-        ),
-    }))
+    if node.identity.lock().cluster.is_some() {
+        let members = members.unwrap_or_default();
+        return PeerVerdict::Rejects(AdmissionError::Removed { peer: address.to_owned(), members });
+    }
+    PeerVerdict::Rejects(AdmissionError::NotMember(format!(
+        "it belongs to a new node, {id}, which is not a member of the existing cluster \
+         at {address}. A node whose data was lost or wiped cannot resume its old role, \
+         because the changes that it acknowledged are gone. Restore its data, or start it \
+         with `--join {address}` and run `cairn member replace {}`. That needs a majority of \
+         the other nodes. Without one, {}",
+        node.config.address,
+        diagnosis::outage::RestoreAdvice::default().text()
+    )))
 }
