@@ -51,6 +51,7 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     let settings = meta::Config { audit: audit.log.clone(), ..settings };
     let seams = seams(connector, settings.cache_bytes);
     let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
+    node.check_is_single(proto::v1::Era::default(), 0).await?;
     node.set_awaits_upgrade(node.is_bootstrapping());
     node.set_awaits_volumes(node.is_bootstrapping());
     let packing = PackerTask::start(&node, client.clone(), config.metadata.packer());

@@ -117,6 +117,10 @@ pub async fn run(
     // Other members need this metadata node, even if all disks of its volumes are dead.
     let needs_volume = node.is_none_or(Node::is_single);
     let server = volumes::open(data.path(), &address, &config.chunk, needs_volume).await?;
+    if let Some(node) = node {
+        let volumes = server.volumes();
+        node.check_is_single(volumes.generation(), volumes.all().len()).await?;
+    }
     let copier =
         node.map(|node| node.start_copies(copies::settings(&config, &server))).transpose()?;
     let secret_copies = minio::SecretCopies::write(&config, &keys.secret, &server).await;
@@ -314,8 +318,13 @@ pub async fn run(
     let outcome = tokio::select! {
         outcome = process.run(Box::pin(start), failure) => outcome,
         Some(error) = fatal_error => {
-            // If the system disk has just died, the page cache may still have its last changes.
-            OptionFuture::from(copier.map(RunningCopies::finish)).await;
+            // If the system disk has just died, the page cache may still have its last changes. But the listeners serve
+            // meanwhile, which outdated metadata must not.
+            let is_outdated = matches!(
+                error.downcast_ref(),
+                Some(::meta::Error::Quarantined { .. } | ::meta::Error::Superseded { .. })
+            );
+            OptionFuture::from(copier.filter(|_| !is_outdated).map(RunningCopies::finish)).await;
             return Err(error);
         }
     };

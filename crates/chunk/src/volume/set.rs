@@ -30,6 +30,11 @@ impl VolumeSet {
         self.lists.read().served.clone()
     }
 
+    /// The cluster's generation and its metadata nodes, as the volumes remember them.
+    pub fn generation(&self) -> proto::v1::Era {
+        self.generation.current()
+    }
+
     /// The volumes that are not served, with the reasons: a disk is faulty or slow, or belongs to another cluster.
     pub fn unserved(&self) -> Vec<(PathBuf, Arc<VolumeOpenError>)> {
         self.lists.read().unserved.clone()

@@ -10,8 +10,8 @@
 //!
 //! With several replica sets, the voters of the node's own set count too (`peers::set_voters`).
 //!
-//! The announcement repeats every few seconds. It carries new memberships and addresses to nodes that were offline. If
-//! a node runs from a copy taken while it was the only member, the announcement tells it that it now has peers.
+//! The announcement repeats every few seconds. It carries new memberships and addresses to nodes that were offline. A
+//! node without peers admits itself; `single` finds out whether it has forgotten them.
 //!
 //! A peer also verifies the address of the starting process (`address_check`), and rejects a second instance.
 //!
@@ -19,6 +19,7 @@
 //! means that the cluster is being bootstrapped.
 
 mod round;
+mod single;
 
 use crate::{
     Error,

@@ -109,6 +109,19 @@ impl Services {
         self.local_set_voters(requester)
     }
 
+    /// A single node rejects all entries, but they may show that its directory is an older copy.
+    fn note_rejected_entries(&self, message: &v1::RaftMessage) {
+        if self.node.is_single()
+            && let Ok(replica) =
+                self.replica(message.partition, message.target, message.incarnation)
+            && let Ok(request) =
+                postcard::from_bytes::<AppendEntriesRequest<TypeConfig>>(&message.payload)
+        {
+            let leader = request.vote.leader_id;
+            self.node.note_other_leader(replica, leader.node_id, leader.term);
+        }
+    }
+
     /// Decodes an openraft message, passes it to the replica, and encodes the response.
     async fn raft_call<Q, A: Serialize, E: ToString>(
         &self,
@@ -313,7 +326,12 @@ impl v1::peer_server::Peer for Services {
             let result = replica.raft().append_entries(request).await;
             result.map(|result| AppendResponse::new(result, last))
         };
-        self.raft_call(message, |bytes| postcard::from_bytes(bytes), append).await
+        let response =
+            self.raft_call(message.clone(), |bytes| postcard::from_bytes(bytes), append).await;
+        if response.is_err() {
+            self.note_rejected_entries(&message);
+        }
+        response
     }
 
     async fn vote(
