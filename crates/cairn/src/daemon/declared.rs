@@ -154,6 +154,7 @@ impl Declared {
         let deadline = Instant::now() + RETRY_TIMEOUT;
         let mut outcome = self.attempt(&run, is_new_store).await;
         while let Some(error) = outcome.transient_failure()
+            && !outcome.awaits_set()
             && Instant::now() < deadline
         {
             tracing::info!(error = chain(error), "retrying to apply the declarations");
@@ -170,7 +171,9 @@ impl Declared {
             tracing::warn!("a declaration is not in effect: {line}");
         }
         self.publish(client, &outcome.unapplied).await;
-        self.warn_of_unworkable_values(client).await;
+        if !outcome.awaits_set() {
+            self.warn_of_unworkable_values(client).await;
+        }
         self.started.get_or_init(|| run.clone());
         if !outcome.unapplied.is_empty() {
             *self.unfinished.lock() = Some((run, outcome));
@@ -190,8 +193,20 @@ impl Declared {
     }
 
     async fn attempt(&self, run: &StartRun, is_new_store: bool) -> Outcome {
-        let all = self.all.lock().await;
-        let (review, failure) = match Box::pin(run.apply(&all)).await {
+        let declared = self.all.lock().await;
+        let reachable = Box::pin(run.reachable(&declared)).await;
+        // Any other failure shows again in the next step.
+        let (all, applied) = match reachable.ok().flatten().filter(|_| !is_new_store) {
+            None => (declared.clone(), Box::pin(run.apply(&declared)).await),
+            Some(reachable) => {
+                let obstacle = anyhow::Error::new(reachable.obstacle);
+                let Some(part) = reachable.declarations else {
+                    return Outcome::of_failure(obstacle);
+                };
+                (part, Err(obstacle))
+            }
+        };
+        let (review, failure) = match applied {
             Ok(review) => (Some(review), None),
             Err(error) if is_new_store => (None, Some(error)),
             Err(error) => {
@@ -281,6 +296,18 @@ impl Declared {
 }
 
 impl Outcome {
+    fn of_failure(failure: anyhow::Error) -> Self {
+        let mut outcome = Self { failure: Some(failure), unapplied: Vec::new(), is_first: false };
+        outcome.set_unapplied(Vec::new());
+        outcome
+    }
+
+    /// Whether declarations need an absent replica set. The daemon serves the other sets meanwhile.
+    fn awaits_set(&self) -> bool {
+        let error = self.failure.as_ref().and_then(|it| it.downcast_ref::<client::Error>());
+        error.is_some_and(|error| error.condition() == Some(ErrorCondition::SetStaysDown))
+    }
+
     /// The failure, if a retry may succeed. A missing feature level is *unavailable* too, but waits for an operator.
     fn transient_failure(&self) -> Option<&anyhow::Error> {
         let failure = self.failure.as_ref()?;

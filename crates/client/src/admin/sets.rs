@@ -2,15 +2,22 @@
 
 use crate::{
     Cluster, Error,
-    rpc::metadata::{DIRECTORY, call},
+    rpc::metadata::{CallRoute, DIRECTORY, call},
 };
 use boxed::boxed;
-use model::{PartitionId, SetId, SetsReport, level};
+use futures::future::join_all;
+use model::{ErrorKind, PartitionId, SetId, SetsReport, level};
 use proto::v1::{
     self,
     change_sets_request::{Change, Move},
     membership_client::MembershipClient,
+    metadata_client::MetadataClient,
 };
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::time::Instant;
+
+/// How long a partition may take to show that it serves: longer than an election.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A request to change the replica sets. Repeating one changes nothing more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +58,23 @@ impl SetOrder {
 }
 
 impl Cluster {
+    /// The partitions outside set 0 that serve no read within a few seconds, each with its set.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn silent_partitions(&self) -> Result<BTreeMap<PartitionId, SetId>, Error> {
+        self.metadata.map().await?;
+        let metadata = &Arc::new(self.metadata.until(Instant::now() + PROBE_TIMEOUT));
+        let probe = |(id, set): (PartitionId, SetId)| async move {
+            let request =
+                v1::ListAccountsRequest { partition: id.0, marker: String::new(), limit: 1 };
+            let route = CallRoute::Partition(id);
+            let page = call!(metadata, route, Read, MetadataClient::list_accounts, request).await;
+            page.is_err_and(|error| error.kind() == ErrorKind::Unavailable).then_some((id, set))
+        };
+        let probes = Vec::from_iter(metadata.known_sets().into_iter().map(probe));
+        Ok(join_all(probes).await.into_iter().flatten().collect())
+    }
+
     /// Returns the replica sets, and the running and planned moves of partitions.
     #[boxed]
     pub async fn sets(&self) -> Result<SetsReport, Error> {

@@ -3,6 +3,7 @@
 //! Unlike `cairn apply`, a start keeps the safeguards that an admin has set (`safeguards`), and revokes what the
 //! declarations revoke even if others of them conflict with the store (`restrictions`).
 
+mod absent_sets;
 mod bucket_safeguards;
 mod history;
 mod renewal;

@@ -68,7 +68,12 @@ impl FeatureLevelCheck {
         if previous.is_ok() || last_query.is_some_and(|at| at.elapsed() < QUERY_INTERVAL) {
             return previous;
         }
-        let result = match timeout(QUERY_TIMEOUT, query_level(client)).await {
+        // The query waits for every metadata node, also for those that are off.
+        let level = async {
+            let known = client.known_level();
+            if known >= self.needed { Ok(known) } else { query_level(client).await }
+        };
+        let result = match timeout(QUERY_TIMEOUT, level).await {
             Ok(Ok(level)) if level >= self.needed => Ok(()),
             Ok(Ok(_)) => Err(NotReadyError::NotUpgraded(self.needed)),
             Ok(Err(_)) | Err(_) => Err(NotReadyError::Unreachable),
