@@ -1,7 +1,7 @@
 //! Servers that form a cluster from a list of peers and a shared secret.
 
 use super::TIMEOUT;
-use crate::harness::{CliOutput, Daemon, Scene, Store, WriteLoad, eventually};
+use crate::harness::{CliOutput, Daemon, Scene, Store, WriteLoad, copy, eventually, get, replace};
 use model::Administrative;
 
 /// The addresses and the secret of some servers with one volume each.
@@ -149,6 +149,79 @@ fn two_sets_form_and_remember_their_cluster_when_servers_lose_their_metadata() {
         *daemon = servers.start_with(n, &peers);
     }
     wait_for_log(&daemons[0], "waiting to join the cluster");
+}
+
+#[test]
+fn a_server_outlives_its_membership() {
+    let scene = Scene::new();
+    let servers = Servers::new(&scene, 4);
+    let join = format!("--join {}", servers.addresses[0]);
+    let mut daemons = vec![servers.start_with(0, "")];
+    daemons[0].ready();
+    daemons.extend((1..3).map(|n| servers.start_with(n, &join)));
+    servers.store(0).cli(&["member", "list", "--voters", "3", "--wait", "2m"]).ok();
+    daemons.push(servers.start_with(3, &join));
+    daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
+    let store = servers.store(0);
+    let former = &servers.addresses[0];
+    store.cli(&["member", "replace", former]).ok();
+
+    // The settings of the first server name no other node.
+    daemons[0].kill();
+    daemons[0] = servers.start_with(0, "");
+    daemons[0].ready();
+    CliOutput::without_credentials(&["ready", former, "--wait", "2m"]).ok();
+    let status = eventually("status shows the former member", TIMEOUT, || {
+        let status = store.cli(&["cluster", "status", "--wait", "2m", "--json"]).json();
+        status["former_members"][0].is_string().then_some(status)
+    });
+    let note = status["former_members"][0].as_str().unwrap();
+    assert!(note.starts_with(&format!("{former} runs without its metadata node")), "{note}");
+    assert!(status["healthy"] == true && status["volumes"]["up"] == 4, "{status}");
+    store.cli(&["bucket", "create", "later"]).ok();
+
+    let has_problems_metric = |address| get(address, "/metrics").1.contains("\ncairn_problems");
+    assert!(has_problems_metric(&servers.addresses[1]) && !has_problems_metric(former));
+    assert!(daemons[0].stop().success());
+}
+
+#[test]
+fn a_copy_from_before_the_growth_does_not_serve() {
+    let scene = Scene::new();
+    let servers = Servers::new(&scene, 3);
+    let (data, snapshot) = (scene.path("0"), scene.path("snapshot"));
+    let mut first = servers.start_with(0, "");
+    first.ready();
+    first.stop();
+    copy(&data, &snapshot);
+    first = servers.start_with(0, "");
+    first.ready();
+    let join = format!("--join {}", servers.addresses[0]);
+    let mut others = [1, 2].map(|n| servers.start_with(n, &join));
+    servers.store(0).cli(&["member", "list", "--voters", "3", "--wait", "2m"]).ok();
+    eventually("the volume knows the peers", TIMEOUT, || {
+        let state = std::fs::read_to_string(data.join("a/standing.json")).ok()?;
+        state.contains(&servers.addresses[2]).then_some(())
+    });
+    first.kill();
+    let grown_volume = scene.path("grown-volume");
+    copy(&data.join("a"), &grown_volume);
+
+    // Only the settings know a peer.
+    replace(&data, &snapshot);
+    let exit = servers.start_with(0, &format!("--join {}", servers.addresses[1])).try_ready();
+    assert!(exit.unwrap_err().log.contains(&format!("{} reports", servers.addresses[1])));
+
+    // Nothing on the machine does.
+    replace(&data, &snapshot);
+    assert!(servers.start_with(0, "").exited().log.contains("quarantined"));
+
+    // Only the volume does, and the peers are off.
+    others.iter_mut().for_each(Daemon::kill);
+    replace(&data, &snapshot);
+    replace(&data.join("a"), &grown_volume);
+    let exit = servers.start_with(0, "").try_ready();
+    assert!(exit.unwrap_err().log.contains("this server's volumes know the metadata nodes"));
 }
 
 #[test]

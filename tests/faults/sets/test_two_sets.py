@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from support.daemon import ENVIRONMENT
+from support.daemon import ANY_PORT, ENVIRONMENT
 from support.data import content
 from support.server import Store
 from support.sets import MetaNode, SetCluster, Tenant
@@ -227,6 +227,50 @@ def test_an_account_warns_of_the_counts_from_a_silent_set(cluster: SetCluster) -
         shown = tenant.store.run("account", "show", tenant.account, "--json")
         assert json.loads(shown.stdout)["containers"] == NAMES
         assert "may be out of date" in json.loads(shown.stderr)["warning"]["message"]
+
+
+def responds(tenant: Tenant, *command: str) -> bool:
+    return not tenant.store.run(*command, "--timeout", "3s").returncode
+
+
+def test_only_accounts_with_a_quota_need_a_silent_set(cluster: SetCluster) -> None:
+    tenants = [cluster.tenant(f"marked{number}") for number in range(8)]
+    free, limited = tenants[::2], tenants[1::2]
+    buckets = {tenant.account: [f"{tenant.account}-{number}" for number in range(4)] for tenant in tenants}
+    for tenant in tenants:
+        tenant.store.cli("bucket", "create", *buckets[tenant.account])
+        cluster.root.cli("account", "set", tenant.account, "--quota", "1GiB")
+    for tenant in free:
+        cluster.root.cli("account", "unset", tenant.account, "--quota")
+
+    def healthy_bucket(tenant: Tenant) -> str:
+        return next(name for name in buckets[tenant.account] if responds(tenant, "object", "list", name))
+
+    with without(cluster, cluster.sets[1]):
+        for node in cluster.sets[0]:
+            cluster.restart([node])
+        tenant = next(it for it in free if not responds(it, "account", "show", it.account))
+        tenant.ok("PUT", f"/{healthy_bucket(tenant)}/o", b"data")
+        tenant = next(it for it in limited if not responds(it, "account", "show", it.account))
+        bucket = healthy_bucket(tenant)
+        # S3 clients are not told the cause of a server's error.
+        assert tenant.s3("PUT", f"/{bucket}/o", b"data").error == (503, "ServiceUnavailable")
+        put = ("object", "put", bucket, "o", "-", "--timeout", "3s")
+        eventually_true(lambda: b"replica set 1" in tenant.store.run(*put, data=b"data").stderr)
+        assert "replica set 1" in refusal(tenant.store, "account", "show", tenant.account, "--timeout", "3s")
+
+
+def test_a_start_does_not_wait_for_a_silent_set(cluster: SetCluster, tmp_path: Path) -> None:
+    declared = tmp_path / "store.toml"
+    declared.write_text("".join(f"account.declared{number}.quota = '1GiB'\n" for number in range(NAMES)))
+    with without(cluster, cluster.sets[1]):
+        ports = ["--admin-listen", ANY_PORT, "--s3-listen", ANY_PORT]
+        gateway = cluster.start("gateway", ANY_PORT, *ports, "--apply", str(declared))
+        gateway.ready()
+        log = Path(f"{gateway.name}.log").read_text()
+        assert "declarations wait, because replica set 1" in log and "retrying to apply" not in log
+    eventually_true(lambda: cluster.root.run("account", "list").stdout.count(b"declared") == NAMES, seconds=120)
+    gateway.kill()
 
 
 def test_a_user_who_cannot_check_the_other_set_is_warned(cluster: SetCluster) -> None:

@@ -1,8 +1,8 @@
 //! Nodes whose data directory was wiped, rolled back or mixed up are rejected.
 
 use super::harness::{
-    NodeCluster, account_count, close_all, copy_dir, create_accounts, keys, leader, purge_log,
-    take_snapshot, test_seams, wait_for, within,
+    NodeCluster, account_count, close_all, copy_dir, create_accounts, data_partition, keys, leader,
+    purge_log, take_snapshot, test_seams, wait_for, within,
 };
 use crate::{Config, Node};
 
@@ -275,4 +275,34 @@ async fn a_node_with_peers_of_another_cluster_is_rejected() {
     let error = within("the bootstrap ends", node.bootstrap()).await.expect_err("another cluster");
     assert!(error.to_string().contains("check the data directory"), "{error}");
     close_all(ours_nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_node_is_quarantined_by_a_current_leader_but_not_by_a_former_one() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    create_accounts(&node, 0..1).await;
+    let replica = data_partition(&node);
+    let term = replica.metrics().current_term;
+    node.note_other_leader(&replica, 7, term - 1);
+    assert_eq!(node.identity.lock().quarantined, None);
+    node.note_other_leader(&replica, 7, term);
+    assert!(node.identity.lock().quarantined.is_some());
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_node_does_not_start_beside_its_volumes_of_a_later_generation() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let own = node.generation(&node.registry.logged_map().unwrap()).unwrap();
+    let restored = proto::v1::Era { number: own.number + 1, ..own.clone() };
+    let foreign = proto::v1::Era { cluster: vec![9; 16], ..restored.clone() };
+    node.check_is_single(own, 1).await.unwrap();
+    node.check_is_single(foreign, 1).await.unwrap();
+    let error = node.check_is_single(restored, 1).await.unwrap_err();
+    assert!(matches!(error, crate::Error::Superseded { .. }), "{error}");
+    close_all(nodes).await;
 }

@@ -175,6 +175,18 @@ impl WorkloadClient {
         self.history.observer().report(Invariant::AllPartitions, fault);
     }
 
+    /// Stores witnesses as a tenant would, for whom a quota of the account would count.
+    pub async fn store_as_tenant(&self, witnesses: &[Witness]) -> Result<(), Error> {
+        let client = self.client.within_quotas();
+        for witness in witnesses {
+            let Witness { account, container, name, .. } = witness;
+            let put = async || client.put_object(account, container, name, witness.data()).await;
+            retry_for_a_while(put).await?;
+            self.history.observer().count("writes without a set");
+        }
+        Ok(())
+    }
+
     /// Whether one attempt at a backup succeeds.
     pub async fn can_back_up(&self) -> bool {
         let cluster = self.client.cluster();

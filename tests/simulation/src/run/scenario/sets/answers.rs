@@ -124,7 +124,8 @@ impl SetsRunner<'_, '_, '_> {
                 has_backup.then(|| "a backup succeeded while a set was off".to_owned());
             context.observer.report(Invariant::AllPartitions, unlisted);
             context.observer.report(Invariant::AllPartitions, false_backup);
-            Ok(())
+            // The record of their account may be in the silent set.
+            worker.store_as_tenant(&reachable).await
         })?;
         self.await_task("the answers without a set", &answered)?;
         for name in &silent {
