@@ -76,6 +76,21 @@ impl fmt::Display for BatchError {
 
 impl std::error::Error for BatchError {}
 
+/// A refusal that needs several lines to say how to go on.
+#[derive(Debug)]
+pub struct RefusalError {
+    pub kind: Option<ErrorKind>,
+    pub text: String,
+}
+
+impl fmt::Display for RefusalError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl std::error::Error for RefusalError {}
+
 /// The command was interrupted by the named signal.
 #[derive(Debug)]
 pub struct InterruptedError(pub &'static str);
@@ -190,8 +205,9 @@ impl From<anyhow::Error> for ErrorReport {
                 None => ("failure", Exit::Failure),
             }
         };
-        let has_lines =
-            error.chain().any(|cause| cause.is::<UsageError>() || cause.is::<BatchError>());
+        let has_lines = error.chain().any(|cause| {
+            cause.is::<UsageError>() || cause.is::<BatchError>() || cause.is::<RefusalError>()
+        });
         Self { kind, message, has_lines, exit }
     }
 }
@@ -211,6 +227,9 @@ fn data_error_kind(cause: &(dyn std::error::Error + 'static)) -> Option<&'static
 pub fn kind_of(cause: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
     if cause.is::<UsageError>() {
         return Some(ErrorKind::Invalid);
+    }
+    if let Some(refusal) = cause.downcast_ref::<RefusalError>() {
+        return refusal.kind;
     }
     if let Some(SecretError::Exposed { .. }) = cause.downcast_ref() {
         return Some(ErrorKind::Denied);

@@ -10,6 +10,9 @@
 //!
 //! The directory comes last, so it lists every volume that the others use. A backup holds the hashes of
 //! users' keys, the encrypted S3 secret keys, and inline data that was not packed yet.
+//!
+//! Two records of a snapshot are not restored. The key `00 01` has the id of the last log entry. In an offline backup,
+//! whose partitions may differ in age, `00 10` has the partition's [`StateTimes`] in postcard's encoding.
 
 mod agreement;
 mod export;
@@ -18,8 +21,11 @@ mod offline;
 mod restore;
 mod schedule;
 
-pub use offline::offline;
-pub use restore::{RestoreSource, RestoredNode, restore};
+pub use offline::{
+    ChosenPartition, DirectorySummary, Generation, LogPosition, OfflineSource, PartitionState,
+    Replica, SourceSummary, StateTimes, Voter, write_backup,
+};
+pub use restore::{RestoreSource, RestoredNode, check_is_empty, restore};
 pub use schedule::BackupSchedule;
 
 use crate::{
@@ -39,7 +45,7 @@ const HEADER_BYTES: usize = 40;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct BackupHeader {
     pub cluster: ClusterId,
-    /// When the backup started, in microseconds since 1970.
+    /// When the backup started, in microseconds since 1970. In an offline backup, the time of its oldest partition.
     pub time: u64,
     /// The highest feature level of its partitions.
     pub level: u32,
@@ -76,7 +82,7 @@ impl BackupHeader {
     }
 }
 
-/// A restore gives every partition a new log, so a backup omits the old log position and membership.
+/// A restore gives every partition a new log, so a snapshot's header omits the old log position and membership.
 fn encoder() -> io::Result<SnapshotEncoder> {
     SnapshotEncoder::new(SnapshotFormat::Compressed, &Default::default())
 }
@@ -101,34 +107,15 @@ pub struct VerifiedBackup {
 /// The file is not a backup, is damaged, or comes from a newer release.
 pub fn check(disk: &dyn Disk, path: &Path) -> Result<VerifiedBackup, Error> {
     let mut reader = BackupReader::open(disk, path)?;
-    let (mut containers, mut versions) = (0, 0);
+    let mut containers = 0;
+    let mut versions = 0;
     for partition in reader.header.partitions_in_file_order() {
-        let mut inventory = RecordInventory::default();
-        let read = reader.read_partition(&mut |key, value| {
-            inventory.add(key, value);
-            Ok(())
-        });
-        read.map_err(|error| damaged(path, format_args!("partition {partition}: {error}")))?;
-        if !inventory.is_intact() {
-            return Err(damaged(
-                path,
-                format_args!("the records of partition {partition} do not match its hash"),
-            ));
-        }
-        (containers, versions) = (containers + inventory.containers, versions + inventory.versions);
+        let inventory = reader.verify_partition(path, partition, &mut |_, _| {})?;
+        containers += inventory.containers;
+        versions += inventory.versions;
     }
-    let mut end = [0; blake3::OUT_LEN + 1];
-    let read =
-        reader.file.read_at(&mut end, reader.offset).map_err(|error| damaged(path, error))?;
-    if end[..read] != *reader.hash.finalize().as_bytes() {
-        return Err(damaged(path, "its final hash does not match"));
-    }
-    Ok(VerifiedBackup {
-        header: reader.header,
-        containers,
-        versions,
-        bytes: reader.offset + read as u64,
-    })
+    let bytes = reader.verify_end(path)?;
+    Ok(VerifiedBackup { header: reader.header, containers, versions, bytes })
 }
 
 fn damaged(path: &Path, why: impl std::fmt::Display) -> Error {
@@ -173,5 +160,39 @@ impl BackupReader {
         let hash = raft::scan_at(&*self.file, &mut self.offset, each)?;
         self.hash.update(hash.as_bytes());
         Ok(())
+    }
+
+    /// Reads the next partition, and verifies its records against its stored hash.
+    fn verify_partition(
+        &mut self,
+        path: &Path,
+        partition: PartitionId,
+        each: &mut dyn FnMut(&[u8], &[u8]),
+    ) -> Result<RecordInventory, Error> {
+        let mut inventory = RecordInventory::default();
+        let read = self.read_partition(&mut |key, value| {
+            inventory.add(key, value);
+            each(key, value);
+            Ok(())
+        });
+        read.map_err(|error| damaged(path, format_args!("partition {partition}: {error}")))?;
+        if !inventory.is_intact() {
+            return Err(damaged(
+                path,
+                format_args!("the records of partition {partition} do not match its hash"),
+            ));
+        }
+        Ok(inventory)
+    }
+
+    /// Verifies the hash that follows the last partition. Returns the size of the file.
+    fn verify_end(&self, path: &Path) -> Result<u64, Error> {
+        let mut end = [0; blake3::OUT_LEN + 1];
+        let read =
+            self.file.read_at(&mut end, self.offset).map_err(|error| damaged(path, error))?;
+        if end[..read] != *self.hash.finalize().as_bytes() {
+            return Err(damaged(path, "its final hash does not match"));
+        }
+        Ok(self.offset + read as u64)
     }
 }

@@ -116,12 +116,6 @@ pub enum Error {
         /// The data directory.
         path: PathBuf,
     },
-    /// The data directories of an offline backup lack a partition.
-    #[error("the backup would be incomplete: {why}")]
-    IncompleteBackup {
-        /// What is missing, and where to find it.
-        why: String,
-    },
     /// A backup cannot be read or created.
     #[error("{path}: {why}")]
     Backup {
@@ -176,6 +170,11 @@ fn path_list(paths: &[PathBuf]) -> String {
 }
 
 impl Error {
+    /// Whether a running node holds the data directory.
+    pub fn is_in_use(&self) -> bool {
+        matches!(self, Self::Log { source, .. } if matches!(**source, wal::Error::Locked { .. }))
+    }
+
     /// Wraps this error in `Full` if a full disk caused it. Openraft reports causes only as text.
     pub(crate) fn or_full(self, data_dir: &Path) -> Self {
         let mut cause: Option<&dyn std::error::Error> = Some(&self);

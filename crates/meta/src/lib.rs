@@ -45,7 +45,7 @@ pub mod copies {
         node::copies::RunningCopies,
         storage::copies::{
             CopySettings, CopyTarget, DIRECTORY, FoundCopy, Lag, Start, Takeover, VolumeDir,
-            find_copies, newest_directory, plan_start,
+            find_copies, has_quorum, newest_directory, plan_start,
         },
     };
 }
@@ -57,7 +57,7 @@ pub use node::Node;
 pub use seams::{OpenStores, PartitionStores, Seams};
 pub use service::Services;
 pub use storage::{
-    identity::{cluster_of, has_peers, is_new, partitions_of},
+    identity::{cluster_of, has_peers, is_new, may_have_metadata, partitions_of},
     pre_upgrade_copy::copy_before_upgrade,
     state_stores::FjallStores,
 };

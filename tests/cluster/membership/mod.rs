@@ -8,6 +8,7 @@ mod encrypted_objects;
 mod peers;
 mod restores;
 mod sets;
+mod sources;
 
 use crate::harness::{
     CliOutput, DaemonId, NumberedObject, Scene, TestCluster, WriteLoad, chunk_files, eventually,
@@ -208,6 +209,7 @@ fn every_command_of_the_manual_is_in_a_test() {
         include_str!("disk_recovery.rs"),
         include_str!("encrypted_objects.rs"),
         include_str!("restores.rs"),
+        include_str!("sources.rs"),
         include_str!("backup_schedule.rs"),
     ];
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/docs/operate");

@@ -1,7 +1,9 @@
 //! Servers that form a cluster from a list of peers and a shared secret.
 
 use super::TIMEOUT;
-use crate::harness::{CliOutput, Daemon, Scene, Store, WriteLoad, copy, eventually, get, replace};
+use crate::harness::{
+    CliOutput, Daemon, Scene, Store, WriteLoad, command, copy, eventually, get, replace,
+};
 use model::Administrative;
 
 /// The addresses and the secret of some servers with one volume each.
@@ -110,6 +112,39 @@ fn the_first_peer_returns_without_its_disks_and_replaces_itself() {
     assert_eq!(out.map(|volume| volume.location.to_string()).collect::<Vec<_>>(), ["host0.a"]);
     daemons[1].kill();
     history.check(&scene, &store.client(TIMEOUT));
+}
+
+#[test]
+fn three_servers_without_metadata_are_restored_by_the_printed_command() {
+    let scene = Scene::new();
+    let servers = Servers::new(&scene, 3);
+    let mut daemons: Vec<_> = (0..3).map(|n| servers.start(n, 3)).collect();
+    daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
+    let store = servers.store(0);
+    let file = scene.file("content", b"saved");
+    store.cli(&["object", "put", "c", "o", file.to_str().unwrap()]).ok();
+    store.cli(&["worker", "run", "backup", "--wait", "2m"]).ok();
+    daemons.iter_mut().for_each(Daemon::kill);
+    (0..3).for_each(|n| std::fs::remove_dir_all(scene.path(format!("{n}/meta"))).unwrap());
+    let run = |line: &str| {
+        CliOutput::of(command().args(line.split(' ').skip(1)).current_dir(scene.path("")))
+    };
+
+    let [first, second, third] = &servers.addresses[..] else { unreachable!() };
+    let refused = run(&format!("cairn rescue 0/a --data 0/meta --address {first}"));
+    refused.assert_error(1, &[second, third, "--accept-loss"]);
+    assert!(!refused.stderr.contains("--without-backup"), "{}", refused.stderr);
+    assert!(!scene.path("0/meta").exists());
+
+    daemons = (0..3).map(|n| servers.start(n, 3)).collect();
+    let log = daemons[0].try_ready().unwrap_err().log;
+    let advised = log.rsplit('`').find(|text| text.starts_with("cairn restore")).unwrap();
+    let restored = String::from_utf8(run(advised).ok().stdout).unwrap();
+    assert!(restored.trim_end().ends_with("`cairn recovery show --wait 1h`"), "{restored}");
+    daemons[0] = servers.start(0, 3);
+    daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
+    store.cli(&["recovery", "show", "--wait", "2m"]).ok();
+    assert_eq!(store.cli(&["object", "get", "c", "o", "-"]).ok().stdout, b"saved");
 }
 
 #[test]

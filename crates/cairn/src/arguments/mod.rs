@@ -60,8 +60,8 @@ pub use object::{
 };
 pub use ready::ReadyCommand;
 pub use recovery::{
-    BackupAction, BackupCommand, NewNode, RecoveryAction, RecoveryCommand, RescueCommand,
-    RestoreCommand,
+    BackupAction, BackupCommand, RecoveryAction, RecoveryCommand, RescueCommand, RestoreCommand,
+    RestoreOptions,
 };
 pub use redundancy::{GoalArgs, RedundancyAction, RedundancyCommand};
 pub use remote::{AddRemoteArgs, RemoteAction, RemoteCommand};
@@ -188,7 +188,7 @@ Examples:
     Join(JoinCommand),
     /// Back up the metadata, or verify a backup
     Backup(BackupCommand),
-    /// Create a metadata node from a backup file
+    /// Create a metadata node from backups, survivors and volumes
     Restore(RestoreCommand),
     /// Create a metadata node from the volumes alone
     Rescue(RescueCommand),

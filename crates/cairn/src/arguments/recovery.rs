@@ -24,9 +24,13 @@ pub struct BackupCommand {
     /// Backup file to write; an existing backup is replaced only after the new one is verified
     #[arg(required_unless_present = "out", conflicts_with = "out")]
     pub file: Option<PathBuf>,
-    /// Read the data directories of stopped metadata nodes instead of contacting the cluster
-    #[arg(long, value_name = "DIR", num_args = 1.., requires = "out")]
+    /// Take each partition from the newest of these instead of contacting the cluster: data directories of stopped
+    /// metadata nodes, backup files, or directories of volumes
+    #[arg(long, value_name = "SOURCE", num_args = 1.., requires = "out")]
     pub offline: Vec<PathBuf>,
+    /// With --offline, go on although a source cannot be read, or volumes are missing
+    #[arg(long, requires = "offline")]
+    pub accept_loss: bool,
     /// Backup file to write, for use with --offline
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
@@ -45,30 +49,29 @@ pub enum BackupAction {
     },
 }
 
-/// The node that a restore creates.
-#[derive(Debug, Args)]
-pub struct NewNode {
-    /// Data directory of the new node, which must be empty; for `cairn server`, use the `meta`
-    /// subdirectory of its data directory
-    #[arg(long, value_name = "DIR")]
-    pub data: PathBuf,
-    /// Address of the new node; reuse that of a lost node so that gateways and clients find it
-    #[arg(long, value_name = "HOST:PORT")]
-    pub address: String,
-}
-
 /// `cairn restore`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
+Pass all that has survived. Each partition gets its newest state, and the command says which
+buckets go back in time. It refuses if a missing host or an unreadable source may have a newer
+state. If no backup is left at all, pass the volumes with --without-backup.
+
 Volumes switch to the new node only when the old metadata nodes are unreachable, so a test restore
 does not harm a running cluster.
 
-Example: cairn restore /backups/cairn.backup --data /var/lib/cairn/meta --address meta1:7800")]
+Examples:
+  cairn restore /backups/cairn.backup --data /var/lib/cairn/meta --address meta1:7800
+  cairn restore /var/lib/cairn/meta-old /backups/cairn.backup --data /var/lib/cairn/meta \\
+      --address meta1:7800 --plan
+  cairn restore /disks/a /disks/b node2:7800 node3:7800 --data /var/lib/cairn/meta \\
+      --address node1:7800")]
 pub struct RestoreCommand {
-    /// Backup file
-    pub file: PathBuf,
+    /// Backup files, data directories of stopped nodes, directories of volumes that no running server uses, or addresses
+    /// of chunk servers
+    #[arg(id = "file", required = true, value_name = "SOURCE")]
+    pub sources: Vec<PathBuf>,
     #[command(flatten)]
-    pub node: NewNode,
+    pub options: RestoreOptions,
 }
 
 /// `cairn rescue`.
@@ -76,6 +79,7 @@ pub struct RestoreCommand {
 #[command(after_help = "\
 A cluster stores a metadata backup on its own volumes every day. This command finds the newest one
 and restores it, or the newer copy of the metadata that a single server keeps on its data disks.
+`cairn restore` does the same with the same sources.
 
 Examples:
   cairn rescue /disks/a /disks/b /disks/c --data /var/lib/cairn/meta --address meta1:7800
@@ -86,8 +90,21 @@ pub struct RescueCommand {
     #[arg(required = true, value_name = "SOURCE")]
     pub sources: Vec<PathBuf>,
     #[command(flatten)]
-    pub node: NewNode,
-    /// File with the cluster secret; needed to contact chunk servers
+    pub options: RestoreOptions,
+}
+
+/// The node that a restore creates, and how it uses its sources.
+#[derive(Debug, Args)]
+pub struct RestoreOptions {
+    /// Data directory of the new node, which must be empty; for `cairn server`, use the `meta`
+    /// subdirectory of its data directory
+    #[arg(long, value_name = "DIR")]
+    pub data: PathBuf,
+    /// Address of the new node; reuse that of a lost node so that gateways and clients find it
+    #[arg(long, value_name = "HOST:PORT")]
+    pub address: String,
+    /// File with the cluster secret; needed to contact chunk servers [default: `secret` beside a
+    /// `meta` directory]
     #[arg(long, value_name = "FILE", env = "CAIRN_SECRET_FILE", hide_env_values = true)]
     pub secret: Option<PathBuf>,
     /// TLS mode; `used` and `required` connect to chunk servers with TLS [default: offered]
@@ -99,8 +116,14 @@ pub struct RescueCommand {
         hide_possible_values = true
     )]
     pub cluster_tls: Option<ClusterTls>,
-    /// Start with empty metadata; `cairn recovery claim` then recovers objects from chunk footers
+    /// Only show which state each bucket would get
     #[arg(long)]
+    pub plan: bool,
+    /// Go on although newer metadata may exist, on a missing host or in a source that cannot be read
+    #[arg(long)]
+    pub accept_loss: bool,
+    /// Start with empty metadata; `cairn recovery claim` then recovers objects from chunk footers
+    #[arg(long, conflicts_with_all = ["plan", "accept_loss"])]
     pub without_backup: bool,
     /// Number of partitions of the empty metadata; set this if the configuration specifies one
     /// [default: 16]

@@ -28,7 +28,7 @@ use admin::{cluster, garbage, host, join, member, moves, policy, redundancy, vol
 use auth::{console, iam, key, secret, user};
 use clap::CommandFactory;
 use data::{account, container, object};
-use recovery::{backup, rescue};
+use recovery::{backup, restore};
 
 /// Runs any command other than a daemon.
 pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
@@ -58,8 +58,8 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Token(command) => join::token(command, output).await?,
         Command::Join(command) => join::join(command, output).await?,
         Command::Backup(command) => backup::backup(command, output).await?,
-        Command::Restore(command) => backup::restore(command, output).await?,
-        Command::Rescue(command) => Box::pin(rescue::run(command, output)).await?,
+        Command::Restore(command) => restore::run(command.sources, command.options, output).await?,
+        Command::Rescue(command) => restore::rescue(command, output).await?,
         Command::Recovery(command) => recovery::run(command, output).await?,
         Command::Policy(command) => policy::run(command, output).await?,
         Command::User(command) => user::run(command, output).await?,

@@ -40,6 +40,11 @@ impl ClusterTls {
         }
     }
 
+    /// The option that a printed command needs for this mode.
+    pub fn option(self) -> Option<String> {
+        (self != Self::Offered).then(|| format!("--cluster-tls {}", self.as_str()))
+    }
+
     /// The public key for a credentials file, if clients must connect with TLS.
     pub fn public_key(self, secret: &Secret) -> Option<PublicKey> {
         (self != Self::Offered).then(|| secret.public_key())

@@ -145,7 +145,7 @@ impl BackupWorker {
 }
 
 /// The account and the container of backups.
-pub fn location() -> Result<(AccountName, ContainerName), Error> {
+fn location() -> Result<(AccountName, ContainerName), Error> {
     Ok((SYSTEM_ACCOUNT.parse()?, BACKUPS_CONTAINER.parse()?))
 }
 

@@ -176,7 +176,7 @@ fn too_few_copies(config: &ServerSettings, data: &DataDir, takeover: &Takeover) 
             )
         }
     };
-    let mut command = restore_command(config, &meta);
+    let mut command = restore_command(config, &meta, &[]) + " --accept-loss";
     if meta.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         let meta = shell_quote(&meta);
         command = format!("mv {meta} {meta}-old && {command}");

@@ -7,7 +7,7 @@ use chunk::identity::{KnownVolumes, VolumeIdentity};
 use client::{Client, Credentials};
 use diagnosis::outage::{RestoreAdvice, unusable_directory_advice};
 use disk::{Disk, OsDisk};
-use model::{ClusterId, MAX_VOTERS, SetId};
+use model::{ClusterId, MAX_VOTERS, SetId, text::shell_word};
 use std::{io::ErrorKind::WouldBlock, path::Path, time::Duration};
 use tokio::{task::spawn_blocking, time::timeout};
 use transport::Secret;
@@ -52,12 +52,19 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
         config.metadata.rejoin(others.collect(), map.partitions.len() as u32);
         return Ok(());
     }
-    let advice =
-        RestoreAdvice { command: Some(restore_command(config, &meta)), ..Default::default() };
+    let others = other_servers(config, data, &address);
+    let command = Some(restore_command(config, &meta, &others));
+    let advice = RestoreAdvice { command, ..Default::default() };
+    let other_volumes = match others.is_empty() {
+        true => "",
+        false => {
+            ". Start the other servers first: without metadata they wait to join, and serve their volumes"
+        }
+    };
     anyhow::bail!(
         "the metadata in {} is missing, but the volumes belong to cluster {cluster}. A new store \
          needs an empty data directory and empty volumes. If the cluster works without this server, \
-         add --join HOST:PORT. If it does not, {}",
+         add --join HOST:PORT. If it does not, {}{other_volumes}",
         shell_quote(&meta),
         advice.text()
     )
@@ -74,16 +81,34 @@ pub fn advise_on_damage(error: anyhow::Error) -> anyhow::Error {
     anyhow::anyhow!("{}. {}", chain(&error), unusable_directory_advice())
 }
 
-/// The command that restores the metadata from the volumes that are there.
-pub fn restore_command(config: &ServerSettings, meta: &Path) -> String {
+/// The command that restores the metadata from the volumes that are there, and from those of other servers.
+pub fn restore_command(config: &ServerSettings, meta: &Path, servers: &[String]) -> String {
     let address = config.address.advertise.as_ref().unwrap_or(&config.address.listen);
     let volumes = config.chunk.volumes.iter().filter(|volume| volume.remote.is_none());
     let present = volumes.filter(|volume| volume.path.join("volume.json").exists());
-    let mut sources = Vec::from_iter(present.map(|volume| shell_quote(&volume.path))).join(" ");
-    if sources.is_empty() {
-        sources = "VOLUME...".to_owned();
+    let mut words = Vec::from_iter(present.map(|volume| shell_quote(&volume.path)));
+    words.extend(servers.iter().map(|server| shell_word(server)));
+    if words.is_empty() {
+        words.push("VOLUME...".to_owned());
     }
-    format!("cairn restore {sources} --data {} --address {address}", shell_quote(meta))
+    if !servers.is_empty() {
+        words.extend(config.secret.iter().map(|file| format!("--secret {}", shell_quote(file))));
+        words.extend(config.tls.option());
+    }
+    format!("cairn restore {} --data {} --address {address}", words.join(" "), shell_quote(meta))
+}
+
+/// The addresses of the other metadata nodes, by the settings or by the operator's credentials.
+fn other_servers(config: &ServerSettings, data: &Path, own_address: &str) -> Vec<String> {
+    let mut addresses = config.peers.all();
+    if addresses.is_empty()
+        && let Ok(credentials) = Credentials::read(data.join(Credentials::FILE))
+        && credentials.addresses().len() > 1
+    {
+        addresses = credentials.addresses().to_vec();
+    }
+    addresses.retain(|address| address != own_address);
+    addresses
 }
 
 /// Whether a directory has entries other than the lock file that a failed restore leaves, and those of other

@@ -29,7 +29,6 @@ mod volumes;
 mod welcome;
 
 pub use auto_upgrade::shell_quote;
-pub use backups::location as backups_place;
 pub use copies::restore_server_files;
 pub use data_dir::DataDir;
 pub use listen::hidden_loopback;

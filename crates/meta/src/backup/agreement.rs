@@ -82,7 +82,11 @@ impl StateEditor {
     /// Raises the feature level and begins the recovery in every partition. The partitions of a backup were captured at
     /// different times, so it then refreshes each container's entry in its account's listing, including the entries of
     /// containers that no longer exist.
-    pub fn begin_recovery(&mut self, begin: &BeginRecovery) -> Result<(), Failure> {
+    pub fn begin_recovery(
+        &mut self,
+        begin: &BeginRecovery,
+        backup_times: &BTreeMap<PartitionId, u64>,
+    ) -> Result<(), Failure> {
         let Some(map) = read::cluster_map(&*self.stores[&PartitionId::DIRECTORY].snapshot())?
         else {
             return Err(model::Error::invalid(
@@ -98,9 +102,10 @@ impl StateEditor {
             }
         }
         for id in Vec::from_iter(self.stores.keys().copied()) {
+            let begin = BeginRecovery { backup_time: backup_times[&id], ..begin.clone() };
             let time = self.unreached_time(id, begin.backup_time)?;
             self.apply_at(id, time, Command::RaiseFeatureLevel { level: level::HIGHEST })?;
-            self.apply_at(id, time, Command::BeginRecovery(begin.clone()))?;
+            self.apply_at(id, time, Command::BeginRecovery(begin))?;
         }
         for id in map.partitions.iter().map(|partition| partition.id) {
             let (view, mut after) = (self.stores[&id].snapshot(), None);

@@ -1,252 +1,223 @@
-//! Offline backup of stopped nodes: the survivors of a lost majority, or copies of data directories.
+//! Reads backup files and the directories of stopped nodes, and writes a backup that takes each partition from one of
+//! them. The crate `recovery` chooses among them.
 
-mod selection;
+mod file;
+mod node;
+mod writer;
 
-use super::{BackupHeader, encoder};
-use crate::{
-    Config, Error, Seams,
-    consensus::raft::{LogStore, SnapshotDir, StateMachine, as_changes, incarnation_of},
-    node::{open_log, open_stores},
-    seams::PartitionStores,
-    storage::{
-        identity::NodeIdentity,
-        replica_record::{ReplicaRecord, ReplicaState, snapshot_dir},
-    },
-};
+pub use writer::{ChosenPartition, write_backup};
+
+use crate::{Error, Seams, consensus::raft::LogId};
 use boxed::boxed;
-use kvstore::{Read, Store};
-use model::{ClusterId, PartitionId, SetId, SetLayout};
-use selection::{Candidate, Missing};
-use state::read;
-use std::{
-    collections::BTreeMap,
-    io,
-    ops::Bound::Unbounded,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
-use wal::Wal;
+use file::BackupFile;
+use kvstore::Read;
+use model::{ClusterId, NodeId, PartitionId, SYSTEM_ACCOUNT, SetLayout, Volume};
+use node::StoppedNode;
+use serde::{Deserialize, Serialize};
+use state::{Failure, read};
+use std::{collections::BTreeMap, path::Path};
 
-/// Writes a backup to `out`. Each partition is taken from the directory with the longest log, including all entries of
-/// that log. The directories are opened as at a normal start, and can still be started afterwards.
-///
-/// # Errors
-/// A directory is in use, is damaged, or belongs to another cluster than the first. Or no directory has a complete
-/// replica of some partition; nothing is written then.
-#[boxed]
-pub async fn offline(
-    configs: &[Config],
-    seams: &Seams,
-    out: &mut (dyn io::Write + Send),
-) -> Result<(), Error> {
-    let mut survivors = Vec::<StoppedNode>::new();
-    for config in configs {
-        let next = StoppedNode::open(config, seams).await?;
-        if let Some(first) = survivors.first().filter(|first| first.cluster != next.cluster) {
-            let why = format!(
-                "it belongs to another cluster than {}: omit one of them",
-                first.dir.display()
-            );
-            return Err(Error::Backup { path: next.dir, why });
-        }
-        survivors.push(next);
-    }
-    let written = write_backup(&survivors, seams, out).await;
-    for survivor in &survivors {
-        let path = survivor.dir.join("log");
-        survivor.wal.close().await.map_err(|source| Error::Log { path, source: source.into() })?;
-    }
-    written
+/// The key of a partition's [`StateTimes`] in a backup that [`write_backup`] wrote. Like all keys that begin with a zero
+/// byte, it is not restored, so earlier releases ignore it.
+pub(super) const TIMES_KEY: &[u8] = &[0, 0x10];
+
+/// The age of a partition's state. Times are microseconds since 1970.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateTimes {
+    /// When the backup started, or the date of a replica's last entry.
+    pub time: u64,
+    /// The state has every change that was acknowledged before this time. 0 if no such time is known.
+    pub complete_until: u64,
 }
 
-async fn write_backup(
-    survivors: &[StoppedNode],
-    seams: &Seams,
-    out: &mut (dyn io::Write + Send),
-) -> Result<(), Error> {
-    let Some(first) = survivors.first() else { return Ok(()) };
-    let (cluster, partitions) = (first.cluster, first.identity.partitions);
-    let level = survivors.iter().map(|survivor| survivor.identity.level).max().unwrap_or(0);
-    let header = BackupHeader { cluster, time: (seams.clock)(), level, partitions };
-    let replicas = choose_replicas(survivors, partitions, seams).await?;
-    let write_failed =
-        |source| Error::Io { action: "write the backup of", path: first.dir.clone(), source };
-    let mut hash = header.hasher();
-    out.write_all(&header.encode()).map_err(write_failed)?;
-    for id in header.partitions_in_file_order() {
-        let replica = &replicas[&id];
-        let changes = replica.machine.unapplied_changes().await;
-        let changes = changes.map_err(|source| read_failed(&replica.dir, source))?;
-        let applied = replica.store.snapshot();
-        let view = state::overlaid(&*applied, changes);
-        let mut encoder = encoder().map_err(write_failed)?;
-        let mut pairs = as_changes(view.range(Unbounded, Unbounded, false));
-        while let Some(bytes) = encoder.next(&mut pairs).map_err(write_failed)? {
-            out.write_all(&bytes).map_err(write_failed)?;
-        }
-        hash.update(encoder.hash().as_bytes());
-    }
-    out.write_all(hash.finalize().as_bytes()).map_err(write_failed)
+/// How far a state has come in its generation's log. The order is Raft's: a later leader's log has every committed
+/// entry, also if an earlier leader's is longer.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogPosition {
+    pub term: u64,
+    pub leader: u64,
+    /// Never falls along a log. It precedes the index, because the offline backups of earlier releases have entries
+    /// beyond the index that they state.
+    pub log_time: u64,
+    pub index: u64,
 }
 
-/// Returns a replica of the directory and of each data partition.
-async fn choose_replicas(
-    survivors: &[StoppedNode],
-    partitions: u32,
-    seams: &Seams,
-) -> Result<BTreeMap<PartitionId, OfflineReplica>, Error> {
-    let incomplete = |why: String| Error::IncompleteBackup { why };
-    let directory = open_replicas(survivors, PartitionId::DIRECTORY, seams)
-        .await?
-        .into_iter()
-        .max_by_key(|replica| (replica.generation, replica.candidate.last_entry))
-        .ok_or_else(|| incomplete("specify a data directory".to_owned()))?;
-    let layout = directory.layout().await.map_err(|source| read_failed(&directory.dir, source))?;
-    let mut chosen = BTreeMap::new();
-    let mut missing = BTreeMap::new();
-    for id in (1..=partitions).map(PartitionId) {
-        let mut replicas = open_replicas(survivors, id, seams).await?;
-        // A restore counts incarnations anew, so those of an earlier generation mean nothing in this layout.
-        replicas.retain(|replica| replica.generation == directory.generation);
-        let candidates: Vec<_> = replicas.iter().map(|replica| replica.candidate).collect();
-        match selection::choose(&layout, id, &candidates) {
-            Ok(index) => {
-                chosen.insert(id, replicas.swap_remove(index));
+/// What a source has of one partition.
+#[derive(Debug, Clone, Default)]
+pub struct PartitionState {
+    pub position: LogPosition,
+    pub times: StateTimes,
+    /// The time of the state with which this generation began; 0 if there was none.
+    pub restored_from: u64,
+    pub feature_level: u32,
+    /// The users' buckets, each as `ACCOUNT/BUCKET`.
+    pub buckets: Vec<String>,
+    /// `None` in a backup.
+    pub replica: Option<Replica>,
+}
+
+/// A stopped node's replica, as of the end of its log.
+#[derive(Debug, Clone, Default)]
+pub struct Replica {
+    pub incarnation: u64,
+    /// Whether the group's membership names this node with this incarnation.
+    pub is_member: bool,
+    /// The voters of the group: two lists during a change, and otherwise one.
+    pub voters: Vec<Vec<Voter>>,
+}
+
+/// A voter of a partition's Raft group.
+#[derive(Debug, Clone)]
+pub struct Voter {
+    pub id: NodeId,
+    pub address: String,
+    pub incarnation: u64,
+}
+
+/// The restore that began a generation; the default for the first generation.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Generation {
+    pub number: u64,
+    /// The directory's log time at the restore. It tells apart two restores that got the same number.
+    pub began: u64,
+}
+
+/// What a source holds.
+#[derive(Debug, Clone)]
+pub struct SourceSummary {
+    pub cluster: ClusterId,
+    /// The number of data partitions of the cluster.
+    pub partitions: u32,
+    /// `None` for a backup.
+    pub node: Option<NodeId>,
+    pub directory: DirectorySummary,
+    pub states: BTreeMap<PartitionId, PartitionState>,
+}
+
+/// What a source's state of the directory says about the cluster.
+#[derive(Debug, Clone, Default)]
+pub struct DirectorySummary {
+    pub generation: Generation,
+    /// Whether the recovery after the generation's restore was still unfinished.
+    pub is_recovering: bool,
+    pub layout: SetLayout,
+    pub volumes: Vec<Volume>,
+}
+
+/// An open backup file, or the open directory of a stopped node.
+pub struct OfflineSource {
+    pub summary: SourceSummary,
+    /// Why data partitions of a node are missing from the summary.
+    pub damage: Vec<String>,
+    contents: Contents,
+}
+
+enum Contents {
+    File(BackupFile),
+    Node(Box<StoppedNode>),
+}
+
+impl OfflineSource {
+    /// Reads and verifies a backup file.
+    ///
+    /// # Errors
+    /// The file is not a backup, is damaged, or comes from a newer release.
+    #[boxed]
+    pub async fn open_file(path: &Path, seams: &Seams) -> Result<Self, Error> {
+        let disk = seams.disk.clone();
+        let path = path.to_owned();
+        let (file, summary) =
+            disk::offload(&*seams.disk, move || BackupFile::open(disk, path)).await?;
+        Ok(Self { summary, damage: Vec::new(), contents: Contents::File(file) })
+    }
+
+    /// Opens a node's directory as a start does. The node can be started again after [`Self::close`]. Each partition
+    /// includes all entries of its log, whether they are known to be committed or not.
+    ///
+    /// # Errors
+    /// The directory is in use, or is damaged.
+    #[boxed]
+    pub async fn open_node(dir: &Path, seams: &Seams) -> Result<Self, Error> {
+        let mut node = StoppedNode::open(dir, seams).await?;
+        match node.summarize(seams).await {
+            Ok((summary, damage)) => {
+                Ok(Self { summary, damage, contents: Contents::Node(Box::new(node)) })
             }
-            Err(Missing::Set(set)) => {
-                missing.entry(set).or_insert_with(|| describe_missing_set(&layout, set, id));
-            }
-            Err(Missing::NewerDirectory) => {
-                return Err(incomplete(format!(
-                    "partition {id} has moved to a set that these nodes have not recorded: add \
-                     the data directories of the other metadata nodes"
-                )));
-            }
+            Err(error) => node.close().await.and(Err(error)),
         }
     }
-    if !missing.is_empty() {
-        return Err(incomplete(Vec::from_iter(missing.into_values()).join("; ")));
+
+    /// Why a node's directory is known to lack changes that the node has acknowledged: by its own records, or by those
+    /// of `others`.
+    pub fn why_outdated(&self, others: &[&Self]) -> Option<String> {
+        let peers = Vec::from_iter(others.iter().filter_map(|other| other.node()));
+        self.node()?.why_outdated(&peers)
     }
-    chosen.insert(PartitionId::DIRECTORY, directory);
-    Ok(chosen)
-}
 
-fn describe_missing_set(layout: &SetLayout, set: SetId, partition: PartitionId) -> String {
-    let nodes = layout
-        .sets
-        .get(&set)
-        .into_iter()
-        .flat_map(|set| set.members.voters.iter().filter_map(|id| set.members.node(*id)));
-    let addresses = Vec::from_iter(nodes.map(|node| node.address.as_str())).join(", ");
-    format!(
-        "partition {partition} needs a complete replica from set {set}, so add the data directory \
-         of one of its nodes ({addresses})"
-    )
-}
-
-async fn open_replicas(
-    survivors: &[StoppedNode],
-    id: PartitionId,
-    seams: &Seams,
-) -> Result<Vec<OfflineReplica>, Error> {
-    let mut replicas = Vec::new();
-    for survivor in survivors {
-        let replica = survivor.replica(id, seams).await;
-        replicas.extend(replica.map_err(|source| read_failed(&survivor.dir, source))?);
+    /// Releases a node's directory.
+    ///
+    /// # Errors
+    /// Its log cannot be closed.
+    #[boxed]
+    pub async fn close(&self) -> Result<(), Error> {
+        match self.node() {
+            Some(node) => node.close().await,
+            None => Ok(()),
+        }
     }
-    Ok(replicas)
-}
 
-fn read_failed(dir: &Path, source: io::Error) -> Error {
-    Error::Io { action: "read", path: dir.into(), source }
-}
-
-struct StoppedNode {
-    dir: PathBuf,
-    cluster: ClusterId,
-    identity: NodeIdentity,
-    wal: Wal,
-    stores: Arc<dyn PartitionStores>,
-}
-
-struct OfflineReplica {
-    /// The data directory of its node.
-    dir: PathBuf,
-    generation: u64,
-    candidate: Candidate,
-    machine: StateMachine,
-    store: Arc<dyn Store>,
-}
-
-impl OfflineReplica {
-    /// The sets at the end of the log of a directory's replica.
-    async fn layout(&self) -> io::Result<SetLayout> {
-        let changes = self.machine.unapplied_changes().await?;
-        let applied = self.store.snapshot();
-        let view = state::overlaid(&*applied, changes);
-        read::set_layout(&view).map_err(io::Error::other)
+    fn node(&self) -> Option<&StoppedNode> {
+        match &self.contents {
+            Contents::Node(node) => Some(node),
+            Contents::File(_) => None,
+        }
     }
 }
 
-impl StoppedNode {
-    async fn open(config: &Config, seams: &Seams) -> Result<Self, Error> {
-        let dir = config.data_dir.clone();
-        let membership = NodeIdentity::read(&*seams.disk, &dir)?
-            .and_then(|identity| Some((identity.cluster?, identity)));
-        let Some((cluster, identity)) = membership else {
-            let why = "this is not the data directory of a cluster member: specify the directory that \
-             contains `node.json`";
-            return Err(Error::Backup { path: dir, why: why.to_owned() });
+impl PartitionState {
+    fn read(view: &dyn Read, last: Option<LogId>, times: StateTimes) -> Result<Self, Failure> {
+        let status = read::status(view)?;
+        let position = LogPosition {
+            term: last.map_or(0, |last| last.leader_id.term),
+            leader: last.map_or(0, |last| last.leader_id.node_id),
+            log_time: status.log_time,
+            index: last.map_or(0, |last| last.index),
         };
         Ok(Self {
-            wal: open_log(config, seams).await?,
-            stores: open_stores(seams, config)?,
-            dir,
-            cluster,
-            identity,
+            position,
+            times,
+            restored_from: read::recovery(view)?.map_or(0, |recovery| recovery.backup),
+            feature_level: status.feature_level,
+            buckets: bucket_names(view)?,
+            replica: None,
         })
     }
+}
 
-    /// The incarnation of the node's replica, if the node holds the partition.
-    fn incarnation(&self, id: PartitionId) -> io::Result<Option<u64>> {
-        if id == PartitionId::DIRECTORY {
-            return Ok(Some(0));
+fn bucket_names(view: &dyn Read) -> Result<Vec<String>, Failure> {
+    let mut names = Vec::new();
+    let mut after = None;
+    loop {
+        let (page, next) = read::find_containers(view, None, after.as_ref())?;
+        let of_users = page.iter().filter(|(account, _)| account.as_str() != SYSTEM_ACCOUNT);
+        names.extend(of_users.map(|(account, container)| format!("{account}/{container}")));
+        after = next;
+        if after.is_none() {
+            names.sort();
+            return Ok(names);
         }
-        let record = ReplicaRecord::load(&self.wal, self.identity.set, id)?;
-        let open = record.filter(|record| matches!(record.state, ReplicaState::Open));
-        Ok(open.map(|record| record.incarnation))
     }
+}
 
-    async fn replica(&self, id: PartitionId, seams: &Seams) -> io::Result<Option<OfflineReplica>> {
-        let Some(incarnation) = self.incarnation(id)? else { return Ok(None) };
-        let node = self.identity.id;
-        let store = self.stores.partition(&format!("p{id}")).map_err(io::Error::other)?;
-        let snapshots =
-            SnapshotDir::open(seams.disk.clone(), snapshot_dir(&self.dir, id, incarnation))?;
-        let log = LogStore::new(node.0, id.0, self.wal.clone()).with_incarnation(incarnation);
-        let (changed, applied_state) = Default::default();
-        let mut machine = StateMachine::open(
-            id,
-            seams.disk.clone(),
-            store.clone(),
-            snapshots,
-            log,
-            changed,
-            applied_state,
-        )?;
-        machine.catch_up_to_snapshot().await?;
-        let end = machine.end_of_log().await?;
-        let members = end.last_membership.membership();
-        let incarnation_at = |member: u64| members.get_node(&member).map(incarnation_of);
-        let candidate = Candidate {
-            node,
-            incarnation,
-            last_entry: end.last_log_id,
-            is_member: incarnation_at(node.0) == Some(incarnation),
-            voting_incarnation: members.voter_ids().filter_map(incarnation_at).max().unwrap_or(0),
-        };
-        let recovery = read::recovery(&*store.snapshot()).map_err(io::Error::other)?;
-        let generation = recovery.map_or(0, |recovery| recovery.era);
-        Ok(Some(OfflineReplica { dir: self.dir.clone(), generation, candidate, machine, store }))
+impl DirectorySummary {
+    fn read(view: &dyn Read) -> Result<Self, Failure> {
+        let recovery = read::recovery(view)?;
+        let generation = recovery.as_ref().map(|it| Generation { number: it.era, began: it.began });
+        Ok(Self {
+            generation: generation.unwrap_or_default(),
+            is_recovering: recovery.is_some_and(|recovery| recovery.finished.is_none()),
+            layout: read::set_layout(view)?,
+            volumes: read::cluster_map(view)?.map(|map| map.volumes).unwrap_or_default(),
+        })
     }
 }

@@ -3,7 +3,9 @@
 //! The node gets a new id, the old cluster's id, and a new generation. `node.json` is written last, so an
 //! interrupted restore does not leave a usable node.
 
-use super::{BackupReader, VerifiedBackup, agreement::StateEditor, check};
+use super::{
+    BackupReader, StateTimes, VerifiedBackup, agreement::StateEditor, check, offline::TIMES_KEY,
+};
 use crate::{
     Config, Error, Seams,
     consensus::raft::{self, LogStore, SnapshotDir},
@@ -11,10 +13,12 @@ use crate::{
     storage::{copies::CopyRecord, identity::NodeIdentity},
 };
 use boxed::boxed;
+use disk::Disk;
+use kvstore::Store;
 use model::{ClusterId, NodeId, PartitionId};
 use serde::Serialize;
 use state::{BeginRecovery, Command, Failure, InitCluster};
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, io, path::Path, sync::Arc};
 
 /// How far this host's clock may be behind the backup's time, in microseconds.
 const CLOCK_SLACK: u64 = 5_000_000;
@@ -50,17 +54,7 @@ pub async fn restore(
 ) -> Result<RestoredNode, Error> {
     let (disk, dir, now) = (&*seams.disk, &config.data_dir, (seams.clock)());
     let write_failed = |source| Error::Io { action: "write", path: dir.clone(), source };
-    disk.create_dir_all(dir).map_err(write_failed)?;
-    if disk
-        .read_dir(dir)
-        .map_err(write_failed)?
-        .iter()
-        .any(|entry| !["lock", "secret"].contains(&&*entry.name) && !disk::is_foreign(&entry.name))
-    {
-        let why = "it is not empty, and a restore never overwrites data: specify a new directory"
-            .to_owned();
-        return Err(Error::Identity { path: dir.clone(), why });
-    }
+    check_is_empty(disk, dir)?;
     let (cluster, backup) = match restore_source {
         RestoreSource::Backup(path) => verify_backup_and_clock(path, seams)
             .map(|backup| (backup.header.cluster, Some(backup)))?,
@@ -75,15 +69,12 @@ pub async fn restore(
     for id in (0..=partitions).map(PartitionId) {
         stores.insert(id, all_stores.partition(&format!("p{id}"))?);
     }
-    if let RestoreSource::Backup(path) = restore_source {
-        let mut reader = BackupReader::open(disk, path)?;
-        for id in reader.header.partitions_in_file_order() {
-            raft::fill_store(&*stores[&id], Vec::new(), |each| {
-                reader.read_partition(&mut |key, value| each(key, Some(value)))
-            })
-            .map_err(write_failed)?;
+    let backup_times = match restore_source {
+        RestoreSource::Backup(path) => {
+            fill_stores(BackupReader::open(disk, path)?, &stores).map_err(write_failed)?
         }
-    }
+        RestoreSource::Nothing(_) => stores.keys().map(|id| (*id, 0)).collect(),
+    };
     let unusable =
         |failure: Failure| Error::Identity { path: dir.clone(), why: failure.to_string() };
     let mut editor = StateEditor::new(stores, now).map_err(unusable)?;
@@ -100,10 +91,10 @@ pub async fn restore(
     }
     let begin = BeginRecovery {
         generation: editor.generation,
-        backup_time: backup.map_or(0, |backup| backup.header.time),
+        backup_time: backup_times[&PartitionId::DIRECTORY],
         node: node.clone(),
     };
-    editor.begin_recovery(&begin).map_err(unusable)?;
+    editor.begin_recovery(&begin, &backup_times).map_err(unusable)?;
 
     let (wal, index) = (open_log(config, seams).await?, editor.last_index());
     for (id, store) in &editor.stores {
@@ -120,6 +111,43 @@ pub async fn restore(
     identity.cluster = Some(cluster);
     identity.save(disk, dir)?;
     Ok(RestoredNode { cluster, era: editor.generation, backup })
+}
+
+/// Creates the data directory of a restore, or checks that it is empty.
+///
+/// # Errors
+/// [`Error::Identity`] if it is not empty.
+pub fn check_is_empty(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
+    let write_failed = |source| Error::Io { action: "write", path: dir.into(), source };
+    disk.create_dir_all(dir).map_err(write_failed)?;
+    let is_data = |name: &str| !["lock", "secret"].contains(&name) && !disk::is_foreign(name);
+    if disk.read_dir(dir).map_err(write_failed)?.iter().any(|entry| is_data(&entry.name)) {
+        let why = "it is not empty, and a restore never overwrites data: specify a new directory";
+        return Err(Error::Identity { path: dir.into(), why: why.to_owned() });
+    }
+    Ok(())
+}
+
+/// Copies each partition into its store. Returns the time of each partition's state.
+fn fill_stores(
+    mut reader: BackupReader,
+    stores: &BTreeMap<PartitionId, Arc<dyn Store>>,
+) -> io::Result<BTreeMap<PartitionId, u64>> {
+    let mut times = BTreeMap::new();
+    for id in reader.header.partitions_in_file_order() {
+        let mut time = reader.header.time;
+        raft::fill_store(&*stores[&id], Vec::new(), |each| {
+            reader.read_partition(&mut |key, value| {
+                if key == TIMES_KEY {
+                    time =
+                        postcard::from_bytes::<StateTimes>(value).map_err(io::Error::other)?.time;
+                }
+                each(key, Some(value))
+            })
+        })?;
+        times.insert(id, time);
+    }
+    Ok(times)
 }
 
 fn verify_backup_and_clock(path: &Path, seams: &Seams) -> Result<VerifiedBackup, Error> {

@@ -72,11 +72,7 @@ impl AdmissionState {
     /// # Errors
     /// The boot records cannot be decoded.
     pub fn new(id: u64, boot: Boot, wal: Wal, clock: Clock) -> Result<Self, String> {
-        let records = match wal.get(PartitionId::DIRECTORY.0, BOOT_RECORDS_REGISTER) {
-            Some(bytes) => postcard::from_bytes(&bytes)
-                .map_err(|e| format!("the boot records of the peers are unreadable ({e})"))?,
-            None => BootRecords::default(),
-        };
+        let records = read_boot_records(&wal)?;
         Ok(Self {
             id,
             boot,
@@ -350,6 +346,15 @@ impl AdmissionState {
             self.wal.put_later(PartitionId::DIRECTORY.0, BOOT_RECORDS_REGISTER, encoded).await?;
         }
         Ok(())
+    }
+}
+
+/// The records that a node's log has of its peers.
+pub fn read_boot_records(wal: &Wal) -> Result<BootRecords, String> {
+    match wal.get(PartitionId::DIRECTORY.0, BOOT_RECORDS_REGISTER) {
+        Some(bytes) => postcard::from_bytes(&bytes)
+            .map_err(|e| format!("the boot records of the peers are unreadable ({e})")),
+        None => Ok(BootRecords::default()),
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) use cut::{SourceFile, SourceFiles, SourceSnapshot};
 pub(crate) use gate::{CopyGate, Urgency};
 pub(crate) use record::CopyRecord;
 pub use takeover::{
-    FoundCopy, Start, Takeover, VolumeDir, find_copies, newest_directory, plan_start,
+    FoundCopy, Start, Takeover, VolumeDir, find_copies, has_quorum, newest_directory, plan_start,
 };
 
 use disk::Disk;

@@ -58,6 +58,14 @@ pub fn is_new(disk: &dyn Disk, dir: &Path) -> bool {
     })
 }
 
+/// Whether a directory is that of a cluster's member, or has an identity that cannot be read.
+pub fn may_have_metadata(disk: &dyn Disk, dir: &Path) -> bool {
+    match NodeIdentity::read(disk, dir) {
+        Ok(identity) => identity.is_some_and(|identity| identity.cluster.is_some()),
+        Err(_) => true,
+    }
+}
+
 /// The cluster of an existing data directory.
 pub fn cluster_of(disk: &dyn Disk, dir: &Path) -> Option<ClusterId> {
     NodeIdentity::read(disk, dir).ok()??.cluster

@@ -1,10 +1,13 @@
-//! Backups of a cluster with several replica sets.
+//! Backups whose partitions come from several nodes.
 
 use super::harness::{NodeCluster, close_all, create_accounts, pinned_leader, test_seams};
-use crate::{Config, backup};
+use crate::{
+    Config,
+    backup::{self, ChosenPartition, OfflineSource, RestoreSource, StateTimes},
+};
+use disk::OpenMode;
 use futures::TryStreamExt;
-use model::{Member, Members, NodeId, PartitionId, SetChange, SetId, level};
-use state::Command;
+use model::PartitionId;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_exports_the_same_snapshot_as_its_leader() {
@@ -24,41 +27,40 @@ async fn a_follower_exports_the_same_snapshot_as_its_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_offline_backup_that_lacks_a_set_writes_nothing() {
-    let cluster = NodeCluster::new(3);
+async fn each_partition_keeps_its_position_and_time_through_a_backup_and_a_restore() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
-    drop(pinned_leader(&nodes).await);
-    let leading = nodes.iter().position(|node| node.directory().is_leader()).unwrap();
-    // No worker runs, so the nodes of set 0 keep their outdated replicas, and never contact set 1.
-    for command in move_to_new_set() {
-        nodes[leading].directory().propose(nodes[leading].now(), None, command).await.unwrap();
-    }
+    create_accounts(&pinned_leader(&nodes).await, 0..3).await;
     close_all(nodes).await;
-    cluster.wait_for_log(leading).await;
-    let dir = cluster.dir_once_closed(leading).await;
+    cluster.wait_for_log(0).await;
+    let seams = test_seams();
+    let node = OfflineSource::open_node(&cluster.dir_once_closed(0).await, &seams).await.unwrap();
+    assert_eq!(node.why_outdated(&[&node]), None);
 
-    let survivors = [Config::new(dir, String::new(), "EC42".parse().unwrap())];
-    let mut file = Vec::<u8>::new();
-    let error = backup::offline(&survivors, &test_seams(), &mut file).await.unwrap_err();
-    let message = error.to_string();
-    assert!(message.contains("from set 1") && message.contains("b2.invalid:1"), "{message}");
-    assert!(file.is_empty());
-}
+    let time_of = |id: PartitionId| 1_700_000_000_000_000 + u64::from(id.0);
+    let chosen = node.summary.states.keys().map(|id| {
+        let times = StateTimes { time: time_of(*id), complete_until: 7 };
+        (*id, ChosenPartition { source: &node, times })
+    });
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("backup");
+    let out = seams.disk.open(&path, OpenMode::CreateNew).unwrap();
+    backup::write_backup(&chosen.collect(), &*out, &path).await.unwrap();
+    node.close().await.unwrap();
+    let file = OfflineSource::open_file(&path, &seams).await.unwrap();
+    assert_eq!(file.summary.states.len(), 2);
+    for (id, state) in &file.summary.states {
+        assert_eq!(state.position, node.summary.states[id].position);
+        assert_eq!(state.times, StateTimes { time: time_of(*id), complete_until: 7 });
+    }
 
-fn move_to_new_set() -> Vec<Command> {
-    let set = SetId(1);
-    let partition = PartitionId(1);
-    let member = |n| Member { id: NodeId(n), address: format!("b{n}.invalid:1"), leaving: false };
-    let forming = Members { nodes: (1..=3).map(member).collect(), size: 3, ..Members::default() };
-    let formed = Members { voters: (1..=3).map(NodeId).collect(), ..forming.clone() };
-    let changes = [
-        SetChange::Members { set, expected: Members::default(), members: forming.clone() },
-        SetChange::Members { set, expected: forming, members: formed },
-        SetChange::Begin { partition, number: 0, to: set },
-        SetChange::Switch { partition, number: 1 },
-        SetChange::Finish { partition, number: 2 },
-    ];
-    let mut commands = vec![Command::RaiseFeatureLevel { level: level::SETS }];
-    commands.extend(changes.map(|change| Command::ChangeSets(Box::new(change))));
-    commands
+    let config = Config::new(dir.path().join("new"), "new:1".to_owned(), "EC42".parse().unwrap());
+    backup::restore(RestoreSource::Backup(&path), &config, &seams).await.unwrap();
+    let restored = OfflineSource::open_node(&config.data_dir, &seams).await.unwrap();
+    assert!(restored.summary.directory.generation > node.summary.directory.generation);
+    assert_eq!(restored.summary.states.len(), 2);
+    for (id, state) in &restored.summary.states {
+        assert_eq!(state.restored_from, time_of(*id));
+    }
+    restored.close().await.unwrap();
 }

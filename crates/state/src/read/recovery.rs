@@ -145,6 +145,13 @@ impl RecordInventory {
         self.computed.add(key, value);
     }
 
+    /// Whether a restore needs a record to tell a data partition's age and to name its buckets.
+    pub fn is_in_summary(key: &[u8]) -> bool {
+        let kinds = [RecordKind::Partition, RecordKind::Recovery, RecordKind::Container];
+        let is_listed = |first: u8| kinds.into_iter().any(|kind| kind as u8 == first);
+        key.first().is_some_and(|first| *first == DRIVER_PREFIX || is_listed(*first))
+    }
+
     /// Whether the records match the partition's stored state hash.
     pub fn is_intact(&self) -> bool {
         self.stored == self.computed

@@ -1,10 +1,11 @@
-//! Disaster recovery. This file is `cairn recovery`; `backup` and `rescue` hold the commands that save and
+//! Disaster recovery. This file is `cairn recovery`; `backup` and `restore` hold the commands that save and
 //! restore the metadata.
 
 pub mod backup;
 mod drop_lost;
 mod next;
-pub mod rescue;
+pub mod restore;
+mod sources;
 
 use super::common::{confirm, input, session, waiting};
 use crate::{

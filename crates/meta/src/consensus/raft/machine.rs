@@ -21,7 +21,7 @@ use kvstore::{Change, Pairs, Store, SyncNeed};
 use model::{PartitionId, level};
 use openraft::{
     EntryPayload, RaftLogReader, RaftSnapshotBuilder,
-    storage::{EntryResponder, RaftStateMachine},
+    storage::{EntryResponder, RaftLogStorage, RaftStateMachine},
 };
 use parking_lot::Mutex;
 use std::{
@@ -33,7 +33,7 @@ use std::{
 use tokio::{sync::watch, task::JoinHandle, time::Instant};
 
 /// Key of the last applied log id. Keys that begin with a zero byte belong to this Raft driver, not to [`state`].
-const APPLIED_KEY: &[u8] = &[0, 1];
+pub const APPLIED_KEY: &[u8] = &[0, 1];
 /// Key of the last applied membership.
 const MEMBERSHIP_KEY: &[u8] = &[0, 2];
 
@@ -218,6 +218,15 @@ impl StateMachine {
                 self.apply_entry(entry)?;
             }
             self.changed.send_replace(self.applied.map_or(0, |id| id.index));
+        }
+    }
+
+    /// Applies the entries that the log has on record as committed, as openraft does at a start.
+    pub async fn apply_committed(&mut self) -> io::Result<()> {
+        let mut log = self.log.clone();
+        match log.read_committed().await? {
+            Some(committed) => self.replay(&log, committed.index).await,
+            None => Ok(()),
         }
     }
 

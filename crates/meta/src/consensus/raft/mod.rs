@@ -13,7 +13,7 @@ mod snapshot;
 pub mod wire;
 
 pub use log::LogStore;
-pub use machine::{StateMachine, applied_sequence};
+pub use machine::{APPLIED_KEY, StateMachine, applied_sequence};
 pub use member::{address_of, incarnation_of, names_replica, raft_node};
 pub use network::{NetworkFactory, SNAPSHOT_DEADLINE};
 pub use pipeline::await_previous_entries;

@@ -365,7 +365,7 @@ impl Takeover {
 }
 
 /// Whether enough members of the first copy's list are among the copies.
-fn has_quorum(copies: &[FoundCopy]) -> bool {
+pub fn has_quorum(copies: &[FoundCopy]) -> bool {
     let Some(first) = copies.first() else { return false };
     let members = &first.head.label.members;
     let volumes = BTreeSet::from_iter(copies.iter().map(|copy| copy.head.volume.as_str()));

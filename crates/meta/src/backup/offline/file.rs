@@ -1,0 +1,80 @@
+//! A backup file as a source of partitions.
+
+use super::{DirectorySummary, PartitionState, SourceSummary, StateTimes, TIMES_KEY};
+use crate::{
+    Error,
+    backup::{BackupReader, damaged},
+    consensus::raft::{self, APPLIED_KEY, EachPair},
+};
+use disk::{Disk, File};
+use kvstore::{Change, MemoryStore, Store};
+use model::PartitionId;
+use state::read::RecordInventory;
+use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
+
+pub(super) struct BackupFile {
+    pub path: PathBuf,
+    file: Arc<dyn File>,
+    /// Where each partition's snapshot begins.
+    offsets: BTreeMap<PartitionId, u64>,
+}
+
+impl BackupFile {
+    /// Reads and verifies the whole file. Blocks.
+    pub fn open(disk: Arc<dyn Disk>, path: PathBuf) -> Result<(Self, SourceSummary), Error> {
+        let mut reader = BackupReader::open(&*disk, &path)?;
+        let header = reader.header;
+        let mut offsets = BTreeMap::new();
+        let mut summary = SourceSummary {
+            cluster: header.cluster,
+            partitions: header.partitions,
+            node: None,
+            directory: DirectorySummary::default(),
+            states: BTreeMap::new(),
+        };
+        for id in header.partitions_in_file_order() {
+            offsets.insert(id, reader.offset);
+            let mut records = Vec::new();
+            reader.verify_partition(&path, id, &mut |key, value| {
+                if id == PartitionId::DIRECTORY || RecordInventory::is_in_summary(key) {
+                    records.push((key.to_vec(), Some(value.to_vec())));
+                }
+            })?;
+            add_partition(&mut summary, id, records, header.time)
+                .map_err(|error| damaged(&path, format_args!("partition {id}: {error}")))?;
+        }
+        reader.verify_end(&path)?;
+        Ok((Self { path, file: reader.file, offsets }, summary))
+    }
+
+    /// Passes each record of a partition to `each`. Blocks.
+    pub fn scan(&self, id: PartitionId, each: &mut EachPair<'_>) -> io::Result<()> {
+        let mut offset = *self.offsets.get(&id).ok_or(io::ErrorKind::NotFound)?;
+        raft::scan_at(&*self.file, &mut offset, each).map(drop)
+    }
+}
+
+fn add_partition(
+    summary: &mut SourceSummary,
+    id: PartitionId,
+    mut records: Vec<Change>,
+    backup_time: u64,
+) -> io::Result<()> {
+    let value_of = |wanted: &[u8]| records.iter().find(|(key, _)| key == wanted)?.1.as_deref();
+    let last = value_of(APPLIED_KEY).map(postcard::from_bytes).transpose();
+    let last = last.map_err(io::Error::other)?;
+    let times = value_of(TIMES_KEY).map(postcard::from_bytes).transpose();
+    let of_backup = StateTimes { time: backup_time, complete_until: backup_time };
+    let times = times.map_err(io::Error::other)?.unwrap_or(of_backup);
+
+    records.retain(|(key, _)| key.first() != Some(&state::DRIVER_PREFIX));
+    let store = MemoryStore::new();
+    store.write(records).map_err(io::Error::other)?;
+    let view = store.snapshot();
+    if id == PartitionId::DIRECTORY {
+        summary.directory = DirectorySummary::read(&*view).map_err(io::Error::other)?;
+    }
+    let state = PartitionState::read(&*view, last, times).map_err(io::Error::other)?;
+    summary.states.insert(id, state);
+    Ok(())
+}

@@ -1,0 +1,138 @@
+//! What a restore takes from where, and what it loses.
+
+use super::{choice::Selection, evidence::Evidence};
+use diagnosis::words::format_count;
+use logging::printable;
+use model::{ClusterId, PartitionId, SetId};
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How many names a sentence lists.
+const MAX_NAMES: usize = 10;
+
+/// The state that each partition gets.
+#[derive(Debug, Clone, Serialize)]
+pub struct Plan {
+    pub cluster: ClusterId,
+    /// By number. The first is the directory, which holds the users and their keys.
+    pub partitions: Vec<PartitionPlan>,
+    /// The reasons for a refusal that the operator has overruled.
+    pub accepted: Vec<String>,
+    pub warnings: Vec<String>,
+}
+
+/// The state that one partition gets. Times are microseconds since 1970.
+#[derive(Debug, Clone, Serialize)]
+pub struct PartitionPlan {
+    pub partition: PartitionId,
+    /// The replica set that had the partition.
+    pub set: SetId,
+    /// Where the state comes from, in words.
+    pub source: String,
+    /// When the backup started, or the date of the last change.
+    pub time: u64,
+    /// The state has every change that was acknowledged before this time. 0 if no such time is known.
+    pub complete_until: u64,
+    /// Whether the state has all later changes too. That holds unless the directories of a set are all older copies,
+    /// and no source shows it.
+    pub is_current: bool,
+    /// The buckets that the state knows, each as `ACCOUNT/BUCKET`.
+    pub buckets: Vec<String>,
+}
+
+impl Plan {
+    pub(super) fn new(evidence: &Evidence, selection: &Selection, warnings: Vec<String>) -> Self {
+        let summary = &evidence.candidates[selection.directory].summary;
+        let partitions = selection.partitions.iter().map(|(id, choice)| {
+            let source = &evidence.candidates[choice.source];
+            PartitionPlan {
+                partition: *id,
+                set: summary.directory.layout.assignment(*id).voting().set,
+                source: source.name.clone(),
+                time: choice.times.time,
+                complete_until: choice.times.complete_until,
+                is_current: choice.is_current,
+                buckets: source.state(*id).map(|state| state.buckets.clone()).unwrap_or_default(),
+            }
+        });
+        let partitions = partitions.collect();
+        Self { cluster: summary.cluster, partitions, accepted: Vec::new(), warnings }
+    }
+
+    /// Whether changes of users, keys and their policies may be lost.
+    pub fn rights_go_back(&self) -> bool {
+        !self.partitions.first().is_some_and(|directory| directory.is_current)
+    }
+
+    /// A paragraph for the current partitions, one for each other source, and the warnings.
+    pub fn text(&self) -> String {
+        let mut times = BTreeMap::<_, BTreeSet<_>>::new();
+        for partition in &self.partitions {
+            times.entry(&partition.source).or_default().insert(partition.time);
+        }
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for partition in &self.partitions {
+            // An offline backup may have sets of very different ages.
+            let set = (times[&partition.source].len() > 1).then_some(partition.set);
+            let group = (!partition.is_current).then_some((&partition.source, set));
+            groups.entry(group).or_default().push(partition);
+        }
+        let has_sets = self.partitions.iter().any(|partition| partition.set != SetId::FIRST);
+        let mut lines = Vec::from_iter(groups.values().map(|group| paragraph(group, has_sets)));
+        lines.push(match self.partitions.first().filter(|_| self.rights_go_back()) {
+            Some(directory) => format!(
+                "warning: users and keys go back to {}. Users and access keys that were deleted \
+                 since then may work again; newer policies, Denies and KMS keys may be lost. \
+                 Repeat those changes, or run `cairn apply FILE`, before clients connect",
+                date(directory.complete_until)
+            ),
+            None => "Users and keys do not go back.".to_owned(),
+        });
+        let warnings = self.warnings.iter().chain(&self.accepted);
+        lines.extend(warnings.map(|warning| format!("warning: {warning}")));
+        lines.join("\n")
+    }
+}
+
+fn paragraph(group: &[&PartitionPlan], has_sets: bool) -> String {
+    let sources = BTreeSet::from_iter(group.iter().map(|partition| partition.source.clone()));
+    let sources = bounded_list(&Vec::from_iter(sources));
+    let sets = BTreeSet::from_iter(group.iter().map(|partition| partition.set));
+    let sets = bounded_list(&Vec::from_iter(sets.iter().map(|set| format!("set {set}"))));
+    let sets = if has_sets { format!(" ({sets})") } else { String::new() };
+    let mut buckets =
+        Vec::from_iter(group.iter().flat_map(|it| &it.buckets).map(|it| printable(it)));
+    buckets.sort();
+    let buckets = match buckets.len() {
+        0 => "no bucket".to_owned(),
+        count => format!("{}: {}", format_count(count as u64, "bucket"), bounded_list(&buckets)),
+    };
+    if group.iter().all(|partition| partition.is_current) {
+        let last_change = date(group.iter().map(|partition| partition.time).max().unwrap_or(0));
+        return format!(
+            "Up to date{sets}, from {sources}:\n  {buckets}\n  The last change was at \
+             {last_change}. Nothing is lost, unless these directories are older copies."
+        );
+    }
+    let time = date(group.iter().map(|partition| partition.complete_until).min().unwrap_or(0));
+    format!(
+        "As of {time}{sets}, from {sources}:\n  {buckets}\n  Later changes of their objects, \
+         settings and policies may be lost, and buckets that were created later are unknown."
+    )
+}
+
+/// Microseconds since 1970 as `2026-01-31T12:00:00Z`.
+pub(super) fn date(micros: u64) -> String {
+    match micros / 1_000_000 {
+        0 => "an unknown time".to_owned(),
+        seconds => s3::time::iso(seconds).replace(".000Z", "Z"),
+    }
+}
+
+/// The first names with commas between them, and the number of the others.
+pub(super) fn bounded_list(names: &[String]) -> String {
+    match names.split_at_checked(MAX_NAMES) {
+        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => names.join(", "),
+    }
+}
