@@ -146,6 +146,9 @@ pub const SETS: u32 = 13;
 /// The feature level from which the directory records the volumes that know of starts which it has forgotten.
 pub const NEWER_VOLUMES: u32 = 14;
 
+/// The feature level from which a volume takes the place that a restore has kept for its number.
+pub const PLACEHOLDERS: u32 = 14;
+
 /// The feature level of the first release whose gateways continue an S3 listing within a folder of deleted names.
 pub const SHORT_PAGES: u32 = 14;
 

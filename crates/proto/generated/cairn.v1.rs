@@ -4546,6 +4546,9 @@ pub struct RegisterVolumeRequest {
     /// Absent: unchanged.
     #[prost(message, optional, tag = "11")]
     pub kind: ::core::option::Option<VolumeKind>,
+    /// The number that the volume has in that cluster; 0 if it has none. A restore may have kept it for the volume.
+    #[prost(uint32, tag = "12")]
+    pub former_id: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RegisterVolumeResponse {

@@ -40,6 +40,11 @@ impl<'a> EntryBatch<'a> {
         Ok(reply)
     }
 
+    /// Adds changes that no entry has made.
+    pub(crate) fn extend(&mut self, changes: Changes) {
+        self.changes.extend(changes);
+    }
+
     /// The state after the entries applied so far, except for the state hash.
     pub fn view(&self) -> &dyn Read {
         self

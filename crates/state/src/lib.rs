@@ -33,6 +33,7 @@ mod kv;
 mod machine;
 pub mod read;
 mod reason;
+pub mod restore;
 #[cfg(test)]
 mod tests;
 mod txn;

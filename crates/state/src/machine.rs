@@ -292,7 +292,7 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::OpenVolume(open) => {
             volume::register(cx, &open.volume, &open.starts, open.drive.as_ref())
         }
-        Command::MarkVolume { volume, mark } => volume::mark(cx, *volume, *mark),
+        Command::MarkVolume { volume, mark } => volume::mark(cx, *volume, mark),
         Command::SetMembers(command) => members::set(cx, command),
         Command::ChangeSets(change) => sets::change(cx, change),
         Command::MarkQuotas(command) => quota::mark(cx, command),

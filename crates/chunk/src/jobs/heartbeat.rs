@@ -67,6 +67,8 @@ pub struct VolumeRegistration {
     /// The volume's cluster, if known.
     pub cluster: Option<ClusterId>,
     pub identity: String,
+    /// The ID that it got when it last registered.
+    pub former_id: Option<VolumeId>,
     /// The address of its server, `host:port`.
     pub address: String,
     /// The volume's failure domains.
@@ -393,7 +395,7 @@ impl RegistrationState {
         if self.registered || cannot_save_id || is_backing_off {
             return;
         }
-        let VolumeIdentity { identity, cluster, .. } = volume.identity();
+        let VolumeIdentity { identity, cluster, id: former_id, .. } = volume.identity();
         let cluster = cluster.or(context.cluster);
         let registration = VolumeRegistration {
             request: *self
@@ -401,6 +403,7 @@ impl RegistrationState {
                 .get_or_insert_with(|| RequestId((context.dependencies.random)())),
             cluster,
             identity,
+            former_id,
             address: context.address.clone(),
             location,
             capacity: self.space().total,

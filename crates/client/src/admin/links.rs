@@ -61,7 +61,8 @@ impl Cluster {
     /// Starts the probes of one interval, and returns the next turn.
     fn probe_in_turn(&self, map: &ClusterMap, daemon: &str, turn: usize) -> usize {
         let links = &self.metadata.links;
-        let volumes = map.volumes.iter().filter(|volume| volume.exists());
+        let volumes =
+            map.volumes.iter().filter(|volume| volume.exists() && !volume.is_placeholder());
         let chunk_servers: BTreeSet<&str> = volumes.map(|volume| &*volume.address).collect();
         let mut servers = chunk_servers.clone();
         servers.extend(map.nodes.iter().map(|node| &*node.address));

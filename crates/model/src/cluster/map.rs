@@ -71,6 +71,12 @@ impl Volume {
         self.standing.removed.is_none()
     }
 
+    /// Whether the cluster knows only the volume's number. A restore adds such a volume for chunk maps that are newer
+    /// than the directory. It is down, and has no identity and no address until its server registers it.
+    pub fn is_placeholder(&self) -> bool {
+        self.identity.is_empty() && self.address.is_empty()
+    }
+
     /// Whether the volume is paused at `now`, in microseconds since 1970. A paused volume may be down without
     /// triggering repair.
     pub fn is_paused(&self, now: u64) -> bool {

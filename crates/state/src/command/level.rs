@@ -150,6 +150,7 @@ impl Command {
                 mark: VolumeMark::Pause(_) | VolumeMark::AllowGarbage | VolumeMark::Remove { .. },
                 ..
             } => level::MAINTENANCE,
+            Self::MarkVolume { mark: VolumeMark::Identify(_), .. } => level::PLACEHOLDERS,
             Self::SetMembers(_)
             | Self::PutToken { kind: TokenKind::Machine | TokenKind::Console(_), .. }
             | Self::UseToken { .. }

@@ -31,7 +31,7 @@ pub struct OpenVolume {
 }
 
 /// A change of a volume's status.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VolumeMark {
     /// Lets the volume be down without repair for this many seconds; 0 ends the pause.
     Pause(u64),
@@ -42,4 +42,7 @@ pub enum VolumeMark {
         /// Log time, in microseconds.
         down_since: u64,
     },
+    /// Gives a placeholder the identity of the volume that had its number (feature level 14). Changes nothing if the
+    /// number or the identity is taken.
+    Identify(String),
 }

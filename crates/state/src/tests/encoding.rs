@@ -138,7 +138,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
         ["a353815c1caf2415", "6e6e2ba35b5b264c"],
         ["2fb83e3591fc1230", "3a0a46a73145e73a"],
-        ["af1349b9f5f9a1a6", "af1349b9f5f9a1a6"],
+        ["77538b1f2129495a", "2beafd7001d15f96"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }

@@ -258,6 +258,7 @@ impl DirectoryApi for DirectoryConnection {
             request_id: registration.request.0.to_vec(),
             cluster: registration.cluster.map(|c| c.0.to_vec()).unwrap_or_default(),
             identity: registration.identity,
+            former_id: registration.former_id.map_or(0, |id| id.0),
             address: registration.address,
             era: self.generation.current().number,
             location: registration.location.to_string(),

@@ -11,7 +11,7 @@ use model::{
     Subject, Vitals, VolumeId, VolumeReport, Worker, error_condition::cluster_needs_level, level,
 };
 use proto::v1::{self, heartbeat_response::Noted};
-use state::{Command, CommandResponse, OpenVolume, RegisterVolume};
+use state::{Command, CommandResponse, OpenVolume, RegisterVolume, VolumeMark};
 use std::{collections::BTreeSet, sync::Arc};
 
 /// A chunk server whose clock is off by more than this is reported.
@@ -79,6 +79,13 @@ impl Services {
                 ),
             )
             .into());
+        }
+        // After a restore, chunk maps may name the volume by a number that the directory did not know.
+        let former = map.volume(VolumeId(message.former_id)).filter(|_| known.is_none());
+        if let Some(place) = former.filter(|v| v.is_placeholder() && v.exists()) {
+            let mark = VolumeMark::Identify(message.identity.clone());
+            let command = Command::MarkVolume { volume: place.id, mark };
+            self.propose(self.node.directory(), &self.new_request_id(), command).await?;
         }
         let volume = RegisterVolume {
             identity: message.identity,

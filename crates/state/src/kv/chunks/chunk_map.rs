@@ -2,7 +2,7 @@
 
 use crate::{
     Fatal, METACHUNKS_PER_PAGE,
-    kv::{Record, RecordKey, RecordKind, get, objects::version, put, required},
+    kv::{Record, RecordKey, RecordKind, decode, get, objects::version, put, required},
     txn::Txn,
 };
 use kvstore::Read;
@@ -17,6 +17,11 @@ impl Record for StoredPage {}
 
 pub(crate) fn page_key(blob: &BlobId, page: u32) -> RecordKey {
     RecordKey::new(RecordKind::ChunkPage).bytes(&blob.0).u32(page)
+}
+
+/// The metachunks in the record of a page.
+pub(crate) fn decode_page(key: &[u8], value: &[u8]) -> Result<Vec<Metachunk>, Fatal> {
+    Ok(decode::<StoredPage>(key, value)?.0)
 }
 
 /// Writes a page.

@@ -80,10 +80,10 @@ pub(crate) fn read_all(
     }
 }
 
-/// Decodes only the ACL of a metadata record.
-pub(crate) fn decode_grants(key: &[u8], value: &[u8]) -> Result<Option<Vec<Grant>>, Fatal> {
+/// Decodes only the ACL and the encryption key of a metadata record.
+pub(crate) fn decode_access(key: &[u8], value: &[u8]) -> Result<VersionAccess, Fatal> {
     let record: MetadataRecord = decode(key, value)?;
-    Ok(record.more.and_then(|(.., AddedField(access))| access.grants))
+    Ok(record.more.map(|(.., AddedField(access))| access).unwrap_or_default())
 }
 
 /// Stores metadata partly in the version record, which the caller writes, and the rest in a separate record of

@@ -32,9 +32,7 @@ pub(crate) fn register(
         drive.check().map_err(|_| Reason::DriveNameTooLong)?;
     }
     check_address(&command.address)?;
-    if !(1..=MAX_IDENTITY_BYTES).contains(&command.identity.len()) {
-        return Err(Reason::InvalidVolumeIdentity.into());
-    }
+    check_identity(&command.identity)?;
     let key = volume::identity_key(&command.identity);
     match kv::get::<volume::VolumeNumber>(&cx.txn, key.as_bytes())? {
         Some(number) => register_again(cx, number.0, command, starts, drive),
@@ -48,6 +46,13 @@ pub(crate) fn register(
             Ok(CommandResponse::Volume { id })
         }
     }
+}
+
+fn check_identity(identity: &str) -> Result<(), Reason> {
+    if !(1..=MAX_IDENTITY_BYTES).contains(&identity.len()) {
+        return Err(Reason::InvalidVolumeIdentity);
+    }
+    Ok(())
 }
 
 fn register_new(
@@ -166,15 +171,15 @@ pub(crate) fn set_administrative(
     save(cx, record)
 }
 
-/// Pauses the repair of a volume, allows the deletion of its garbage, or removes the volume.
+/// Pauses the repair of a volume, allows the deletion of its garbage, removes the volume, or identifies a placeholder.
 pub(crate) fn mark(
     cx: &mut ApplyContext,
     id: VolumeId,
-    mark: VolumeMark,
+    mark: &VolumeMark,
 ) -> Result<CommandResponse, ApplyError> {
     let mut record = not_removed(cx, id)?;
     let status = &mut record.history.status;
-    match mark {
+    match *mark {
         VolumeMark::Pause(seconds) => {
             if seconds > Volume::MAX_PAUSE_SECONDS {
                 return Err(Reason::PauseTooLong.into());
@@ -192,6 +197,14 @@ pub(crate) fn mark(
             status.removed = Some(cx.date());
             record.administrative = Administrative::Out;
             unmark_newer(cx, id)?;
+        }
+        VolumeMark::Identify(ref identity) => {
+            check_identity(identity)?;
+            let key = volume::identity_key(identity);
+            if record.identity.is_empty() && !cx.has(key.as_bytes())? {
+                kv::put(&mut cx.txn, key, &volume::VolumeNumber(id))?;
+                record.identity.clone_from(identity);
+            }
         }
     }
     save(cx, record)

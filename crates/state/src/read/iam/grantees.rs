@@ -63,7 +63,7 @@ fn add_accounts_of_record(
             add_grantees(upload.protection.grants, accounts);
         }
         // The ACL of a version is stored with its properties.
-        _ => add_grantees(metadata::decode_grants(key, value)?, accounts),
+        _ => add_grantees(metadata::decode_access(key, value)?.grants, accounts),
     }
     Ok(())
 }

@@ -92,6 +92,10 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
                 salvaged: Some([model::VolumeId(1)].into()),
             }),
             crate::tests::quotas::mark(7, true, true),
+            Command::MarkVolume {
+                volume: model::VolumeId(1),
+                mark: crate::VolumeMark::Identify("other".into()),
+            },
         ],
         _ => panic!("level {level} needs samples"),
     }

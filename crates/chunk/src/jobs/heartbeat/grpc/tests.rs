@@ -100,6 +100,7 @@ async fn required_silence(nodes: &[&'static str]) -> Option<u64> {
         request: model::RequestId([1; 16]),
         cluster: None,
         identity: "one".into(),
+        former_id: None,
         address: "127.0.0.1:7000".into(),
         location: "host.a".parse().unwrap(),
         capacity: 10,
