@@ -17,7 +17,7 @@ use disk::Disk;
 use kvstore::Store;
 use model::{ClusterId, NodeId, PartitionId};
 use serde::Serialize;
-use state::{BeginRecovery, Command, Failure, InitCluster};
+use state::{Command, Failure, InitCluster};
 use std::{collections::BTreeMap, io, path::Path, sync::Arc};
 
 /// How far this host's clock may be behind the backup's time, in microseconds.
@@ -40,6 +40,9 @@ pub struct RestoredNode {
     pub era: u64,
     /// The backup, if there was one.
     pub backup: Option<VerifiedBackup>,
+    /// Where partitions of different ages disagreed: what was changed or cannot be mended, each with its remedy. The
+    /// number of sentences is bounded.
+    pub disagreements: Vec<String>,
 }
 
 /// Writes the data directory of `config`, which must be empty.
@@ -89,12 +92,7 @@ pub async fn restore(
         };
         editor.apply(PartitionId::DIRECTORY, Command::InitCluster(init)).map_err(unusable)?;
     }
-    let begin = BeginRecovery {
-        generation: editor.generation,
-        backup_time: backup_times[&PartitionId::DIRECTORY],
-        node: node.clone(),
-    };
-    editor.begin_recovery(&begin, &backup_times).map_err(unusable)?;
+    let disagreements = editor.begin_recovery(&node, &backup_times).map_err(unusable)?;
 
     let (wal, index) = (open_log(config, seams).await?, editor.last_index());
     for (id, store) in &editor.stores {
@@ -110,7 +108,7 @@ pub async fn restore(
     let mut identity = NodeIdentity::new(node.id, partitions);
     identity.cluster = Some(cluster);
     identity.save(disk, dir)?;
-    Ok(RestoredNode { cluster, era: editor.generation, backup })
+    Ok(RestoredNode { cluster, era: editor.generation, backup, disagreements })
 }
 
 /// Creates the data directory of a restore, or checks that it is empty.

@@ -197,6 +197,12 @@ fn report(restored: &Restored, data: &Path, address: &str) -> String {
         Some(backup) => format!("restored {}\nAll temporary keys have ended.", summary(backup)),
         None => format!("restored cluster {} without metadata", node.cluster),
     }];
+    if !node.disagreements.is_empty() {
+        lines.push(
+            "The partitions are of different ages. Once the cluster runs, check this:".to_owned(),
+        );
+        lines.extend(node.disagreements.iter().map(|sentence| format!("  - {sentence}")));
+    }
     let dir = shell_quote(data);
     if let Some(parent) = data.parent().filter(|parent| is_of_other_user(parent, data)) {
         let parent = shell_quote(parent);

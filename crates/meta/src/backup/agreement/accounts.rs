@@ -1,0 +1,341 @@
+//! Accounts: their lists of containers, their numbers, and names that have passed to another tenant.
+
+use super::{editor::StateEditor, notes::Topic};
+use model::{
+    AccountName, AccountNumber, ClusterMap, ContainerId, ContainerName, IdentityKind, IdentityName,
+    PartitionId, SYSTEM_ACCOUNT, Suspension, level, text::shell_word,
+};
+use state::{Command, Failure, SetSuspended, SuspensionTarget, read, restore};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Container states per command.
+const STATES_PER_COMMAND: usize = 400;
+
+/// A container of a restored partition.
+pub(super) struct Bucket {
+    pub account: AccountName,
+    pub name: ContainerName,
+    pub partition: PartitionId,
+    pub incarnation: u64,
+    pub created: u64,
+    /// Whether a newer list of its account shows that it was deleted after the state of its partition.
+    pub was_deleted: bool,
+}
+
+impl Bucket {
+    pub(super) fn id(&self) -> ContainerId {
+        ContainerId::of(&self.account, &self.name)
+    }
+}
+
+/// The partition with an account's record and list.
+fn home_of(map: &ClusterMap, account: &AccountName) -> PartitionId {
+    map.slots.partition_of(account.slot())
+}
+
+impl StateEditor {
+    /// Returns all containers.
+    pub(super) fn mend_accounts(&mut self, map: &ClusterMap) -> Result<Vec<Bucket>, Failure> {
+        // Deliveries create accounts, so the records are read first.
+        let records = self.account_records(map)?;
+        // After this, a difference between a list and a container is one of age.
+        self.deliver_outboxes(map)?;
+        let buckets = self.buckets(map)?;
+        self.refresh_lists(map, &buckets)?;
+
+        let mut by_account = BTreeMap::<&AccountName, Vec<&Bucket>>::new();
+        for bucket in buckets.iter().filter(|bucket| bucket.account.as_str() != SYSTEM_ACCOUNT) {
+            by_account.entry(&bucket.account).or_default().push(bucket);
+        }
+        for (account, own) in &by_account {
+            self.mend_account(map, account, records.get(*account).copied(), own)?;
+        }
+        self.mend_grants(map, &records)?;
+        Ok(buckets)
+    }
+
+    /// The date of creation of each account that has a record.
+    fn account_records(&self, map: &ClusterMap) -> Result<BTreeMap<AccountName, u64>, Failure> {
+        let mut records = BTreeMap::new();
+        for partition in &map.partitions {
+            let view = self.view(partition.id);
+            let mut marker = String::new();
+            loop {
+                let (names, has_more) =
+                    read::list_accounts(&*view, &marker, read::MAX_PAGE_ENTRIES)?;
+                for name in names {
+                    marker = name.to_string();
+                    let created = read::show_account(&*view, &name)?.created;
+                    records.insert(name, created);
+                }
+                if !has_more {
+                    break;
+                }
+            }
+        }
+        Ok(records)
+    }
+
+    fn deliver_outboxes(&mut self, map: &ClusterMap) -> Result<(), Failure> {
+        for source in map.partitions.iter().map(|partition| partition.id) {
+            let mut after = 0;
+            loop {
+                let batch = read::outbox(&*self.view(source), after, STATES_PER_COMMAND)?;
+                if batch.states.is_empty() {
+                    break;
+                }
+                after = batch.upto;
+                let indexes = batch.states.iter().map(|dated| dated.state.index).collect();
+                let mut by_home = BTreeMap::<PartitionId, Vec<_>>::new();
+                for dated in batch.states {
+                    by_home.entry(home_of(map, &dated.state.account)).or_default().push(dated);
+                }
+                for (home, states) in by_home {
+                    let command = Command::apply_container_states(level::HIGHEST, source, states);
+                    self.apply(home, command)?;
+                }
+                self.apply(source, Command::OutboxDelivered { indexes })?;
+            }
+        }
+        Ok(())
+    }
+
+    fn buckets(&self, map: &ClusterMap) -> Result<Vec<Bucket>, Failure> {
+        let mut listed = BTreeSet::new();
+        for partition in &map.partitions {
+            for entry in read::listed_containers(&*self.view(partition.id)) {
+                let (account, name) = entry?;
+                listed.insert(ContainerId::of(&account, &name));
+            }
+        }
+        let mut buckets = Vec::new();
+        for partition in map.partitions.iter().map(|partition| partition.id) {
+            let view = self.view(partition);
+            let mut after = None;
+            loop {
+                let (names, next) = read::find_containers(&*view, None, after.as_ref())?;
+                for (account, name) in names {
+                    let id = ContainerId::of(&account, &name);
+                    let Some(container) = read::find_container(&*view, &id)? else { continue };
+                    let was_deleted =
+                        self.is_newer(home_of(map, &account), partition) && !listed.contains(&id);
+                    let model::Container { incarnation, created, .. } = container;
+                    buckets.push(Bucket {
+                        account,
+                        name,
+                        partition,
+                        incarnation,
+                        created,
+                        was_deleted,
+                    });
+                }
+                after = next;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(buckets)
+    }
+
+    /// Makes each account list exactly the containers that exist, with their counters.
+    fn refresh_lists(&mut self, map: &ClusterMap, buckets: &[Bucket]) -> Result<(), Failure> {
+        for Bucket { account, name, partition, was_deleted, .. } in buckets {
+            if *was_deleted {
+                let sentence = format!(
+                    "bucket {account}/{name} was deleted, and is back with its earlier settings: \
+                     delete it again if nobody needs it"
+                );
+                self.notes.add(Topic::ReturnedBuckets, sentence);
+            }
+            let refresh =
+                Command::RefreshContainer { account: account.clone(), container: name.clone() };
+            self.apply(*partition, refresh)?;
+        }
+        for home in map.partitions.iter().map(|partition| partition.id) {
+            let view = self.view(home);
+            for entry in read::listed_containers(&*view) {
+                let (account, container) = entry?;
+                let id = ContainerId::of(&account, &container);
+                let partition = map.slots.partition_of(id.slot());
+                if read::find_container(&*self.view(partition), &id)?.is_some() {
+                    continue;
+                }
+                if self.is_newer(home, partition) {
+                    let sentence = format!(
+                        "bucket {account}/{container} is missing, because it was created after the \
+                         state of partition {partition}: create it again, with its settings"
+                    );
+                    self.notes.add(Topic::MissingBuckets, sentence);
+                }
+                self.apply(partition, Command::RefreshContainer { account, container })?;
+            }
+        }
+        self.deliver_outboxes(map)
+    }
+
+    /// `created` is the date in the account's record, if the source had one.
+    fn mend_account(
+        &mut self,
+        map: &ClusterMap,
+        account: &AccountName,
+        created: Option<u64>,
+        buckets: &[&Bucket],
+    ) -> Result<(), Failure> {
+        let directory = PartitionId::DIRECTORY;
+        let word = shell_word(account.as_str());
+        // Within one backup, a new account's first bucket can precede the account's record.
+        let home = home_of(map, account);
+        let has_other_age = |bucket: &&Bucket| {
+            self.is_newer(bucket.partition, home) || self.is_newer(home, bucket.partition)
+        };
+        if created.is_none() && buckets.iter().any(has_other_age) {
+            let sentence = format!(
+                "account {account} has buckets but had no record, and is created without a quota: \
+                 set one with `cairn account set {word} --quota SIZE` if it had one"
+            );
+            self.notes.add(Topic::MissingAccounts, sentence);
+        }
+        let is_numbered =
+            read::account_of(&*self.directory(), AccountNumber::of(account))?.is_some();
+        let has_newer_bucket = buckets.iter().any(|bucket| {
+            self.is_newer(bucket.partition, directory) && !self.reaches(directory, bucket.created)
+        });
+        if !is_numbered && has_newer_bucket {
+            // Policies and sealed keys contain the number, so no other name may take it.
+            self.edit_directory(restore::reserve_account_number(&*self.directory(), account)?)?;
+            let sentence = format!(
+                "account {account} is newer than the restored users, and has none: create its \
+                 users and access keys again"
+            );
+            self.notes.add(Topic::NewerAccounts, sentence);
+        }
+
+        let Some(first_identity) = self.first_active_identity(account)? else { return Ok(()) };
+        for bucket in buckets {
+            let was_created_again = bucket.was_deleted
+                && created.is_some_and(|date| !self.reaches(bucket.partition, date));
+            if was_created_again
+                || self.has_later_tenant(map, account, created, first_identity, bucket.partition)?
+            {
+                self.suspend(SuspensionTarget::Account(account.clone()))?;
+                let sentence = format!(
+                    "account {account} is suspended, because it was deleted and created again, and \
+                     its bucket {} is from before that: delete the buckets and users of the earlier \
+                     tenant, then run `cairn account set {word} --enable`",
+                    bucket.name
+                );
+                self.notes.add(Topic::SuspendedAccounts, sentence);
+                return Ok(());
+            }
+        }
+        // Usually an account only got its first bucket after its users, so this is no reason for a suspension.
+        if has_newer_bucket && created.is_some_and(|date| !self.reaches(directory, date)) {
+            let sentence = format!(
+                "account {account} was created after the state of its users: if another tenant had \
+                 that name before, run `cairn account set {word} --disable`, and replace the users"
+            );
+            self.notes.add(Topic::NewerAccounts, sentence);
+        }
+        Ok(())
+    }
+
+    /// Keeps the grants in ACLs and bucket policies from a tenant that they were not meant for.
+    fn mend_grants(
+        &mut self,
+        map: &ClusterMap,
+        records: &BTreeMap<AccountName, u64>,
+    ) -> Result<(), Failure> {
+        let directory = PartitionId::DIRECTORY;
+        // A policy can name an account by its number.
+        let numbers: BTreeSet<u64> =
+            records.keys().map(|name| AccountNumber::of(name).get()).collect();
+        for partition in map.partitions.iter().map(|partition| partition.id) {
+            let is_newer = self.is_newer(partition, directory);
+            if !is_newer && !self.is_newer(directory, partition) {
+                continue;
+            }
+            for grantee in self.grantees(partition)? {
+                let number = AccountNumber::of(&grantee);
+                let numbered = read::account_of(&*self.directory(), number)?;
+                let is_unknown = numbered.is_none() && !numbers.contains(&number.get());
+                let account = numbered.unwrap_or(grantee);
+                if read::are_grants_suspended(&*self.directory(), &account)? {
+                    continue;
+                }
+                let created = records.get(&account).copied();
+                let why = if is_newer && is_unknown {
+                    "the restored users do not include that account, so anybody could get its name"
+                } else if let Some(first) = self.first_active_identity(&account)?
+                    && self.has_later_tenant(map, &account, created, first, partition)?
+                {
+                    "some grants are from before that account was deleted and created again"
+                } else {
+                    continue;
+                };
+                let sentence = format!(
+                    "users of account {account} cannot reach the buckets of other accounts, because \
+                     {why}: check the ACLs and bucket policies that name it, then run \
+                     `cairn account set {} --inherit-grants`",
+                    shell_word(account.as_str())
+                );
+                self.notes.add(Topic::SuspendedGrants, sentence);
+                self.suspend(SuspensionTarget::Grants(account))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the users of an account may belong to a later tenant of its name than a partition knows. The directory
+    /// does not date a deletion, but a deletion suspends all users: only later ones are active.
+    fn has_later_tenant(
+        &self,
+        map: &ClusterMap,
+        account: &AccountName,
+        created: Option<u64>,
+        first_identity: u64,
+        partition: PartitionId,
+    ) -> Result<bool, Failure> {
+        if !self.is_newer(PartitionId::DIRECTORY, partition)
+            || self.reaches(partition, first_identity)
+        {
+            return Ok(false);
+        }
+        let has_lasted = self.reaches(home_of(map, account), first_identity)
+            && created.is_some_and(|date| self.reaches(partition, date));
+        Ok(!has_lasted && restore::was_deleted(&*self.directory(), account)?)
+    }
+
+    /// The date of creation of an account's oldest IAM role or user that is not suspended itself.
+    fn first_active_identity(&self, account: &AccountName) -> Result<Option<u64>, Failure> {
+        let directory = self.directory();
+        let mut dates = Vec::new();
+        for kind in [IdentityKind::User, IdentityKind::Role] {
+            let mut after = IdentityName::new(Some(account.clone()), kind, "");
+            loop {
+                let (identities, has_more) = read::list_identities(&*directory, &after)?;
+                for identity in identities {
+                    after = identity.name;
+                    let Some(name) = after.user_name() else {
+                        dates.push(identity.created);
+                        continue;
+                    };
+                    if read::user_suspension(&*directory, &name)? != Some(Suspension::User) {
+                        dates.extend(
+                            read::find_user(&*directory, &name)?.map(|(user, _)| user.created),
+                        );
+                    }
+                }
+                if !has_more {
+                    break;
+                }
+            }
+        }
+        Ok(dates.into_iter().min())
+    }
+
+    fn suspend(&mut self, target: SuspensionTarget) -> Result<(), Failure> {
+        let command = Command::SetSuspended(SetSuspended { target, suspended: true });
+        self.apply(PartitionId::DIRECTORY, command)
+    }
+}

@@ -1,0 +1,157 @@
+//! Applies commands to the stores of a restore, and knows how old each of them is.
+
+use super::notes::Notes;
+use crate::{
+    consensus::raft::{self, MAX_BATCH},
+    storage::grant_scan::{self, Accounts, GrantScan},
+};
+use kvstore::{Change, Read, Store};
+use model::{ClusterMap, Node, PartitionId, clock::is_future, level};
+use state::{BeginRecovery, Command, Entry, Failure, read};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// Applies commands to the stores, in place of a log.
+pub(in crate::backup) struct StateEditor {
+    pub stores: BTreeMap<PartitionId, Arc<dyn Store>>,
+    pub generation: u64,
+    pub(super) now: u64,
+    pub(super) notes: Notes,
+    ages: BTreeMap<PartitionId, Age>,
+    commands: u64,
+}
+
+/// The dates of a partition's state, in microseconds since 1970.
+#[derive(Clone, Copy)]
+struct Age {
+    /// What its source states. All partitions of a backup have the time of its start.
+    source: u64,
+    /// That, or the date of its last entry if that is later.
+    last_change: u64,
+}
+
+impl StateEditor {
+    pub fn new(stores: BTreeMap<PartitionId, Arc<dyn Store>>, now: u64) -> Result<Self, Failure> {
+        // A data partition may come from a later generation than the directory.
+        let mut generation = (now / 1_000_000).max(1);
+        for store in stores.values() {
+            if let Some(previous) = read::recovery(&*store.snapshot())? {
+                generation = generation.max(previous.era + 1);
+            }
+        }
+        let notes = Notes::default();
+        Ok(Self { stores, generation, now, notes, ages: BTreeMap::new(), commands: 0 })
+    }
+
+    pub fn last_index(&self) -> u64 {
+        BeginRecovery::first_number(self.generation) + self.commands / MAX_BATCH as u64
+    }
+
+    pub fn apply(&mut self, id: PartitionId, command: Command) -> Result<(), Failure> {
+        self.apply_at(id, self.now, command)
+    }
+
+    pub(super) fn view(&self, id: PartitionId) -> Box<dyn Read> {
+        self.stores[&id].snapshot()
+    }
+
+    pub(super) fn directory(&self) -> Box<dyn Read> {
+        self.view(PartitionId::DIRECTORY)
+    }
+
+    /// Writes an edit of [`state::restore`].
+    pub(super) fn edit_directory(&self, changes: Vec<Change>) -> Result<(), Failure> {
+        Ok(self.stores[&PartitionId::DIRECTORY].write(changes)?)
+    }
+
+    /// Whether a partition's source is later than another's. That never holds within one backup.
+    pub(super) fn is_newer(&self, id: PartitionId, other: PartitionId) -> bool {
+        self.ages[&id].source > self.ages[&other].source
+    }
+
+    /// Whether a partition has the changes up to a date.
+    pub(super) fn reaches(&self, id: PartitionId, date: u64) -> bool {
+        date <= self.ages[&id].last_change
+    }
+
+    /// The number of the next command, which is unique and serves as a revision.
+    pub(super) fn next_sequence(&mut self) -> u64 {
+        self.commands += 1;
+        raft::sequence(self.last_index(), self.commands as usize % MAX_BATCH)
+    }
+
+    /// Raises the feature level and begins the recovery in every partition. Returns the cluster map of the source.
+    pub(super) fn begin_generation(
+        &mut self,
+        node: &Node,
+        times: &BTreeMap<PartitionId, u64>,
+    ) -> Result<ClusterMap, Failure> {
+        let Some(map) = read::cluster_map(&*self.directory())? else {
+            let why = "the backup was made before the cluster was bootstrapped";
+            return Err(model::Error::invalid(why).into());
+        };
+        for (id, store) in &self.stores {
+            let source = times.get(id).copied().unwrap_or(0);
+            let last_change = source.max(read::status(&*store.snapshot())?.date);
+            self.ages.insert(*id, Age { source, last_change });
+        }
+        if read::status(&*self.directory())?.feature_level < level::SUSPENSIONS {
+            let time = self.unreached_time(PartitionId::DIRECTORY)?;
+            let mut named = Accounts::new();
+            for partition in &map.partitions {
+                named.append(&mut self.grantees(partition.id)?);
+            }
+            for command in grant_scan::suspensions(named) {
+                self.apply_at(PartitionId::DIRECTORY, time, command)?;
+            }
+        }
+        for id in Vec::from_iter(self.stores.keys().copied()) {
+            let time = self.unreached_time(id)?;
+            let begin = BeginRecovery {
+                generation: self.generation,
+                backup_time: self.ages[&id].source,
+                node: node.clone(),
+            };
+            self.apply_at(id, time, Command::RaiseFeatureLevel { level: level::HIGHEST })?;
+            self.apply_at(id, time, Command::BeginRecovery(begin))?;
+        }
+        Ok(map)
+    }
+
+    /// The accounts that the ACLs and bucket policies of a partition name.
+    pub(super) fn grantees(&self, id: PartitionId) -> Result<Accounts, Failure> {
+        let view = self.view(id);
+        let mut named = Accounts::new();
+        let mut next = Some(GrantScan::START);
+        while let Some(scan) = next {
+            next = scan.step(&*view, &mut named)?;
+        }
+        Ok(named)
+    }
+
+    /// A log time that the lost cluster cannot have passed in a partition. A recovery examines the chunks with earlier
+    /// write ids. If log time was ahead at the backup, the clock does not bound it.
+    fn unreached_time(&self, id: PartitionId) -> Result<u64, Failure> {
+        let backup_time = self.ages[&id].source;
+        let log_time = read::status(&*self.view(id))?.log_time;
+        let was_ahead = backup_time > 0 && is_future(log_time, backup_time);
+        let lead = if was_ahead { log_time - backup_time } else { 0 };
+        Ok(self.now + lead)
+    }
+
+    fn apply_at(&mut self, id: PartitionId, time: u64, command: Command) -> Result<(), Failure> {
+        let entry = Entry {
+            index: self.next_sequence(),
+            time,
+            ahead: time - self.now,
+            jump: None,
+            expires: None,
+            writer: None,
+            request: None,
+            command,
+        };
+        let store = &self.stores[&id];
+        let applied = state::apply(&*store.snapshot(), &entry)?;
+        store.write(applied.changes)?;
+        Ok(applied.reply.map(drop)?)
+    }
+}

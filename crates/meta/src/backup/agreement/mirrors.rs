@@ -1,0 +1,63 @@
+//! Account mirrors. The directory has the role of the site, and each bucket the last order that it has followed.
+
+use super::{accounts::Bucket, editor::StateEditor, notes::Topic};
+use model::{
+    PartitionId,
+    sites::{BucketChange, MirrorRole},
+    text::shell_word,
+};
+use state::{Command, Failure, SetBucketSite, read};
+
+impl StateEditor {
+    pub(super) fn mend_mirrors(&mut self, buckets: &[Bucket]) -> Result<(), Failure> {
+        for bucket in buckets {
+            let Bucket { account, name, partition, .. } = bucket;
+            if let Some(what) = self.mend_mirrored_bucket(bucket)? {
+                let sentence = format!(
+                    "bucket {account}/{name} of partition {partition} {what}: compare \
+                     `cairn replication status -a {}` at both sites, and order the roles again",
+                    shell_word(account.as_str())
+                );
+                self.notes.add(Topic::Mirrors, sentence);
+            }
+        }
+        Ok(())
+    }
+
+    /// Only ever stops writes. A bucket that was made writable here could send old data to the other site.
+    fn mend_mirrored_bucket(&mut self, bucket: &Bucket) -> Result<Option<&'static str>, Failure> {
+        let directory = PartitionId::DIRECTORY;
+        let view = self.view(bucket.partition);
+        let id = bucket.id();
+        let site = read::bucket_site(&*view, &id)?;
+        let is_mirrored = read::is_in_account_mirror(&*view, &id)?;
+        let mirror = read::account_mirror(&*self.directory(), &bucket.account)?;
+        if self.is_newer(bucket.partition, directory) {
+            let is_ahead = mirror.map_or(is_mirrored, |mirror| site.order > mirror.order);
+            return Ok(is_ahead.then_some("keeps a role that its account's mirror does not know"));
+        }
+        let Some(mirror) = mirror else { return Ok(None) };
+        let has_missed_order =
+            self.is_newer(directory, bucket.partition) && site.order < mirror.order;
+        let was_promoted = site.order > 0 && site.promotion.is_some();
+        let role = read::container_role(&*view, &id)?;
+        if !has_missed_order || !(is_mirrored || was_promoted) {
+            return Ok(None);
+        }
+        if mirror.role == MirrorRole::Source && role.replica && !role.fenced {
+            return Ok(Some("is still a replica, although this site is the source"));
+        }
+        let other_site_writes = mirror.role.stops_writes() || mirror.role == MirrorRole::Replica;
+        if !other_site_writes || role.replica || role.fenced {
+            return Ok(None);
+        }
+        let fence = SetBucketSite {
+            container: id,
+            incarnation: bucket.incarnation,
+            order: Some(mirror.order),
+            change: BucketChange::Fence { rule: None },
+        };
+        self.apply(bucket.partition, Command::SetBucketSite(Box::new(fence)))?;
+        Ok(Some("is fenced, because it is from before the other site took the writes"))
+    }
+}

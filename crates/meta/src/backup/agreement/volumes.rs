@@ -1,0 +1,50 @@
+//! Volumes. Chunk maps name them by numbers that only the directory explains.
+
+use super::{editor::StateEditor, notes::Topic};
+use model::{ClusterMap, PartitionId, VolumeId};
+use state::{
+    Failure,
+    restore::{self, References},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+impl StateEditor {
+    pub(super) fn mend_volumes(
+        &mut self,
+        map: &ClusterMap,
+        references: &BTreeMap<PartitionId, References>,
+    ) -> Result<(), Failure> {
+        let mut with_data = BTreeSet::<VolumeId>::new();
+        let mut queued = BTreeSet::<VolumeId>::new();
+        for found in references.values() {
+            with_data.extend(&found.volumes);
+            queued.extend(&found.queued_volumes);
+        }
+        for &id in with_data.union(&queued) {
+            let has_data = with_data.contains(&id);
+            match map.volume(id) {
+                None => {
+                    self.edit_directory(restore::add_placeholder(
+                        &*self.directory(),
+                        id,
+                        has_data,
+                    )?)?;
+                    if has_data {
+                        let sentence = format!(
+                            "volume {id} has data but is newer than the restored list of volumes: \
+                             start its server with the address of the restored node, or run \
+                             `cairn volume rebuild {id}` if the disk is gone"
+                        );
+                        self.notes.add(Topic::Volumes, sentence);
+                    }
+                }
+                // No partition searches for the chunks of a volume that was removed long ago.
+                Some(volume) if has_data && !volume.exists() => {
+                    self.edit_directory(restore::undo_removal(&*self.directory(), id)?)?;
+                }
+                Some(_) => {}
+            }
+        }
+        Ok(())
+    }
+}
