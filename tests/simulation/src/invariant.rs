@@ -4,6 +4,7 @@
 //! clients' history and a final read. A checker returns a description of the violation, or `None`.
 
 pub mod addresses;
+pub mod agreement;
 pub mod aliases;
 pub mod all_partitions;
 pub mod bucket_owner;
