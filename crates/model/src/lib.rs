@@ -99,8 +99,8 @@ pub use maintenance::census::{
 };
 pub use maintenance::passes::{PassCounts, Passes, Stage, WorkerPass};
 pub use maintenance::recovery::{
-    BACKUPS_CONTAINER, EncryptionMark, Label, Losses, Recovery, RecoveryNote, RecoveryPass,
-    Remains, SYSTEM_ACCOUNT,
+    BACKUPS_CONTAINER, EncryptionMark, FooterMark, Label, Losses, Recovery, RecoveryNote,
+    RecoveryPass, Remains, SYSTEM_ACCOUNT,
 };
 pub use maintenance::space::{
     AccountUsage, BucketUsage, MAX_USAGE_ROWS, Sizes, SpaceForecast, SpaceMeasurement, SpaceReport,

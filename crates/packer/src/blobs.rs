@@ -3,12 +3,15 @@
 use crate::format;
 use bytes::Bytes;
 use client::{
-    Client, Damage, DamageKind,
-    pack::{BlobReader, NewBlob, WrittenBlob},
+    Client, Damage, DamageKind, Source,
+    pack::{BlobReader, StreamedBlob, WrittenBlob},
 };
+use futures::stream;
 use meta::packs::{BlobPlacer, PartitionHandle, SmallObjectInfo};
-use model::{Error, ErrorKind, Extent, ObjectName, Policy, SmallPlace, Subject};
-use std::ops::Range;
+use model::{
+    EncryptionMark, Error, ErrorKind, Extent, Label, ObjectName, Policy, SmallPlace, Subject,
+};
+use std::{io, ops::Range};
 
 /// Reads and writes blobs for one partition.
 pub(crate) struct BlobAccess {
@@ -27,11 +30,21 @@ impl BlobAccess {
         parts: Vec<(u64, Bytes)>,
     ) -> Result<WrittenBlob, Error> {
         let slot = first.at.container.slot();
-        let blob = NewBlob {
+        // The version tells a salvage that an unpacked object is no new upload.
+        let of_version = Label::content_of_reencoded(slot, first.at.version);
+        let content =
+            object.is_some().then(|| EncryptionMark::new(first.encrypted).apply(of_version));
+        let pieces = format::padded(&parts);
+        let length = pieces.iter().map(|piece| piece.len() as u64).sum();
+        let blob = StreamedBlob {
             account: first.account.clone(),
             container: first.container.clone(),
             object,
-            pieces: format::padded(&parts),
+            content,
+            source: Source::stream(stream::iter(pieces.into_iter().map(io::Result::Ok)))
+                .sized(length),
+            hash: None,
+            needs_all_chunks: false,
             place: Box::new(move |count, avoid| placer.place(slot, count, avoid)),
         };
         let mut written = blob.write(&self.client).await?;

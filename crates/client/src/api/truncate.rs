@@ -22,8 +22,8 @@ use crate::{
     },
 };
 use model::{
-    AccountName, BlobId, ContainerName, ErrorKind, Extent, Object, ObjectName, Subject, Version,
-    Which,
+    AccountName, BlobId, ContainerName, EncryptionMark, ErrorKind, Extent, FooterMark, Object,
+    ObjectName, Subject, Version, Which,
 };
 use proto::v1::{self, metadata_client::MetadataClient};
 use serde::Serialize;
@@ -260,7 +260,7 @@ impl TruncateObject {
             handle: &self.handle,
             object: &self.object,
             prepared: &prepared,
-            content: model::EncryptionMark::Plain.apply(prepared.blob),
+            content: FooterMark::Piece.apply(EncryptionMark::Plain.apply(prepared.blob)),
             orphans,
             shrinks: true,
         };

@@ -14,7 +14,10 @@ use crate::{
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use model::{AccountName, BlobId, ContainerName, Hash, Metachunk, ObjectName, Policy, VolumeId};
+use model::{
+    AccountName, BlobId, ContainerName, FooterMark, Hash, Label, Metachunk, ObjectName, Policy,
+    VolumeId,
+};
 use multimd5::Md5Stream;
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -92,6 +95,8 @@ struct OpenMetachunk {
     checksums: MetachunkChecksums,
     stripes: u32,
     bytes: u64,
+    /// The content id of its footers. It is final once the metachunk is closed.
+    content: BlobId,
 }
 
 impl OpenMetachunk {
@@ -126,6 +131,12 @@ pub(crate) struct ObjectWriter {
     failed_at: BTreeMap<VolumeId, Instant>,
     /// How often the upload has moved to other volumes.
     moves: u32,
+    /// The bytes of the closed metachunks.
+    closed_bytes: u64,
+    /// Whether all of the source has been sent.
+    is_at_end: bool,
+    /// The log time of the first placement in microseconds, rounded up, and when the writer began to use it.
+    began: Option<(u64, Instant)>,
     /// The result so far.
     written: WrittenData,
 }
@@ -163,6 +174,9 @@ impl ObjectWriter {
             next_number: 0,
             failed_at: BTreeMap::new(),
             moves: 0,
+            closed_bytes: 0,
+            is_at_end: false,
+            began: None,
             written: done,
         })
     }
@@ -217,6 +231,7 @@ impl ObjectWriter {
             }
         }
         self.check_length(true)?;
+        self.is_at_end = true;
         self.close_metachunk(active.take()).await?;
         self.finish_all().await
     }
@@ -327,6 +342,7 @@ impl ObjectWriter {
         let Some(placed) = self.placements.pop_front() else {
             return Err(Error::internal("no placement is available"));
         };
+        self.began.get_or_insert(((placed.write_id.millis() + 1) * 1000, Instant::now()));
         let number = self.next_number;
         self.next_number += 1;
         Ok(self.open_at(number, placed))
@@ -335,7 +351,8 @@ impl ObjectWriter {
     fn open_at(&self, number: u32, placement: MetachunkPlacement) -> OpenMetachunk {
         let writer = MetachunkWriter::open(self.context.clone(), number, &placement);
         let checksums = MetachunkChecksums::new(self.context.blob, number, self.spec.policy.method);
-        OpenMetachunk { number, placement, writer, checksums, stripes: 0, bytes: 0 }
+        let content = self.spec.content;
+        OpenMetachunk { number, placement, writer, checksums, stripes: 0, bytes: 0, content }
     }
 
     /// Requests more placements. The number doubles each time, because a long upload is likely to continue.
@@ -392,19 +409,43 @@ impl ObjectWriter {
     /// Closes a metachunk: queues its footers, and awaits its acknowledgements while the next one is written. A
     /// metachunk without data is discarded.
     async fn close_metachunk(&mut self, active: Option<OpenMetachunk>) -> Result<(), Error> {
-        let Some(active) = active else { return Ok(()) };
+        let Some(mut active) = active else { return Ok(()) };
         if active.stripes == 0 {
             // The next metachunk reuses this number, but with a new placement: a server may not have noticed yet that
             // its chunk was abandoned.
             self.next_number = active.number;
             return Ok(());
         }
+        self.closed_bytes += active.bytes;
+        active.content = self.content_of_closed();
         self.send_footers(&active);
         self.finishing.push_back(active);
         while self.finishing.len() > MAX_FINISHING_METACHUNKS {
             self.finish_oldest().await?;
         }
         Ok(())
+    }
+
+    /// The content id for the metachunk that has just been closed. It tells a salvage whether it has found the end of
+    /// the upload, and which of two uploads ended first.
+    fn content_of_closed(&self) -> BlobId {
+        let mut content = self.spec.content;
+        if let Some((micros, instant)) = self.began {
+            let now = micros.saturating_add(instant.elapsed().as_micros() as u64);
+            content = Label::content_with_time(content, self.context.blob, now);
+        }
+        // A last stripe that is not full can fill the metachunk before the writer has noticed the end of the source.
+        let stripe_bytes = StripeGeometry::new(self.spec.policy.method).stripe_bytes();
+        let is_last = self.is_at_end
+            || self.spec.length == Some(self.closed_bytes)
+            || !self.closed_bytes.is_multiple_of(stripe_bytes);
+        if is_last {
+            FooterMark::Last.apply(content)
+        } else if self.spec.length.is_some() {
+            FooterMark::Continued.apply(content)
+        } else {
+            content
+        }
     }
 
     fn send_footers(&self, metachunk: &OpenMetachunk) {
@@ -417,7 +458,7 @@ impl ObjectWriter {
     fn footer(&self, active: &OpenMetachunk, position: u8) -> StoredFooter {
         StoredFooter {
             origin: self.context.blob,
-            content: self.spec.content,
+            content: active.content,
             metachunk: active.number,
             position,
             length: active.bytes,

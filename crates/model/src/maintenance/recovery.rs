@@ -120,6 +120,34 @@ impl EncryptionMark {
     }
 }
 
+/// What a footer records about the place of its data in an upload. Each mark is a bit that is XORed into the first byte
+/// of the content id. Writers that predate the marks set none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FooterMark {
+    /// The blob ends with this metachunk.
+    Last = 1,
+    /// The blob has another metachunk. A writer that does not know the length yet sets neither this mark nor `Last`.
+    Continued = 2,
+    /// The blob may hold only a piece of its version: appended data, the new end after a truncation, or a re-encoded
+    /// extent among several.
+    Piece = 4,
+    /// The blob is a later copy of a part, so its write ids do not tell when the client uploaded the part.
+    RewrittenPart = 8,
+}
+
+impl FooterMark {
+    const ALL_BITS: u8 = 15;
+
+    /// Encodes this mark in the content id for a footer.
+    pub fn apply(self, mut content: BlobId) -> BlobId {
+        content.0[0] ^= self as u8;
+        content
+    }
+}
+
+/// The end of a content id that holds the time of an upload.
+const UPLOADED: &[u8; 6] = b"\xffupldd";
+
 /// The end of the content id of re-encoded data.
 const REENCODED: &[u8; 6] = b"\xffrecod";
 
@@ -138,6 +166,21 @@ impl Label {
         BlobId::new(slot, bytes)
     }
 
+    /// Adds the log time, in microseconds since 1970, at which a metachunk was complete. Only a content id that repeats
+    /// the id of its `blob` has room for that.
+    pub fn content_with_time(mut content: BlobId, blob: BlobId, micros: u64) -> BlobId {
+        if content.0[2..] == blob.0[2..] {
+            content.0[2..10].copy_from_slice(&micros.to_be_bytes());
+            content.0[10..].copy_from_slice(UPLOADED);
+        }
+        content
+    }
+
+    /// The time that [`Self::content_with_time`] has added.
+    pub fn upload_time(&self) -> Option<u64> {
+        Some(u64::from_be_bytes(*self.content.0.strip_suffix(UPLOADED)?.last_chunk()?))
+    }
+
     /// The part number, if the blob is a part of a multipart upload.
     pub fn part_number(&self) -> Option<u32> {
         Some(u32::from_be_bytes(*self.content.0.last_chunk()?))
@@ -151,21 +194,32 @@ impl Label {
 
     /// Whether the blob is encrypted.
     pub fn encryption(&self) -> EncryptionMark {
-        match self.content.slot().0 ^ self.origin.slot().0 {
-            1 => EncryptionMark::Plain,
-            2 => EncryptionMark::Encrypted,
+        match self.marks() {
+            [_, 1] => EncryptionMark::Plain,
+            [_, 2] => EncryptionMark::Encrypted,
             _ => EncryptionMark::Unknown,
         }
+    }
+
+    /// Whether the footer has this mark.
+    pub fn has(&self, mark: FooterMark) -> bool {
+        self.marks()[0] & mark as u8 != 0
+    }
+
+    /// The bits of the footer marks, and the encryption mark. Zeros if this release does not know the value.
+    fn marks(&self) -> [u8; 2] {
+        let marks = (self.content.slot().0 ^ self.origin.slot().0).to_be_bytes();
+        if marks[0] <= FooterMark::ALL_BITS && marks[1] <= 2 { marks } else { [0; 2] }
     }
 }
 
 /// A blob reconstructed from its chunks' footers alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remains {
-    /// The label of its first metachunk that has one.
+    /// The label of its first metachunk that has one, with the content id of the last.
     pub label: Label,
-    /// Its chunk map, without metachunks if too few chunks remain to read the blob. Metachunks that are missing at the
-    /// end cannot be detected.
+    /// Its chunk map, without metachunks if too few chunks remain to read the blob. Only the marks of the label show
+    /// whether metachunks are missing at the end.
     pub extent: Extent,
 }
 
@@ -194,7 +248,8 @@ impl Remains {
             is_complete &= chunks[0].0.metachunk as usize == metachunks.len()
                 && metachunk.durable() >= label.method.data();
             metachunks.push(metachunk);
-            first.get_or_insert(label);
+            let content = label.content;
+            first.get_or_insert(label).content = content;
         }
         Ok(first.map(|label| {
             let extent = Extent {
@@ -212,6 +267,12 @@ impl Remains {
     /// When the first chunk was written, in milliseconds since 1970; `None` if the blob is unreadable.
     pub fn written(&self) -> Option<u64> {
         Some(self.extent.metachunks.first()?.write.millis())
+    }
+
+    /// As [`Self::written`], in microseconds and rounded up, so that it follows every change from before the upload.
+    #[doc(hidden)]
+    pub fn written_micros(&self) -> Option<u64> {
+        Some((self.written()? + 1) * 1000)
     }
 }
 

@@ -20,7 +20,10 @@ use meta::packs::{
     BlobPurpose, ExtentSource, PartitionHandle, ReencodeData, ReencodeItem, ReencodeTarget,
     SmallObjectInfo, SmallSource, VersionContent, VersionKey,
 };
-use model::{BlobId, EncryptionMark, Error, ErrorKind, Extent, Label, Policy, PolicyName, Subject};
+use model::{
+    BlobId, EncryptionMark, Error, ErrorKind, Extent, FooterMark, Label, Policy, PolicyName,
+    Subject,
+};
 use std::{
     collections::BTreeSet,
     mem::take,
@@ -194,9 +197,14 @@ impl Conversion {
         let purpose = BlobPurpose::Segment { of: old.blob, offset: range.start };
         let (placer, slot) =
             (blobs.partition.begin_full_blob(policy, purpose).await?, old.blob.slot());
+        let of_version = Label::content_of_reencoded(slot, source.at.version);
+        let is_whole_version = segment.keep == 0 && source.version_extents == 1;
         let content = match source.part {
-            Some(part) => Label::content_of_part(part.upload, part.number),
-            None => Label::content_of_reencoded(slot, source.at.version),
+            Some(part) => {
+                FooterMark::RewrittenPart.apply(Label::content_of_part(part.upload, part.number))
+            }
+            None if is_whole_version => of_version,
+            None => FooterMark::Piece.apply(of_version),
         };
         tracing::debug!(partition = %blobs.partition.id(), blob = %old.blob, start = range.start, end = range.end, "re-encoding a segment");
         let download = blobs.open(old, range.clone())?.into_download();

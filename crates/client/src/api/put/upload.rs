@@ -19,7 +19,7 @@ use crate::{
 };
 use cipher::StreamKey;
 use futures::future::BoxFuture;
-use model::{Description, Policy, Rules};
+use model::{Description, FooterMark, Policy, Rules};
 use proto::v1::CommitMode;
 use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
@@ -219,7 +219,10 @@ impl PutSettings {
         let Self { client, handle, object, .. } = self;
         let orphans = &Arc::new(OrphanGuard::new(client.chunk_servers.clone()));
         let outcome = async {
-            let content = self.options.encryption_mark().apply(prepared.blob);
+            let mut content = self.options.encryption_mark().apply(prepared.blob);
+            if self.is_append() {
+                content = FooterMark::Piece.apply(content);
+            }
             let policy = prepared.policy.name.clone();
             let blob_write =
                 BlobWrite { client, handle, object, prepared, content, orphans, shrinks: false };

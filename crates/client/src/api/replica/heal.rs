@@ -12,8 +12,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    BlobId, ContainerId, DataCheck, EncryptionMark, HEALING_SESSION, Hash, JobId, LostCursor,
-    Object, Version, VersionPosition, Which, level::HEALING,
+    BlobId, ContainerId, DataCheck, EncryptionMark, FooterMark, HEALING_SESSION, Hash, JobId,
+    Label, LostCursor, Object, Version, VersionPosition, Which, level::HEALING,
 };
 use proto::v1::{self, directory_client::DirectoryClient, replicas_client::ReplicasClient};
 use std::{collections::BTreeSet, sync::Arc};
@@ -111,7 +111,14 @@ impl Replication {
             ..MetadataPlacer::new(handle)
         };
         let prepared = &placer.begin(false).await?;
-        let content = EncryptionMark::new(encrypted).apply(prepared.blob);
+        // A salvage must not take these bytes for a new upload.
+        let content = match object.entry.parts.zip(part) {
+            Some((parts, number)) => {
+                FooterMark::RewrittenPart.apply(Label::content_of_part(parts.upload, number))
+            }
+            None => Label::content_of_reencoded(prepared.blob.slot(), object.entry.version),
+        };
+        let content = EncryptionMark::new(encrypted).apply(content);
         let client = &self.client;
         let blob_write =
             BlobWrite { client, handle, object: name, prepared, content, orphans, shrinks: true };

@@ -242,7 +242,14 @@ impl SyncObject {
             ..MetadataPlacer::new(handle)
         };
         let prepared = &placer.begin(false).await?;
-        let content = EncryptionMark::new(encrypted).apply(prepared.blob);
+        // The current version arrives first, so a salvage needs the version to restore the order.
+        let version = match &unfinished {
+            Some((attributes, _)) => Some(attributes.version),
+            None => self.request.attributes.as_ref().map(|attributes| Version(attributes.version)),
+        };
+        let content =
+            version.map(|it| model::Label::content_of_reencoded(prepared.blob.slot(), it));
+        let content = EncryptionMark::new(encrypted).apply(content.unwrap_or(prepared.blob));
         let blob_write =
             BlobWrite { client, handle, object, prepared, content, orphans, shrinks: false };
         let written = blob_write.run(source, self.computes_md5).await?;

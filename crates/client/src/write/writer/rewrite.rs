@@ -143,6 +143,7 @@ impl ObjectWriter {
             );
             return Err(Error::corrupt(message));
         }
+        new.content = old.content;
         self.send_footers(&new);
         Ok(new)
     }
