@@ -149,6 +149,9 @@ pub const NEWER_VOLUMES: u32 = 14;
 /// The feature level from which a volume takes the place that a restore has kept for its number.
 pub const PLACEHOLDERS: u32 = 14;
 
+/// The feature level from which a partition records what clients delete during a recovery.
+pub const RECOVERY_DELETIONS: u32 = 14;
+
 /// The feature level of the first release whose gateways continue an S3 listing within a folder of deleted names.
 pub const SHORT_PAGES: u32 = 14;
 

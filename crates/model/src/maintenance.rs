@@ -2,6 +2,7 @@
 
 pub(crate) mod census;
 pub(crate) mod passes;
+mod put_back;
 pub(crate) mod recovery;
 pub(crate) mod space;
 pub(crate) mod stored;

@@ -9690,6 +9690,22 @@ pub struct ListUnclaimedRequest {
     /// `next` of the previous page.
     #[prost(bytes = "vec", tag = "2")]
     pub from: ::prost::alloc::vec::Vec<u8>,
+    /// Also lists the parts of open multipart uploads.
+    #[prost(bool, tag = "3")]
+    pub with_open_parts: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindDeletionRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    pub container_id: ::prost::alloc::vec::Vec<u8>,
+    /// Absent for the container itself.
+    #[prost(string, optional, tag = "2")]
+    pub object: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindDeletionResponse {
+    #[prost(bool, tag = "1")]
+    pub deleted: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListUnclaimedResponse {
@@ -9855,6 +9871,18 @@ pub mod recoveries_client {
                 request.into_request(),
             )
         }
+        /// Tells whether a client has deleted an object, or emptied or deleted a container, since the
+        /// restore. Served by the leader of the container's partition.
+        pub fn find_deletion(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FindDeletionRequest>,
+        ) -> UnaryCall<'_, super::FindDeletionResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Recoveries/FindDeletion",
+                request.into_request(),
+            )
+        }
     }
 }
 pub mod recoveries_server {
@@ -9905,6 +9933,12 @@ pub mod recoveries_server {
             &self,
             request: tonic::Request<super::ListUnclaimedRequest>,
         ) -> tonic::Result<tonic::Response<super::ListUnclaimedResponse>>;
+        /// Tells whether a client has deleted an object, or emptied or deleted a container, since the
+        /// restore. Served by the leader of the container's partition.
+        async fn find_deletion(
+            &self,
+            request: tonic::Request<super::FindDeletionRequest>,
+        ) -> tonic::Result<tonic::Response<super::FindDeletionResponse>>;
     }
     #[derive(Clone)]
     pub struct RecoveriesServer {
@@ -9967,6 +10001,9 @@ pub mod recoveries_server {
                 }
                 "/cairn.v1.Recoveries/ListUnclaimed" => {
                     call.unary(|service, request| service.list_unclaimed(request))
+                }
+                "/cairn.v1.Recoveries/FindDeletion" => {
+                    call.unary(|service, request| service.find_deletion(request))
                 }
                 _ => call.unimplemented(),
             }
@@ -12532,6 +12569,8 @@ crate::rpc::impl_payload!(FindAccessKeyRequest);
 crate::rpc::impl_payload!(FindAccessKeyResponse);
 crate::rpc::impl_payload!(FindContainersRequest);
 crate::rpc::impl_payload!(FindContainersResponse);
+crate::rpc::impl_payload!(FindDeletionRequest);
+crate::rpc::impl_payload!(FindDeletionResponse);
 crate::rpc::impl_payload!(FinishRecoveryRequest);
 crate::rpc::impl_payload!(FlushContainerRequest);
 crate::rpc::impl_payload!(FlushResponse);

@@ -1202,6 +1202,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 effect: Effect::Step,
                 decode: decode::<crate::v1::ListUnclaimedRequest>,
             },
+            Rpc {
+                name: "FindDeletion",
+                right: Right::Daemon,
+                action: "cairn:FindDeletion",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::FindDeletionRequest>,
+            },
         ],
     ),
     (
@@ -1787,6 +1794,7 @@ impl ResourceNames for crate::v1::FindContainersRequest {
         Some(&self.account)
     }
 }
+impl ResourceNames for crate::v1::FindDeletionRequest {}
 impl ResourceNames for crate::v1::FinishRecoveryRequest {}
 impl ResourceNames for crate::v1::FlushContainerRequest {
     fn account(&self) -> Option<&str> {
@@ -2303,6 +2311,7 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::Era {} impl $name for $crate::v1::EventsDoneRequest {} impl $name for
         $crate::v1::FindAccessKeyRequest {} impl $name for
         $crate::v1::FindContainersRequest {} impl $name for
+        $crate::v1::FindDeletionRequest {} impl $name for
         $crate::v1::FinishRecoveryRequest {} impl $name for
         $crate::v1::FlushContainerRequest {} impl $name for $crate::v1::GatewayStatus {}
         impl $name for $crate::v1::GenerateDataKeyRequest {} impl $name for

@@ -94,8 +94,9 @@ pub use queue::{
 };
 pub use recount::ContainerRecount;
 pub use recovery::{
-    DataOwner, Holder, LostCandidate, RecordInventory, adoptions, is_unclaimed, listed_containers,
-    lost_candidates, owners_of_data, recovery, recovery_note,
+    DataOwner, Holder, LostCandidate, RecordInventory, adoptions, is_deleted_since_restore,
+    is_part_of_open_upload, is_unclaimed, listed_containers, lost_candidates, owners_of_data,
+    recovery, recovery_note,
 };
 pub(crate) use reencode::OwnedExtent;
 pub use reencode::{

@@ -19,6 +19,7 @@ pub(crate) mod members;
 mod outage;
 pub(crate) mod recovery;
 pub(crate) mod replication;
+mod salvage;
 pub(crate) mod sets;
 pub(crate) mod sites;
 mod space;

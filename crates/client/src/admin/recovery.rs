@@ -207,7 +207,10 @@ impl Cluster {
         Ok(LostPage { entries, next })
     }
 
-    async fn fetch_recovery(&self, id: PartitionId) -> Result<v1::GetRecoveryResponse, Error> {
+    pub(super) async fn fetch_recovery(
+        &self,
+        id: PartitionId,
+    ) -> Result<v1::GetRecoveryResponse, Error> {
         let request = v1::GetRecoveryRequest { partition: id.0 };
         call!(
             self.metadata,
@@ -292,18 +295,7 @@ impl Cluster {
         id: PartitionId,
         from: BlobId,
     ) -> Result<(Vec<Remains>, Option<BlobId>), Error> {
-        let request = v1::ListUnclaimedRequest { partition: id.0, from: from.0.to_vec() };
-        let page = call!(
-            self.metadata,
-            CallRoute::Partition(id),
-            Read,
-            RecoveriesClient::list_unclaimed,
-            request,
-            level::MEMBERS
-        )
-        .await?;
-        let blobs = page.blobs.into_iter().map(Remains::try_from).collect::<Result<_, _>>()?;
-        Ok((blobs, BlobId::try_from(&page.next[..]).ok()))
+        self.list_unclaimed(id, from, false).await
     }
 }
 

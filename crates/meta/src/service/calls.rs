@@ -335,4 +335,5 @@ calls! {
     #[scans] plan_drop_lost: DropLostRequest => DropLostResponse;
     #[scans] drop_lost: DropLostRequest => DropLostResponse;
     #[scans] list_unclaimed: ListUnclaimedRequest => ListUnclaimedResponse;
+    find_deletion: FindDeletionRequest => FindDeletionResponse;
 }

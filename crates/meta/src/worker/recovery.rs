@@ -6,6 +6,7 @@
 //! Nothing is deleted meanwhile. At its end, a pass notes whether there are lost versions for an operator to drop.
 
 pub(crate) mod lost;
+mod open_parts;
 mod reencoded;
 mod servers;
 

@@ -70,6 +70,13 @@ impl Recoveries for EchoService {
         Ok(Response::new(Default::default()))
     }
 
+    async fn find_deletion(
+        &self,
+        _: Request<v1::FindDeletionRequest>,
+    ) -> Result<Response<v1::FindDeletionResponse>> {
+        Ok(Response::new(v1::FindDeletionResponse::default()))
+    }
+
     async fn list_unclaimed(
         &self,
         _: Request<v1::ListUnclaimedRequest>,

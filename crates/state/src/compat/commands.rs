@@ -15,6 +15,7 @@ use crate::{
             condition,
             event::{self, Deletion},
             object::{self, MarkerOptions},
+            recent_deletion,
             revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
         },
         validate,
@@ -34,6 +35,8 @@ pub(crate) fn delete_object(
     let grace = command.delete_grace;
     revisions::edit(cx, object, Rules::S3, |cx, revisions| {
         condition::check_latest(cx, revisions, &command.precondition)?;
+        let which = command.version.into();
+        recent_deletion::record_object(cx, &command.container, &command.object, which)?;
         revisions.modifies = true;
         if let Some(version) = command.version {
             if revisions.pointer == Some(version) {

@@ -7,6 +7,7 @@ pub(crate) mod expiry;
 pub(crate) mod lock;
 pub(crate) mod metadata;
 pub(crate) mod object;
+pub(crate) mod recent_deletion;
 pub(crate) mod revisions;
 pub(crate) mod transition;
 pub(crate) mod truncate;

@@ -12,6 +12,7 @@ use crate::{
         admin::recovery,
         chunks::tombstone,
         key::{KeyParser, RecordKey},
+        multipart::layout::{self, UploadStage},
     },
 };
 use kvstore::Read;
@@ -100,6 +101,23 @@ pub fn is_unclaimed(view: &dyn Read, blob: &BlobId, recovery: &Recovery) -> Resu
     // tombstone, although the blob may have been committed after the backup.
     let is_from_after_restore = tombstone.written_at >= recovery.began;
     Ok(is_from_after_restore && !tombstone.committed)
+}
+
+/// Whether a client has made the deletion with this id ([`BlobId::of_deletion`]) since the restore.
+pub fn is_deleted_since_restore(
+    view: &dyn Read,
+    deletion: &BlobId,
+    recovery: &Recovery,
+) -> Result<bool, Failure> {
+    let tombstone: Option<tombstone::BlobTombstone> =
+        kv::get(view, tombstone::key(deletion).as_bytes())?;
+    Ok(tombstone.is_some_and(|tombstone| tombstone.written_at >= recovery.began))
+}
+
+/// Whether a blob is a part of a multipart upload that is neither completed nor aborted.
+pub fn is_part_of_open_upload(view: &dyn Read, blob: &BlobId) -> Result<bool, Failure> {
+    let Some(part) = blob_owner(view, blob)?.and_then(|owner| owner.part) else { return Ok(false) };
+    Ok(layout::read(view, &part.upload)?.is_some_and(|layout| layout.stage == UploadStage::Open))
 }
 
 /// Every container that an account of this partition lists.

@@ -114,3 +114,31 @@ fn wrong_used_and_expired_tokens_get_the_same_error() {
     partition.time += 61_000_000;
     assert_eq!(partition.expect_error(use_token(2)), read::invalid_token());
 }
+
+#[test]
+fn a_version_is_not_put_back_over_a_deletion_since_the_restore() {
+    let (mut partition, container) = TestPartition::with_container(Versioning::Suspended);
+    let restored_version = partition.put(&container, "dropped", 50);
+    partition.put(&container, "deleted", 50);
+    partition.apply_ok(Command::RaiseFeatureLevel { level: level::HIGHEST });
+    let node = Node { id: NodeId(9), address: "restored:1".into() };
+    partition.time += 1_000_000;
+    partition.apply_ok(Command::BeginRecovery(BeginRecovery {
+        generation: 5,
+        backup_time: 4,
+        node,
+    }));
+    partition.apply_ok(super::harness::delete(&container, "deleted", None));
+    partition.apply_ok(super::harness::delete(&container, "dropped", Some(restored_version)));
+    // Tombstones outlast their three days while the recovery goes on.
+    partition.time += 4 * 24 * 3600 * 1_000_000;
+    partition.put(&container, "other", 50);
+    for (name, error) in [("deleted", Some(ErrorKind::Precondition)), ("dropped", None)] {
+        let content = model::ContentId::of_put_back(&name.parse().unwrap(), b"upload");
+        let mut commit = partition.build_commit(&container, name, 50);
+        commit.content = Some(content);
+        assert_eq!(partition.dry_run_error(commit), error, "{name}");
+    }
+    partition.apply_ok(Command::FinishRecovery);
+    partition.put(&container, "deleted", 50);
+}

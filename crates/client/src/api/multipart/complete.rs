@@ -62,6 +62,12 @@ impl CompleteUpload {
         self
     }
 
+    /// Sets the content ID, like [`PutObject::content`](crate::PutObject::content).
+    pub fn content(mut self, content: model::ContentId) -> Self {
+        self.options.content = Some(content);
+        self
+    }
+
     /// Keeps the replaced version, like [`PutObject::keep_latest`](crate::PutObject::keep_latest).
     pub fn keep_latest(mut self) -> Self {
         self.options.mode = CommitMode::Keep;

@@ -209,6 +209,20 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    pub(crate) async fn find_deletion(
+        &self,
+        message: v1::FindDeletionRequest,
+    ) -> Result<v1::FindDeletionResponse, RequestError> {
+        let container = model::ContainerId::try_from(&message.container_id[..])?;
+        let object: Option<model::ObjectName> =
+            message.object.as_deref().map(str::parse).transpose()?;
+        let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
+        let recovery = read::recovery(&*view).map_err(read_failed)?.ok_or_else(never_restored)?;
+        let deletion = BlobId::of_deletion(&container, object.as_ref());
+        let deleted = read::is_deleted_since_restore(&*view, &deletion, &recovery);
+        Ok(v1::FindDeletionResponse { deleted: deleted.map_err(read_failed)? })
+    }
+
     pub(crate) async fn list_unclaimed(
         &self,
         message: v1::ListUnclaimedRequest,
@@ -234,7 +248,11 @@ impl Services {
             strays.truncate(end);
         }
         let page = read::ReconcileResult { strays, next, ..Default::default() };
-        let blobs = leader.claimable_blobs(&map, &recovery, listing, &page).await?;
+        let mut blobs = Vec::new();
+        if message.with_open_parts {
+            blobs = leader.open_parts(&map, &listing, next).await?;
+        }
+        blobs.extend(leader.claimable_blobs(&map, &recovery, listing, &page).await?);
         Ok(v1::ListUnclaimedResponse {
             blobs: blobs.into_iter().map(Into::into).collect(),
             next: next.map(|blob| blob.0.to_vec()).unwrap_or_default(),

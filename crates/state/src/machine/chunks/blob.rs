@@ -14,7 +14,7 @@ use crate::{
             tombstone::{self, BlobTombstone},
         },
     },
-    machine::ApplyContext,
+    machine::{ApplyContext, objects::recent_deletion},
     reason::Reason,
 };
 use model::BlobId;
@@ -112,6 +112,10 @@ pub(crate) fn advance_watermark(
 /// tombstone rejects them permanently.
 pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
     if !is_expired(cx, cx.partition.oldest_tombstone) {
+        return Ok(());
+    }
+    // During a recovery, tombstones tell deleted data from data that the restored metadata has never seen.
+    if recent_deletion::recording(cx)?.is_some() {
         return Ok(());
     }
     let all = tombstone::expiry();

@@ -15,7 +15,7 @@ use crate::{
         ApplyContext,
         accounts::outbox,
         multipart::orphan_parts,
-        objects::{lock, revisions},
+        objects::{lock, recent_deletion, revisions},
         validate,
     },
     reason::Reason,
@@ -222,6 +222,7 @@ pub(crate) fn delete(
         kv::sites::update_bucket(&mut cx.txn, id, |site| *site = Default::default())?;
         remove(cx, id);
         cx.record_container_deletion(id)?;
+        recent_deletion::record_container(cx, id)?;
         outbox::announce_deleted(cx, &container.account, &container.name)?;
     }
     Ok(CommandResponse::ContainerDeleted { complete })

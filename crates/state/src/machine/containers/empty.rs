@@ -9,7 +9,7 @@ use crate::{
     CommandResponse, Flush, FlushUnlocked, MAX_REMOVED, PurgeCursor,
     error::ApplyError,
     kv::{containers::container::ContainerRecord, objects::version},
-    machine::{ApplyContext, multipart::orphan_parts},
+    machine::{ApplyContext, multipart::orphan_parts, objects::recent_deletion},
     reason::Reason,
 };
 use model::{ContainerId, ObjectName, Rules, Version};
@@ -54,6 +54,7 @@ pub(crate) fn step(
     let id = &command.container;
     let mut container = container::writable(cx, id)?;
     container.check_incarnation(command.incarnation)?;
+    recent_deletion::record_container(cx, id)?;
     let step = empty(cx, id, &mut container, after, command.limit, command.delete_grace)?;
     if step.versions + step.markers > 0 || step.uploads > 0 {
         container.modified = cx.latest_date(&container);

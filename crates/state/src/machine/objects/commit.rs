@@ -1,7 +1,7 @@
 //! Commits: new versions, and extents that are appended to existing ones.
 
 use super::{
-    condition, event, lock,
+    condition, event, lock, recent_deletion,
     revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
@@ -197,6 +197,7 @@ pub(crate) fn create(
     let blob = data.blob();
     let content = command.content_id.unwrap_or(blob.into());
     check_content_id(cx, &command.container, &content)?;
+    recent_deletion::check(cx, &command.container, &command.object, &content)?;
 
     // The replaced revisions go first, so that their bytes no longer count against the quota.
     let used_before = quota_bytes(revisions.container);

@@ -3,6 +3,7 @@
 use super::{
     condition,
     event::{self, Deletion},
+    recent_deletion,
     revisions::{self, CutPoint, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
@@ -21,6 +22,7 @@ pub(crate) fn remove(
         revisions.bypass = command.bypass;
         let target = removal_target(cx, revisions, command)?;
         condition::check_removal(cx, revisions, target, &command.conditions)?;
+        recent_deletion::record_object(cx, &command.container, &command.object, target)?;
         let mut removal = match target {
             Which::Current => delete_object(cx, revisions, command)?,
             Which::Null | Which::Number(_) => remove_revision(cx, revisions, command)?,

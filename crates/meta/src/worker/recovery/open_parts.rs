@@ -1,0 +1,33 @@
+//! The parts of uploads that are open in the restored metadata. A client may have completed such an upload after the
+//! backup, so a salvage needs these parts beside the unclaimed ones.
+
+use super::MAX_CONCURRENT_FOOTERS;
+use crate::worker::{PartitionLeader, internal_error};
+use futures::{StreamExt, TryStreamExt, stream};
+use model::{BlobId, ClusterMap, Error, Remains};
+use state::read::{self, ListedChunks};
+
+impl PartitionLeader {
+    /// The parts of open uploads among the listed blobs before `next`, as their footers describe them.
+    pub(crate) async fn open_parts(
+        &self,
+        map: &ClusterMap,
+        listing: &ListedChunks,
+        next: Option<BlobId>,
+    ) -> Result<Vec<Remains>, Error> {
+        let is_in_page = |blob: BlobId| blob >= listing.from && next.is_none_or(|end| blob < end);
+        let mut chunks = Vec::from_iter(listing.chunks.iter().copied());
+        chunks.retain(|(chunk, _)| is_in_page(chunk.blob));
+        let blobs: Vec<_> = chunks.chunk_by(|a, b| a.0.blob == b.0.blob).collect();
+        let view = self.partition.local_view();
+        let mut reads = Vec::new();
+        for chunks in blobs {
+            if read::is_part_of_open_upload(&*view, &chunks[0].0.blob).map_err(internal_error)? {
+                reads.push(self.gather_blob(map, chunks, u64::MAX));
+            }
+        }
+        let gathered: Vec<_> =
+            stream::iter(reads).buffered(MAX_CONCURRENT_FOOTERS).try_collect().await?;
+        Ok(gathered.into_iter().flatten().map(|(part, _)| part).collect())
+    }
+}
