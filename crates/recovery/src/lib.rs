@@ -3,6 +3,7 @@
 
 pub mod drop_lost;
 pub mod orphan_blob;
+pub mod put_back;
 pub mod restore;
 pub mod salvage;
 pub mod segments;

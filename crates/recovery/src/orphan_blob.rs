@@ -6,9 +6,12 @@ use client::{Client, pack::BlobReader};
 use futures::{Stream, StreamExt, TryFutureExt, stream};
 use model::{Error, Extent, VolumeId};
 use proto::v1::VolumeRef;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 const PIECE_BYTES: u64 = 1 << 20;
+
+/// The address of each volume's server.
+pub type Addresses = BTreeMap<VolumeId, String>;
 
 /// Reads an object's segments, verified and decoded like any object. The client must have a daemon's rights.
 pub fn read(
@@ -18,14 +21,15 @@ pub fn read(
 ) -> impl Stream<Item = Result<Bytes, Error>> + Send + use<> {
     let (client, addresses, segments) = (client.clone(), addresses.clone(), segments.to_vec());
     stream::iter(segments).flat_map(move |Segment { blob, start }| {
-        read_from(&client, &blob.extent, start, &addresses)
+        read_range(&client, &blob.extent, start..blob.extent.length(), &addresses)
     })
 }
 
-fn read_from(
+/// Reads a range of one blob.
+pub fn read_range(
     client: &Client,
     extent: &Extent,
-    start: u64,
+    Range { start, end }: Range<u64>,
     addresses: &BTreeMap<VolumeId, String>,
 ) -> impl Stream<Item = Result<Bytes, Error>> + Send + use<> {
     // Any volume may be remote, so mark all as remote to get the longer timeout.
@@ -37,12 +41,11 @@ fn read_from(
         remote: true,
         may_sleep: true,
     };
-    let length = extent.length();
     let opened =
-        BlobReader::open(client, extent, addresses.iter().map(volume).collect(), start..length);
+        BlobReader::open(client, extent, addresses.iter().map(volume).collect(), start..end);
     let pieces = opened.map(|reader| {
         stream::try_unfold((reader, start), move |(mut reader, offset)| async move {
-            let size = PIECE_BYTES.min(length - offset);
+            let size = PIECE_BYTES.min(end - offset);
             Ok(if size == 0 {
                 None
             } else {

@@ -3,7 +3,7 @@
 //! Re-encoding leaves several blobs with the same bytes, and splits large blobs. The addresses in the blobs' ids show
 //! how they fit together.
 
-use model::{Label, Remains};
+use model::{FooterMark, Label, Remains};
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// The bytes of a blob from `start` to its end.
@@ -22,14 +22,31 @@ impl Segment {
         self.blob.extent.length() - self.start
     }
 
-    /// When the user wrote the data, in milliseconds since 1970. Re-encoding writes chunks in any order, so the time
-    /// in the version number or the upload id takes precedence.
-    fn created(&self) -> Option<u64> {
-        let label = &self.blob.label;
-        let upload_time = label.part_number().map(|_| label.content.address(0) >> 8);
-        let micros = label.reencoded_version().map(|version| version.0).or(upload_time);
-        micros.map(|micros| micros / 1000).or(self.blob.written())
+    /// Whether two segments of one object belong to the same part, or the object has no parts.
+    pub fn is_of_same_part(&self, other: &Self) -> bool {
+        self.blob.label.part_number() == other.blob.label.part_number()
     }
+}
+
+/// When the client finished writing an object, in microseconds of log time; 0 if that is unknown. Re-encoding and moves
+/// write chunks in any order, so a time in the footers takes precedence over the write ids.
+pub fn time_of(segments: &[Segment]) -> u64 {
+    let blobs = || segments.iter().map(|segment| &segment.blob);
+    let first = &segments[0].blob;
+    if first.label.part_number().is_some() {
+        let created = first.label.content.address(0) >> 8;
+        // Without the marks, a part may be a re-encoded one.
+        let is_of_client = |part: &&Remains| {
+            part.label.has(FooterMark::Last) && !part.label.has(FooterMark::RewrittenPart)
+        };
+        return blobs()
+            .filter(is_of_client)
+            .filter_map(Remains::written_micros)
+            .fold(created, u64::max);
+    }
+    let version = blobs().find_map(|blob| blob.label.reencoded_version());
+    let recorded = version.map(|version| version.0).or(first.label.upload_time());
+    recorded.or(first.written_micros()).unwrap_or(0)
 }
 
 /// Groups blobs by object, the oldest object first. Parts are ordered by number, and the last upload of a part wins.
@@ -50,7 +67,7 @@ pub fn group_by_object(blobs: Vec<Remains>) -> Vec<Vec<Segment>> {
     }
     let mut objects: Vec<Vec<_>> =
         objects.into_values().map(|runs| runs.into_values().flatten().collect()).collect();
-    objects.sort_by_key(|segments| segments[0].created());
+    objects.sort_by_cached_key(|segments| time_of(segments));
     objects
 }
 

@@ -12,7 +12,7 @@ use s3::{
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-fn denies_reads(text: &str) -> bool {
+pub fn denies_reads(text: &str) -> bool {
     Policy::parse_stored(text).0.denies_reads()
 }
 
@@ -31,26 +31,29 @@ pub async fn bucket_denies_reads(
     Ok(settings.policy.is_some_and(|policy| policy.denies_reads()))
 }
 
-/// The users who have an access key whose policy denies a read.
-pub async fn users_with_denied_keys(client: &Client) -> Result<BTreeSet<UserName>, Error> {
+/// The users who have an access key whose policy matches.
+pub async fn users_with_keys(
+    client: &Client,
+    matches: fn(&str) -> bool,
+) -> Result<BTreeSet<UserName>, Error> {
     let keys = client.access_keys().list(None).await?.into_iter();
-    let denied = keys.filter(|key| key.policy.as_deref().is_some_and(denies_reads));
-    Ok(denied.map(|key| key.user).collect())
+    let matching = keys.filter(|key| key.policy.as_deref().is_some_and(matches));
+    Ok(matching.map(|key| key.user).collect())
 }
 
-/// The ARNs of the account's users and IAM roles whom a policy denies any read.
-pub async fn denied_readers(
+/// The ARNs of the account's users and IAM roles who hold a matching policy, or are among `with_keys`.
+pub async fn holders(
     client: &Client,
     account: &AccountName,
-    with_denied_keys: &BTreeSet<UserName>,
+    with_keys: &BTreeSet<UserName>,
+    matches: fn(&str) -> bool,
 ) -> Result<Vec<String>, Error> {
     let iam = client.iam();
     let mut arns = Vec::new();
     for kind in [IdentityKind::User, IdentityKind::Role] {
         for identity in iam.list(Some(account), kind).await? {
             let Some(principal) = iam.resolve(&identity.name).await? else { continue };
-            let has_denied_key =
-                identity.name.user_name().is_some_and(|user| with_denied_keys.contains(&user));
+            let has_key = identity.name.user_name().is_some_and(|user| with_keys.contains(&user));
             // The policy for the name of a deleted account is held by nobody, and spares the account's own buckets.
             let is_held = |policy: &&EffectivePolicy| {
                 policy.group.is_some()
@@ -58,8 +61,8 @@ pub async fn denied_readers(
                     || principal.identity.inline_policies.contains_key(&policy.name)
             };
             let mut held = principal.policies.iter().filter(is_held);
-            let is_denied = held.any(|policy| denies_reads(&policy.document));
-            if is_denied || has_denied_key {
+            let has_policy = held.any(|policy| matches(&policy.document));
+            if has_policy || has_key {
                 arns.push(arn::of(&identity));
             }
         }

@@ -1,6 +1,6 @@
 //! The buckets that receive the copies of `cairn recovery claim`: one in each account.
 
-use super::denies;
+use super::denies::{self, denies_reads};
 use client::{Client, Error};
 use logging::printable;
 use model::{
@@ -96,9 +96,9 @@ impl<'a> Destinations<'a> {
     async fn denied_readers(&mut self, account: &AccountName) -> Result<Vec<String>, Error> {
         let with_denied_keys = match &mut self.with_denied_keys {
             Some(users) => users,
-            unknown => unknown.insert(denies::users_with_denied_keys(self.client).await?),
+            unknown => unknown.insert(denies::users_with_keys(self.client, denies_reads).await?),
         };
-        let readers = denies::denied_readers(self.client, account, with_denied_keys).await?;
+        let readers = denies::holders(self.client, account, with_denied_keys, denies_reads).await?;
         let features = self.client.cluster().cached_features();
         let binds_only_s3 =
             features.level >= level::IAM && features.policies_bind == PoliciesBind::S3;

@@ -1,5 +1,9 @@
 //! Salvages encrypted objects by the sealed keys at the start of their data.
 
+use super::{
+    ObjectPath,
+    copy::{Copied, Target},
+};
 use bytes::Bytes;
 use cipher::{DataKey, Decryptor, InvalidCiphertext, KeyId, StreamId, StreamRange, WrappingKey};
 use client::{Client, Error, SealingKey, Source};
@@ -7,12 +11,13 @@ use futures::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
+use logging::printable;
 use model::{
-    AccountName, ContainerName, Encryption, KmsKey, KmsKeyRef, ObjectName, Protection, Sealed,
+    AccountName, Encryption, KmsKey, KmsKeyRef, Protection, Sealed, UploadId, Version,
     iam::AccountNumber,
 };
 use std::collections::BTreeSet;
-use tokio::sync::OnceCell;
+use tokio::sync::{Mutex, OnceCell};
 
 /// The stored bytes of an object or of one of its parts.
 pub struct StoredStream {
@@ -24,75 +29,75 @@ pub struct StoredStream {
     pub bytes: BoxStream<'static, Result<Bytes, model::Error>>,
 }
 
-impl StoredStream {
-    pub fn has_kms_key(&self) -> bool {
-        self.header
-            .as_ref()
-            .is_some_and(|(sealed, _)| matches!(KeyId::of(sealed), KeyId::Kms { .. }))
-    }
-}
-
-/// What became of an encrypted object.
-pub enum Salvaged {
-    /// This much plaintext was verified, and stored under its KMS key, or else with SSE-S3.
-    Decrypted(u64),
-    /// The ciphertext was stored with its sealed key, which a customer or Vault can open.
-    Sealed,
-    /// The data is cut short or modified.
-    Incomplete,
-    /// The key is lost.
-    Lost,
-}
-
-/// Copies encrypted objects into a container.
+/// Copies encrypted objects.
 pub struct EncryptedSalvage<'a> {
-    pub client: &'a Client,
-    pub container: &'a ContainerName,
-    pub secret: SealingKey,
-    pub master_key: OnceCell<SealingKey>,
+    client: &'a Client,
+    secret: SealingKey,
+    master_key: OnceCell<SealingKey>,
     /// The time of the restore, in microseconds since 1970.
-    pub restored: u64,
-    /// The keys that stand in for lost ones, as `ACCOUNT:NAME`.
-    pub stand_in_keys: BTreeSet<String>,
+    restored: u64,
+    /// The keys that stand in for lost ones, as `ACCOUNT:NAME`. The lock keeps two copies from creating the same key.
+    stand_in_keys: Mutex<BTreeSet<String>>,
 }
 
-impl EncryptedSalvage<'_> {
-    pub async fn copy(
-        &mut self,
-        account: &AccountName,
-        name: &ObjectName,
-        streams: Vec<StoredStream>,
-    ) -> Result<Salvaged, Error> {
+/// What to do about the keys that stand in for lost ones.
+pub fn stand_in_text(keys: &[String]) -> String {
+    let mut text = String::new();
+    for key in keys.iter().map(|key| printable(key)) {
+        text += &format!(
+            "the backup lacks a KMS key, so its objects are under the disabled key {key}: deny it to \
+             the users who must not read them, then run `cairn kms enable {key}`\n"
+        );
+    }
+    text
+}
+
+impl<'a> EncryptedSalvage<'a> {
+    pub fn new(client: &'a Client, secret: SealingKey, restored: u64) -> Self {
+        Self {
+            client,
+            secret,
+            master_key: OnceCell::new(),
+            restored,
+            stand_in_keys: Mutex::default(),
+        }
+    }
+
+    pub fn into_stand_in_keys(self) -> Vec<String> {
+        self.stand_in_keys.into_inner().into_iter().collect()
+    }
+
+    pub async fn copy(&self, target: &Target, streams: Vec<StoredStream>) -> Result<Copied, Error> {
         let Some((sealed, _)) = streams.iter().find_map(|stream| stream.header.clone()) else {
-            return Ok(Salvaged::Lost);
+            return Ok(Copied::KeyLost);
         };
         let whole = |stream: &StoredStream| {
             let (salt, size) = (stream.header.as_ref()?.1, cipher::clear_size(stream.length)?);
             Some(StreamRange { id: StreamId { part: stream.part, salt }, size, range: 0..size })
         };
         let Some(ranges) = streams.iter().map(whole).collect() else {
-            return Ok(Salvaged::Incomplete);
+            return Ok(Copied::Damaged);
         };
         let id = KeyId::of(&sealed);
         if id != KeyId::Customer {
             let fetch = || async { self.client.access_keys().master_key(&self.secret).await };
             let master_key = *self.master_key.get_or_try_init(fetch).await?.reveal();
             if let Some(key) = WrappingKey::new(id, master_key).open(&sealed) {
-                let kms_key = self.kms_key_for_copy(account, id).await?;
+                let kms_key = self.kms_key_for_copy(&target.path.account, id).await?;
                 let kms_key = kms_key.map(|id| WrappingKey::new(id, master_key));
-                return self.copy_plaintext(account, name, key, kms_key, ranges, streams).await;
+                return self.copy_plaintext(target, key, kms_key, ranges, streams).await;
             }
             if !self.is_in_vault(id).await? {
-                return Ok(Salvaged::Lost);
+                return Ok(Copied::KeyLost);
             }
         }
-        self.copy_ciphertext(account, name, sealed, streams).await.map(|()| Salvaged::Sealed)
+        Ok(Copied::Sealed { version: self.copy_ciphertext(target, sealed, streams).await? })
     }
 
     /// The KMS key for the copy of data under the built-in key `id`, if that is a KMS key. The name, the state and the
     /// Denies of a key that the backup lacks are unknown, so a disabled key stands in for it.
     async fn kms_key_for_copy(
-        &mut self,
+        &self,
         account: &AccountName,
         id: KeyId,
     ) -> Result<Option<KeyId>, Error> {
@@ -107,6 +112,7 @@ impl EncryptedSalvage<'_> {
             return Ok(Some(id));
         }
         let name = format!("recovered-{}-{number}", self.restored / 1_000_000);
+        let mut stand_in_keys = self.stand_in_keys.lock().await;
         let stand_in = match iam.kms_key(account, &KmsKeyRef::Name(name.clone())).await? {
             Some(key) => key,
             None => {
@@ -116,7 +122,7 @@ impl EncryptedSalvage<'_> {
                 iam.put_kms_key(&key).await?
             }
         };
-        self.stand_in_keys.insert(format!("{account}:{name}"));
+        stand_in_keys.insert(format!("{account}:{name}"));
         Ok(Some(KeyId::Kms { account: account_number, number: stand_in.number, version: 1 }))
     }
 
@@ -132,13 +138,12 @@ impl EncryptedSalvage<'_> {
 
     async fn copy_plaintext(
         &self,
-        account: &AccountName,
-        name: &ObjectName,
+        target: &Target,
         key: DataKey,
         kms_key: Option<WrappingKey>,
         ranges: Vec<StreamRange>,
         streams: Vec<StoredStream>,
-    ) -> Result<Salvaged, Error> {
+    ) -> Result<Copied, Error> {
         type AnyError = Box<dyn std::error::Error + Send + Sync>;
         let size = ranges.iter().map(|stream| stream.size).sum();
         let mut decryptor = Decryptor::new(key, ranges);
@@ -147,7 +152,7 @@ impl EncryptedSalvage<'_> {
             Ok::<_, AnyError>(clear.map(|segment| Ok::<_, AnyError>(Bytes::from(segment))))
         });
         let source = Source::stream(segments.try_flatten()).sized(size);
-        let put = self.client.put_object(account, self.container, name, source);
+        let put = target.put(self.client, source);
         let put = match kms_key {
             Some(kms_key) => put.encrypt_with(kms_key),
             None => put.encrypt(),
@@ -156,40 +161,57 @@ impl EncryptedSalvage<'_> {
             Err(Error::Source(error))
                 if error.get_ref().is_some_and(|cause| cause.is::<InvalidCiphertext>()) =>
             {
-                Ok(Salvaged::Incomplete)
+                Ok(Copied::Damaged)
             }
-            stored => Ok(Salvaged::Decrypted(stored?.size)),
+            stored => stored.map(|it| Copied::Readable { version: it.version, bytes: it.size }),
         }
     }
 
     async fn copy_ciphertext(
         &self,
-        account: &AccountName,
-        name: &ObjectName,
+        target: &Target,
         sealed: Encryption,
         mut streams: Vec<StoredStream>,
-    ) -> Result<(), Error> {
-        let Self { client, container, .. } = *self;
+    ) -> Result<Version, Error> {
+        let client = self.client;
         let protection = Protection { encryption: Some(sealed), ..Protection::default() };
         if let Some(StoredStream { bytes, length, .. }) = streams.pop_if(|stream| stream.part == 0)
         {
-            let put =
-                client.put_object(account, container, name, Source::stream(bytes).sized(length));
-            return put.protection(protection).await.map(drop);
+            let put = target.put(client, Source::stream(bytes).sized(length));
+            return Ok(put.protection(protection).await?.version);
         }
-        let id = client.create_upload(account, container, name).protection(protection).await?;
-        let upload = client.list_parts(account, container, name, id, 0, 0).await?.upload;
+        let ObjectPath { account, container, object } = &target.path;
+        let id = client.create_upload(account, container, object).protection(protection).await?;
+        let completed = self.copy_parts(target, id, streams).await;
+        if completed.is_err() {
+            // An upload that stays open only takes space, so the first error is the one to report.
+            client.abort_upload(account, container, object, id).await.ok();
+        }
+        completed
+    }
+
+    async fn copy_parts(
+        &self,
+        target: &Target,
+        id: UploadId,
+        streams: Vec<StoredStream>,
+    ) -> Result<Version, Error> {
+        let client = self.client;
+        let ObjectPath { account, container, object } = &target.path;
+        let upload = client.list_parts(account, container, object, id, 0, 0).await?.upload;
         let mut parts = Vec::new();
         for StoredStream { part, length, header, bytes } in streams {
-            let put = client.put_part(
-                account,
-                container,
-                &upload,
-                part,
-                Source::stream(bytes).sized(length),
-            );
+            let source = Source::stream(bytes).sized(length);
+            let put = client.put_part(account, container, &upload, part, source);
             parts.push(put.salt(header.map(|(_, salt)| salt).unwrap_or_default()).await?);
         }
-        client.complete_upload(account, container, name, id, &parts).await.map(drop)
+        let mut complete = client.complete_upload(account, container, object, id, &parts);
+        if let Some(content) = target.content {
+            complete = complete.content(content);
+        }
+        for condition in &target.conditions {
+            complete = complete.condition(condition.clone());
+        }
+        Ok(complete.await?.version)
     }
 }

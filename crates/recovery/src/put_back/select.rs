@@ -1,0 +1,157 @@
+//! Decides which uploads of one name are put back. No I/O.
+
+#[cfg(test)]
+mod tests;
+
+use super::{Options, bucket::BucketState};
+use crate::salvage::{
+    Reason,
+    found::{Found, UploadKey},
+    survey::History,
+};
+use model::{Condition, EncryptionMark, ObjectEntry, Precondition, Versioning};
+
+/// What happens to an upload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    Write,
+    /// The metadata has it, or an earlier run has put it back.
+    Present,
+    /// The restored state is newer, so the upload was deleted or abandoned.
+    Leftover,
+    /// A later upload replaces it in a bucket that keeps no versions.
+    Overwritten,
+    Left(Reason),
+}
+
+/// All that the verdicts depend on, besides the name's history.
+pub struct Situation<'a> {
+    pub bucket: &'a BucketState,
+    /// Whether a client has deleted the name since the restore.
+    pub is_deleted: bool,
+    /// The date of the restore, in microseconds since 1970.
+    pub restored: u64,
+    pub options: Options,
+}
+
+impl Situation<'_> {
+    /// A verdict for each upload of the history.
+    pub fn select(&self, history: &History) -> Vec<Verdict> {
+        let mut verdicts: Vec<_> =
+            history.found.iter().map(|found| self.verdict_alone(history, found)).collect();
+        let keeps_versions = self.bucket.versioning.is_some_and(Versioning::keeps_versions);
+        // A new version can only be added on top.
+        let is_on_top = |verdict: &Verdict| match verdict {
+            Verdict::Present => true,
+            Verdict::Write => !keeps_versions,
+            _ => false,
+        };
+        let top = verdicts.iter().rposition(is_on_top).unwrap_or(0);
+        for verdict in &mut verdicts[..top] {
+            match *verdict {
+                Verdict::Present | Verdict::Leftover | Verdict::Left(Reason::Copy) => {}
+                _ if !keeps_versions => *verdict = Verdict::Overwritten,
+                Verdict::Write => *verdict = Verdict::Left(Reason::Newer),
+                _ => {}
+            }
+        }
+        verdicts
+    }
+
+    fn verdict_alone(&self, history: &History, found: &Found) -> Verdict {
+        let revisions = &history.revisions;
+        let is_copy = found.copies.is_some();
+        let is_known = revisions.iter().any(|entry| found.is_committed_as(entry));
+        if !is_copy && (is_known || found.is_back_in(revisions)) {
+            return Verdict::Present;
+        }
+        let state = history.times.state;
+        let is_earlier = found.time > 0 && found.time <= state;
+        // A deletion leaves a tombstone for a blob, but none for an object in a pack.
+        let is_usable_blob = !matches!(found.id, UploadKey::Version(_))
+            && !found.flaw.is_some_and(Reason::is_incomplete);
+        let is_in_doubt = is_usable_blob || found.written > state;
+        if is_earlier && !is_in_doubt {
+            return Verdict::Leftover;
+        }
+        if is_copy {
+            return Verdict::Left(Reason::Copy);
+        }
+        match self.obstacle(history, found, is_earlier) {
+            Some(reason) => Verdict::Left(reason),
+            None => Verdict::Write,
+        }
+    }
+
+    fn obstacle(&self, history: &History, found: &Found, is_earlier: bool) -> Option<Reason> {
+        if self.is_deleted || self.bucket.obstacle == Some(Reason::Deleted) {
+            return Some(Reason::Deleted);
+        }
+        if let Some(flaw) = found.flaw.filter(|flaw| flaw.is_incomplete()) {
+            return Some(flaw);
+        }
+        if history.revisions.iter().any(|entry| self.is_newer(entry, history, found)) {
+            return Some(Reason::Newer);
+        }
+        if is_earlier {
+            return Some(Reason::Earlier);
+        }
+        if let Some(reason) = self.bucket.obstacle {
+            return Some(reason);
+        }
+        let forbids_overwrite = self.bucket.versioning == Some(Versioning::Disabled);
+        if forbids_overwrite && current(&history.revisions).is_some() {
+            return Some(Reason::NoOverwrite);
+        }
+        if found.mark == EncryptionMark::Unknown {
+            return Some(Reason::MaybeEncrypted);
+        }
+        found.flaw.filter(|_| !self.options.unknown_completion)
+    }
+
+    /// Whether a client has written or changed this revision after the upload.
+    fn is_newer(&self, entry: &ObjectEntry, history: &History, found: &Found) -> bool {
+        let is_edited = entry.modified > entry.created && entry.modified >= self.restored;
+        let is_chosen = entry.current_since.is_some_and(|since| since >= self.restored);
+        let is_later = entry.version.0 > found.time.min(history.times.restored);
+        is_edited || is_chosen || (is_later && !entry.content.is_of_put_back())
+    }
+}
+
+fn current(revisions: &[ObjectEntry]) -> Option<&ObjectEntry> {
+    revisions.iter().find(|entry| entry.latest && !entry.marker)
+}
+
+/// The conditions under which the object is as these revisions show it. The state machine also rejects the write if a
+/// client has deleted the object.
+pub fn conditions_for(revisions: &[ObjectEntry]) -> Vec<Condition> {
+    let Some(current) = current(revisions) else { return vec![Condition::Absent] };
+    let mut conditions = vec![Condition::Latest(Precondition::Version(current.version))];
+    // These notice an append or an edit. An expired version would never meet them.
+    if current.delete_at.is_none() {
+        conditions.push(Condition::Size(current.size));
+        conditions.push(Condition::Modified(current.modified / 1_000_000));
+    }
+    conditions
+}
+
+/// The versions that the container's versioning removes when `count` new ones are written.
+pub fn replaced_by(
+    count: usize,
+    revisions: &[ObjectEntry],
+    versioning: Option<Versioning>,
+) -> Vec<&ObjectEntry> {
+    let versions = revisions.iter().filter(|entry| !entry.marker);
+    let is_null = |entry: &ObjectEntry| !matches!(entry.id, Some(model::VersionId::Number(_)));
+    match versioning {
+        _ if count == 0 => Vec::new(),
+        Some(Versioning::Suspended) => {
+            versions.filter(|entry| entry.latest || is_null(entry)).take(1).collect()
+        }
+        Some(Versioning::Paused) => versions.filter(|entry| is_null(entry)).take(1).collect(),
+        Some(Versioning::Newest(kept)) => {
+            versions.skip((kept as usize).saturating_sub(count)).collect()
+        }
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,109 @@
+use super::{Verdict::*, *};
+use crate::salvage::{
+    found::{
+        tests::{marked, part, unmarked, upload},
+        uploads_in,
+    },
+    survey::RestoreTimes,
+};
+use model::{FooterMark, Remains};
+
+/// The times of the restored state and of the restore, in milliseconds.
+const STATE: u64 = 1_000_000;
+const RESTORED: u64 = 2_000_000;
+
+fn version(millis: u64) -> ObjectEntry {
+    let entry = proto::v1::ObjectEntry {
+        name: "o".into(),
+        content: vec![0xee; 16],
+        policy: "P".into(),
+        ..Default::default()
+    };
+    let time = millis * 1000;
+    let entry = ObjectEntry::try_from(entry).unwrap();
+    ObjectEntry {
+        version: model::Version(time),
+        latest: true,
+        created: time,
+        modified: time,
+        ..entry
+    }
+}
+
+fn history(blobs: Vec<Remains>, revisions: Vec<ObjectEntry>) -> History {
+    let found = uploads_in(blobs);
+    let times = RestoreTimes { state: STATE * 1000, restored: RESTORED * 1000 };
+    let mut history = History { path: found[0].path.clone(), times, found, revisions };
+    history.judge_by_revisions();
+    history
+}
+
+/// A whole upload, so many milliseconds after the restored state.
+fn later(millis: u8) -> Remains {
+    upload(millis, STATE..STATE + u64::from(millis))
+}
+
+fn select(history: &History, versioning: Versioning, unknown_completion: bool) -> Vec<Verdict> {
+    let bucket = BucketState { versioning: Some(versioning), obstacle: None, encrypts: false };
+    let options = Options { unknown_completion };
+    Situation { bucket: &bucket, is_deleted: false, restored: RESTORED * 1000, options }
+        .select(history)
+}
+
+#[test]
+fn a_bucket_without_versions_gets_only_the_last_upload() {
+    let history = history(vec![later(2), later(1)], vec![version(5)]);
+    assert_eq!(select(&history, Versioning::Unlimited, false), [Write, Write]);
+    assert_eq!(select(&history, Versioning::OFF, false), [Overwritten, Write]);
+    assert_eq!(select(&history, Versioning::Disabled, false), [Left(Reason::NoOverwrite); 2]);
+    let replaced =
+        |count, versioning| replaced_by(count, &history.revisions, Some(versioning)).len();
+    assert_eq!(replaced(1, Versioning::OFF), 1);
+    assert_eq!([1, 2].map(|count| replaced(count, Versioning::Newest(2))), [0, 1]);
+    assert_eq!(replaced(2, Versioning::Unlimited), 0);
+}
+
+#[test]
+fn what_a_client_did_since_the_restore_wins() {
+    let edited = ObjectEntry { modified: (RESTORED + 1) * 1000, ..version(5) };
+    for entry in [version(RESTORED + 1), edited] {
+        let history = history(vec![later(1)], vec![entry]);
+        assert_eq!(select(&history, Versioning::Unlimited, true), [Left(Reason::Newer)]);
+    }
+}
+
+#[test]
+fn what_is_older_than_the_restored_state_never_returns() {
+    let history = history(
+        vec![marked(upload(1, 1..2), FooterMark::Piece), upload(2, STATE - 9..STATE - 1)],
+        Vec::new(),
+    );
+    assert_eq!(select(&history, Versioning::Unlimited, true), [Leftover, Left(Reason::Earlier)]);
+}
+
+#[test]
+fn a_repeated_run_continues_and_never_inserts_below_a_later_version() {
+    let blobs = vec![part(9, 1, STATE + 1, FooterMark::Last), later(5), later(6)];
+    let mut history = history(blobs, Vec::new());
+    assert_eq!(select(&history, Versioning::Unlimited, true), [Write; 3]);
+    let content = history.found[1].content_id();
+    history.revisions.push(ObjectEntry { content, ..version(RESTORED + 1) });
+    let verdicts = |asked| select(&history, Versioning::Unlimited, asked);
+    assert_eq!(verdicts(false), [Left(Reason::Multipart), Present, Write]);
+    assert_eq!(verdicts(true), [Left(Reason::Newer), Present, Write]);
+}
+
+#[test]
+fn the_chunks_of_an_interrupted_run_are_no_new_upload() {
+    let history = history(vec![later(1), upload(2, RESTORED + 1..RESTORED + 2)], Vec::new());
+    assert_eq!(select(&history, Versioning::Unlimited, true), [Write]);
+}
+
+#[test]
+fn unmarked_data_over_an_object_may_be_an_append() {
+    let verdicts = |revisions| {
+        select(&history(vec![unmarked(1, 7, STATE + 1)], revisions), Versioning::OFF, false)
+    };
+    assert_eq!(verdicts(Vec::new()), [Write]);
+    assert_eq!(verdicts(vec![version(5)]), [Left(Reason::MaybeAppended)]);
+}
