@@ -164,6 +164,12 @@ impl Credentials {
         Self::find(std::env::var_os(PATH_VARIABLE), &default_paths())
     }
 
+    /// The first default file that exists.
+    #[doc(hidden)]
+    pub fn default_file() -> Option<PathBuf> {
+        default_paths().into_iter().find(|path| path.exists())
+    }
+
     fn find(explicit: Option<OsString>, defaults: &[PathBuf]) -> Result<Self, Error> {
         if let Some(path) = explicit.filter(|path| !path.is_empty()) {
             return Self::read(PathBuf::from(path));

@@ -70,8 +70,7 @@ fn lost_metadata_is_reported_and_recovery_salvages_what_a_key_opens() {
     let claimed: Value = serde_json::from_slice(&claim.stdout).unwrap();
     assert_eq!([&claimed["account"], &claimed["container"]], ["default", "found"]);
     assert_eq!(claimed["unverified"], json!([]));
-    // A small object that was moving between two packs is found in both of them, and gets two versions.
-    assert!(claimed["objects"].as_u64().unwrap() >= 6, "{claimed}");
+    assert_eq!([&claimed["objects"], &claimed["unknown_completion"]], [6, 3], "{claimed}");
     let copies = run("object list found --json".into()).lines();
     assert_eq!(copies.len(), 8);
     assert!(copies.iter().all(|entry| !entry["name"].as_str().unwrap().contains("/sealed-")));
@@ -132,7 +131,7 @@ async fn write_with_keys(
             None => create.encrypt().await?,
         };
         let upload = client.list_parts(account, container, object, id, 0, 0).await?.upload;
-        for (number, bytes) in [(1, &clear[..70_000]), (3, &clear[70_000..])] {
+        for (number, bytes) in [(1, &clear[..70_000]), (2, &clear[70_000..])] {
             let put = client.put_part(account, container, &upload, number, bytes.to_vec());
             key.iter().cloned().fold(put, client::PutPart::encrypt_with).await?;
         }

@@ -150,12 +150,34 @@ pub enum RecoveryAction {
         #[arg(long, value_name = "TIME")]
         wait: Option<TimeSpan>,
     },
+    /// Put the objects that the restored metadata lacks back into their own buckets
+    #[command(after_help = "\
+Prints a plan and asks. It overwrites nothing newer, and writes into no bucket that is public or
+shared with another account. Deleted objects may return; locks, tags and user metadata do not. What
+does not return is listed, and the exit code is 1. The command can be interrupted and repeated.
+It needs the cluster secret, and finds it on a server.
+
+Example: cairn recovery put-back --plan")]
+    PutBack {
+        /// Show what would be put back, and change nothing
+        #[arg(long, conflicts_with = "yes")]
+        plan: bool,
+        /// Do not ask for confirmation
+        #[arg(long, short)]
+        yes: bool,
+        /// Also put back uploads that may not have been completed, which includes all multipart uploads
+        #[arg(long)]
+        unknown_completion: bool,
+    },
     /// Copy objects that are on the volumes but not in the backup into a new bucket of their account
     #[command(after_help = "\
 Each object is named ACCOUNT/BUCKET/OBJECT, as recorded in its chunks. Objects with the same name
-become versions, as does each appended piece. The result may include deleted objects and
-incomplete uploads, and the copies need free space. Encrypted objects stay encrypted, and keep
-their KMS key. Those whose keys are lost are listed, and the exit code is 1.
+become versions; those that were put back are left out. The result may include deleted objects, and
+the copies need free space. Encrypted objects stay encrypted, and keep their KMS key.
+
+Data that is less than an object gets the suffix .partial, and the data of a server-side copy gets
+its source's name and .copy. These are listed, as are uploads of unknown completion and objects
+whose keys are lost, and the exit code is then 1.
 
 Example: cairn recovery claim found --secret-file /etc/cairn/secret")]
     Claim {

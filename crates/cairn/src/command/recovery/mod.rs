@@ -5,18 +5,17 @@ pub mod backup;
 mod drop_lost;
 mod next;
 pub mod restore;
+mod salvage;
 mod sources;
 
-use super::common::{confirm, input, session, waiting};
+use super::common::{confirm, session, waiting};
 use crate::{
     arguments::{RecoveryAction, RecoveryCommand, UserAccess},
-    failure::usage,
     output::{Output, time, words::format_count},
 };
 use client::Client;
 use drop_lost::DropOptions;
 use next::NextStep;
-use recovery::salvage::{self, SalvageSummary};
 use recovery::steps::{self, Progress, Step};
 use serde::Serialize;
 use std::time::Duration;
@@ -37,24 +36,11 @@ pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()>
             show(&client, None, connection, output).await
         }
         RecoveryAction::Claim { container, account } => {
-            let secret_file = connection.secret_file.clone().ok_or_else(|| {
-                usage!(
-                    "reading orphan chunks requires the cluster's secret: add --secret-file FILE"
-                )
-            })?;
-            let secret = transport::Secret::read(&secret_file)?.sealing_key();
-            let container = input::text(&container, "the bucket name")?.parse()?;
-            let account = account.map(|account| input::account(&account)).transpose()?;
-            let note = |line: &str| output.note(line);
-            let before = steps::progress(&client).await?;
-            let summary =
-                salvage::claim(&client, secret, account.as_ref(), &container, &note).await?;
-            output.show(&summary, SalvageSummary::text)?;
-            if summary.failure().is_none() {
-                steps::record_salvage(&client, &before).await?;
-            }
-            next::print(&client, connection, output).await?;
-            summary.failure().map_or(Ok(()), |failure| Err(anyhow::anyhow!(failure)))
+            salvage::claim(&container, account.as_ref(), connection, output).await
+        }
+        RecoveryAction::PutBack { plan, yes, unknown_completion } => {
+            let options = salvage::PutBackOptions { plan, yes, unknown_completion };
+            salvage::put_back(options, connection, output).await
         }
     }
 }

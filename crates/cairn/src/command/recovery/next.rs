@@ -1,9 +1,8 @@
 //! The next step of a recovery, with a command that is ready to paste.
 
-use crate::{arguments::UserAccess, output::Output};
-use client::Client;
+use crate::arguments::UserAccess;
 use model::text::shell_word;
-use recovery::steps::{self, Step};
+use recovery::steps::Step;
 use serde::Serialize;
 
 /// The field `next` of `--json`.
@@ -29,16 +28,8 @@ impl NextStep {
     }
 }
 
-/// Prints the next step after the result of a command, except with `--json`.
-pub async fn print(client: &Client, connection: &UserAccess, output: Output) -> anyhow::Result<()> {
-    if !output.json {
-        output.show(&NextStep::new(steps::next(client).await?, connection), NextStep::text)?;
-    }
-    Ok(())
-}
-
 /// Adds the options by which this command has reached the cluster. Those from the environment will be there again.
-fn with_connection(mut command: String, connection: &UserAccess) -> String {
+pub fn with_connection(mut command: String, connection: &UserAccess) -> String {
     let UserAccess { access, secret_file, meta, cluster_tls } = connection;
     let path = |path: &std::path::PathBuf| path.to_string_lossy().into_owned();
     let mut options = vec![
