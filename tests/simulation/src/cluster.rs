@@ -1,6 +1,7 @@
 //! A simulated cluster: one turmoil host per machine.
 
 use crate::{
+    disasters::{self, DisasterPlan},
     machine::{ClusterContext, EPOCH_SECONDS, Machine},
     network::{Flakiness, RequestDropper, SimConnect, address},
     observer::Observer,
@@ -23,7 +24,8 @@ pub const LONG_TICK: Duration = Duration::from_millis(10);
 /// The tick of the health scenario, which mostly waits.
 const HEALTH_TICK: Duration = Duration::from_millis(20);
 
-/// The tick of the scenarios of re-encoding, replication, the network, replica sets and scripts, which must be cheap.
+/// The tick of the scenarios of re-encoding, replication, the network, replica sets, disasters and scripts, which must
+/// be cheap.
 const COARSE_TICK: Duration = Duration::from_millis(25);
 
 /// The minimum latency of a message.
@@ -72,6 +74,7 @@ impl Cluster<'_> {
         size: &ClusterSize,
         options: &Options,
         sets: Option<SetsPlan>,
+        disaster: Option<&DisasterPlan>,
         rng: &Rng,
         observer: &Observer,
     ) -> Self {
@@ -80,7 +83,7 @@ impl Cluster<'_> {
         let tick = match options {
             Options { health: true, .. } => HEALTH_TICK,
             _ if options.reencode || options.replication || options.network => COARSE_TICK,
-            _ if sets.is_some() || options.scripted.is_some() => COARSE_TICK,
+            _ if sets.is_some() || disaster.is_some() || options.scripted.is_some() => COARSE_TICK,
             _ if small_scenario || fast_maintenance => LONG_TICK,
             _ => TICK,
         };
@@ -114,6 +117,12 @@ impl Cluster<'_> {
                 small.packer.review_every *= 8;
             }
         }
+        if disaster.is_some() {
+            small.small_bytes = disasters::SMALL_BYTES;
+            small.packer.check_interval *= 4;
+            small.packer.review_every *= 2;
+        }
+        let script_settings = options.scripted.as_ref().map(|scripted| scripted.configure);
         if options.scripted.is_some() {
             // Nothing is ever packed.
             small.small_bytes = 0;
@@ -138,7 +147,7 @@ impl Cluster<'_> {
                 && rng.fork("capabilities").one_in(3),
             fast_maintenance,
             small,
-            configure: options.scripted.as_ref().map(|scripted| scripted.configure),
+            configure: script_settings.or(disaster.map(DisasterPlan::configure)),
             delayed_puts: DelayedPuts::default(),
             metas: Vec::new(),
             join: Vec::new(),
@@ -191,6 +200,14 @@ impl Cluster<'_> {
         self.machines.push(machine.clone());
         host(&mut self.sim, machine, context);
         name
+    }
+
+    /// Starts a new chunk server with one volume.
+    pub fn add_chunk_server(&mut self, rng: &Rng) {
+        let name = format!("chunk-{}", self.chunk_servers().len());
+        let machine = Machine::chunk(&name, 1, rng, &self.context.observer);
+        self.machines.push(machine.clone());
+        host(&mut self.sim, machine, self.context.clone());
     }
 
     /// Switches a metadata node off permanently.

@@ -27,6 +27,7 @@ pub mod locked_redundancy;
 pub mod logged_by_majority;
 pub mod mirrored;
 pub mod moves_end;
+pub mod newest_state;
 pub mod no_resurrection;
 pub mod null_version;
 pub mod numbered_versions;
@@ -39,6 +40,7 @@ pub mod read_integrity;
 pub mod readable;
 pub mod redundancy;
 pub mod replicas;
+pub mod reported_losses;
 pub mod responses;
 pub mod rewound;
 pub mod self_healing;
@@ -48,6 +50,7 @@ pub mod switched;
 pub mod timely_denial;
 pub mod true_verdict;
 pub mod uninterrupted_reads;
+pub mod whole_objects;
 
 use std::fmt;
 
@@ -136,6 +139,14 @@ pub enum Invariant {
     AllPartitions = 40,
     /// 41: once faults stop, moves of partitions end, and each node has exactly the replicas of its set.
     MovesEnd = 41,
+    /// 42: a recovery keeps every change that a surviving node or backup has, unless its data is gone.
+    NewestState = 42,
+    /// 43: a recovery returns only whole objects of clients, in their order, or says that it cannot tell.
+    WholeObjects = 43,
+    /// 44: a recovery reports every loss, and drops nothing that is readable or locked.
+    ReportedLosses = 44,
+    /// 45: the partitions of a restored cluster agree with each other.
+    PartitionsAgree = 45,
 }
 
 impl fmt::Display for Invariant {

@@ -9,7 +9,7 @@ use crate::{
     workload::{ACCOUNT, containers},
 };
 use kvstore::Read;
-use model::{BlobId, ChunkName, ContainerId, Extent, Object, Version};
+use model::{BlobId, ChunkName, ContainerId, Extent, Object, ObjectEntry, Version};
 use state::{
     Failure,
     read::{self, SmallSource},
@@ -27,6 +27,19 @@ pub struct Layout {
 }
 
 impl Layout {
+    /// Reads the layout of a version that has data.
+    pub fn read(view: &dyn Read, id: &ContainerId, entry: &ObjectEntry) -> Result<Self, Failure> {
+        let (object, source) = match entry.parts {
+            Some(_) => (read::locate(view, id, &entry.name, Some(entry.version))?, None),
+            None => read::locate_any(view, id, &entry.name, Some(entry.version))?,
+        };
+        let pack = match source {
+            Some(SmallSource::Packed { extent, .. }) => Some(extent),
+            _ => None,
+        };
+        Ok(Self { object, pack })
+    }
+
     /// The blobs that hold the data. Inline data has none.
     pub fn extents(&self) -> impl Iterator<Item = &Extent> {
         self.object.extents().iter().chain(&self.pack)
@@ -187,16 +200,8 @@ pub fn read_layouts(view: &dyn Read) -> Result<Layouts, Failure> {
         let id = ContainerId::of(&ACCOUNT.parse()?, &container.parse()?);
         let Some(records) = ContainerRecords::read(view, &id)? else { continue };
         for entry in records.revisions.iter().filter(|entry| !entry.marker && !entry.drained) {
-            let (object, source) = match entry.parts {
-                Some(_) => (read::locate(view, &id, &entry.name, Some(entry.version))?, None),
-                None => read::locate_any(view, &id, &entry.name, Some(entry.version))?,
-            };
-            let pack = match source {
-                Some(SmallSource::Packed { extent, .. }) => Some(extent),
-                _ => None,
-            };
             let key = (format!("{container}/{}", entry.name), entry.version);
-            layouts.insert(key, Layout { object, pack });
+            layouts.insert(key, Layout::read(view, &id, entry)?);
         }
     }
     Ok(layouts)

@@ -25,11 +25,13 @@
 //! | `replacement` | the steps of replacing a metadata node, as seen in the state stores |
 //! | `sets` | the steps of a partition's move between replica sets, and each replica's log |
 //! | `sites` | two clusters: the link between them, their bucket after each log entry, its writers and operator |
+//! | `disasters` | a history of writes and backups, a disaster, and the operator who recovers from it |
 //! | `invariant` | the checkers, one file per invariant |
 
 pub mod buckets;
 pub mod cluster;
 pub mod contents;
+pub mod disasters;
 pub mod faults;
 pub mod gateway_http;
 pub mod history;

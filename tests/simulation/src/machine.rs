@@ -36,7 +36,7 @@ pub const EPOCH_SECONDS: u64 = 1_800_000_000;
 pub const HORIZON_SECONDS: u64 = EPOCH_SECONDS + 12 * 3600;
 
 /// The data directory of metadata nodes.
-const META_DIR: &str = "/meta";
+pub const META_DIR: &str = "/meta";
 
 /// The path of the backup that a node is restored from.
 const BACKUP_FILE: &str = "/saved/backup";
@@ -80,7 +80,7 @@ pub struct ClusterContext {
     pub fast_maintenance: bool,
     /// The settings for small objects.
     pub small: Settings,
-    /// A script's changes to the settings of the metadata nodes.
+    /// A script's or a disaster's changes to the settings of the metadata nodes.
     pub configure: Option<Configure>,
     /// The PUTs that are delayed.
     pub delayed_puts: DelayedPuts,
@@ -304,10 +304,34 @@ impl Machine {
     /// # Panics
     /// The disk has faults.
     pub fn receive_backup(&self, bytes: &[u8]) {
-        let (disk, file) = (self.device().boot(), Path::new(BACKUP_FILE));
+        self.receive_file(Path::new(BACKUP_FILE), bytes);
+    }
+
+    /// Copies the data directory and the state stores of a stopped metadata node.
+    ///
+    /// # Panics
+    /// A disk has faults.
+    pub fn receive_directory(&self, node: &Self) {
+        for file in node.device().files(Path::new(META_DIR)) {
+            match disk::read_file(&node.device().inspect(), &file, u32::MAX.into()) {
+                Ok(bytes) => self.receive_file(&file, &bytes),
+                Err(error) => panic!("cannot read {}: {error}", file.display()),
+            }
+        }
+        if let Some((own, theirs)) = self.stores().zip(node.stores()) {
+            own.restore(&theirs.copy());
+        }
+    }
+
+    /// Writes a file durably.
+    ///
+    /// # Panics
+    /// The disk has faults.
+    pub fn receive_file(&self, file: &Path, bytes: &[u8]) {
+        let disk = self.device().boot();
         let created = disk::Disk::create_dir_all(&disk, file.parent().unwrap_or(file));
         let written = created.and_then(|()| disk::replace_file(&disk, file, bytes));
-        written.unwrap_or_else(|error| panic!("cannot write the backup to a new disk: {error}"));
+        written.unwrap_or_else(|error| panic!("cannot write {}: {error}", file.display()));
     }
 
     /// The segments of a metadata node's log.

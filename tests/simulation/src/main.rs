@@ -7,6 +7,7 @@ use meta::PlantedFault;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use simulation::{
+    disasters::Mistake,
     run::{Options, RunResult, run},
     sets::Variant,
 };
@@ -38,10 +39,12 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --network with either: short runs with three partitions, a quota, faulty links, and a host that may stop
        --sets with either: short runs in which a partition moves to another replica set, and a node loses power
          --variant NAME: what else happens, in place of the seed's choice
-         --plant NAME: a deliberate bug, which a checker must find";
+         --plant NAME: a deliberate bug, which a checker must find
+       --disasters with either: short runs in which nodes and disks are lost, and an operator does what Cairn advises
+         --plant NAME: a deliberate mistake of the operator, which a checker must find";
 
 /// The flags that select a scenario other than the default.
-const SCENARIOS: [&str; 11] = [
+const SCENARIOS: [&str; 12] = [
     "--small",
     "--health",
     "--years",
@@ -53,6 +56,7 @@ const SCENARIOS: [&str; 11] = [
     "--replication",
     "--network",
     "--sets",
+    "--disasters",
 ];
 
 /// The bugs that `--plant` can put into the metadata nodes.
@@ -87,6 +91,7 @@ fn main() -> ExitCode {
         Some("--replication") => Options::replication(),
         Some("--network") => Options::network(),
         Some("--sets") => Options::sets(),
+        Some("--disasters") => Options::disasters(),
         Some(_) => Options::years(),
     };
     let mut scenario: Vec<&str> = Vec::from_iter(flag);
@@ -114,6 +119,10 @@ fn main() -> ExitCode {
 
 /// Applies `--variant` or `--plant`.
 fn choose(options: &mut Options, flag: &str, name: &str) -> Result<(), String> {
+    if let Some(disasters) = options.disasters.as_mut().filter(|_| flag == "--plant") {
+        disasters.mistake = Some(find_named(&Mistake::ALL, name)?);
+        return Ok(());
+    }
     let sets = options.sets.as_mut().ok_or("needs --sets")?;
     if flag == "--variant" {
         sets.variant = Some(find_named(&Variant::ALL, name)?);
@@ -273,7 +282,7 @@ impl RunTotals {
             println!("{kind:<28}{:>8} {counts:?}", counts.values().sum::<u64>());
         }
         for (event, count) in &self.totals {
-            println!("{event:<42}{count:>8}");
+            println!("{event:<64}{count:>8}");
         }
         println!("seeds that upgraded the feature level under load: {}", self.upgraded_under_load);
         for (seed, invariants) in violated {

@@ -2,6 +2,7 @@
 //! seed must agree. The checkers that do not need the clients' history run here too.
 
 mod disks;
+mod entry_times;
 mod groups;
 mod health;
 mod layouts;
@@ -28,7 +29,7 @@ use crate::{
 use chunk::files::VolumePaths;
 use disk::testing::DiskDevice;
 use kvstore::Read;
-use model::{ChunkName, VolumeId};
+use model::{ChunkName, PartitionId, VolumeId};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -66,6 +67,8 @@ struct State {
     print_events: bool,
     volumes: Vec<VolumeLocation>,
     replicas: Replicas,
+    /// If set, log entries are not checked. Holds when each was first applied, by partition and index.
+    entry_times: Option<BTreeMap<(PartitionId, u64), u64>>,
     partitions: BTreeMap<String, BTreeSet<(VolumeId, ChunkName)>>,
     /// Chunks that have belonged to a part, a pack or a re-encoded blob, and have not been removed.
     part_chunks: BTreeSet<(VolumeId, ChunkName)>,
@@ -141,6 +144,7 @@ impl Observer {
         self.note(format_args!("the metadata is restored"));
         let state = &mut *self.0.lock();
         state.restored = true;
+        state.entry_times = None;
         state.partitions.clear();
         state.replicas = Replicas::default();
         state.groups = GroupTracker::default();
@@ -299,6 +303,9 @@ impl Observer {
         };
         self.note(format_args!("{node} {partition} applied {applied:02x?} {hash}"));
         let mut guard = self.0.lock();
+        if guard.entry_times.is_some() {
+            return guard.time_entry(partition_id(partition), applied);
+        }
         if guard.tracks_groups {
             guard.groups.on_applied(node, partition_id(partition), view);
         }

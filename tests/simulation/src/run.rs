@@ -4,6 +4,7 @@ mod scenario;
 
 use crate::{
     cluster::{Cluster, ClusterSize},
+    disasters::DisasterOptions,
     faults::{FaultSet, TargetedFault},
     history::History,
     invariant::{Invariant, Violation, linearizable, no_resurrection, readable, responses},
@@ -52,6 +53,8 @@ pub struct Options {
     pub network: bool,
     /// If set, this is the scenario of [replica sets](crate::sets), which stops at its first violation.
     pub sets: Option<SetsOptions>,
+    /// If set, this is the scenario of [disasters](crate::disasters).
+    pub disasters: Option<DisasterOptions>,
     /// If set, a test's [script](crate::script) replaces the workload and the faults.
     pub scripted: Option<Scripted>,
     /// The number of data partitions.
@@ -115,6 +118,7 @@ impl Default for Options {
             replication: false,
             network: false,
             sets: None,
+            disasters: None,
             scripted: None,
             partitions: 1,
             incident: None,
@@ -181,6 +185,12 @@ impl Options {
     pub fn sets() -> Self {
         let sets = Some(SetsOptions::default());
         Self { sets, enabled_faults: FaultSet::NONE, owners: 0, ..Self::small() }
+    }
+
+    /// The scenario of [disasters](Self::disasters).
+    pub fn disasters() -> Self {
+        let disasters = Some(DisasterOptions::default());
+        Self { disasters, enabled_faults: FaultSet::NONE, owners: 0, ..Self::small() }
     }
 
     /// Whether any fault may be injected.
@@ -337,6 +347,7 @@ fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
         && !options.replication
         && !options.network
         && options.sets.is_none()
+        && options.disasters.is_none()
         && options.scripted.is_none()
         && rng.one_in(seeds))
     .then(|| Duration::from_millis(rng.within(millis)))

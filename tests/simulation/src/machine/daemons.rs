@@ -7,15 +7,18 @@ use crate::{
     random::Rng,
     sets::SetsPlan,
     small::delayed_puts,
-    state_stores::SimStores,
     workload::{ClientRole, connect},
 };
-use chunk::{ChunkServer, DirectoryConnection, VolumeConfig, index::MemoryIndexes};
+use chunk::{
+    ChunkDependencies, ChunkServer, DirectoryConnection, VolumeConfig, index::MemoryIndexes,
+};
+use disk::Disk;
 use gateway::{Gateway, ListenerKind};
 use meta::{Node, Services};
-use model::PolicyName;
+use model::SetId;
 use packer::Packer;
 use parking_lot::Mutex;
+use recovery::restore::{self, Environment, Request, Source};
 use std::{
     fmt::Display,
     future::pending,
@@ -23,7 +26,10 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use transport::{App, HttpPool};
+use transport::{App, HttpPool, Secret};
+
+/// The directory for the temporary files of a restore.
+const SCRATCH_DIR: &str = "/scratch/restore";
 
 impl Machine {
     /// Starts the machine's process.
@@ -33,7 +39,7 @@ impl Machine {
         let name = self.name().to_owned();
         let process = async {
             match &self.0.role {
-                Role::Meta { stores } => self.serve_metadata(&context, stores, rng).await,
+                Role::Meta { .. } => self.serve_metadata(&context, rng).await,
                 Role::Chunk { .. } => self.serve_chunks(&context, &self.volumes(), rng).await,
                 Role::Gateway => self.serve_gateway(&context, rng).await,
             }
@@ -41,13 +47,9 @@ impl Machine {
         context.clone().run_process(name, process).await;
     }
 
-    async fn serve_metadata(
-        &self,
-        context: &ClusterContext,
-        stores: &SimStores,
-        rng: Arc<Mutex<Rng>>,
-    ) -> Result<(), Box<dyn Display>> {
-        let policy: PolicyName = "EC22".parse().map_err(boxed_message)?;
+    /// The settings of the machine's metadata node.
+    pub fn meta_config(&self, context: &ClusterContext) -> meta::Config {
+        let policy = policies().swap_remove(0).name;
         let mut config = meta::Config::new(META_DIR.into(), address(self.name()), policy);
         config.peers = context.metas.clone();
         config.join = context.join.clone();
@@ -69,31 +71,83 @@ impl Machine {
         if context.fast_maintenance || context.reencode {
             config.upload_limit = Duration::from_secs(8);
         }
+        if context.set != SetId::FIRST {
+            config.set = Some(context.set);
+        }
         if let Some(plan) = &context.sets {
             self.configure_sets(&mut config, context, plan);
         }
         if let Some(configure) = context.configure {
             configure(&mut config);
         }
-        let client =
-            connect(context, &rng.lock(), ClientRole::Operator).map_err(boxed_with_causes)?;
+        config
+    }
+
+    /// What a new process on a metadata node's machine runs on.
+    ///
+    /// # Panics
+    /// The machine has another role.
+    pub fn seams(&self, context: &ClusterContext, rng: Arc<Mutex<Rng>>) -> meta::Seams {
+        let stores = self.stores().unwrap_or_else(|| panic!("{} has no stores", self.name()));
         let clock = self.0.clock.clone();
-        let dependencies = meta::Seams {
+        meta::Seams {
             disk: Arc::new(self.0.device.boot()),
             connector: context.connector.clone(),
             clock: Arc::new(move || clock.micros()),
             random: Arc::new(move |buffer| rng.lock().fill(buffer)),
             stores: Arc::new(stores.clone()),
-        };
+        }
+    }
+
+    /// What `cairn restore` runs on, on a metadata node's machine.
+    pub fn restore_environment(
+        &self,
+        context: &ClusterContext,
+        rng: Arc<Mutex<Rng>>,
+    ) -> Environment {
+        let seams = self.seams(context, rng.clone());
+        Environment {
+            chunk: self.chunk_dependencies(seams.disk.clone(), rng),
+            seams,
+            secret: Secret::new(context.secret),
+            scratch: SCRATCH_DIR.into(),
+        }
+    }
+
+    fn chunk_dependencies(&self, disk: Arc<dyn Disk>, rng: Arc<Mutex<Rng>>) -> ChunkDependencies {
+        let clock = self.0.clock.clone();
+        ChunkDependencies {
+            disk,
+            random: Arc::new(move || {
+                let mut bytes = [0; 16];
+                rng.lock().fill(&mut bytes);
+                bytes
+            }),
+            now: Arc::new(move || clock.micros() / 1000),
+            indexes: Arc::new(MemoryIndexes),
+        }
+    }
+
+    async fn serve_metadata(
+        &self,
+        context: &ClusterContext,
+        rng: Arc<Mutex<Rng>>,
+    ) -> Result<(), Box<dyn Display>> {
+        let config = self.meta_config(context);
+        let client =
+            connect(context, &rng.lock(), ClientRole::Operator).map_err(boxed_with_causes)?;
         let is_durable = |file: &Path| self.0.device.is_durable(file);
         if is_durable(BACKUP_FILE.as_ref()) && !is_durable(&config.data_dir.join("node.json")) {
-            let origin = meta::backup::RestoreSource::Backup(BACKUP_FILE.as_ref());
-            Box::pin(meta::backup::restore(origin, &config, &dependencies))
+            let request =
+                Request { sources: vec![Source::Path(BACKUP_FILE.into())], accept_loss: false };
+            let environment = self.restore_environment(context, rng);
+            restore::restore(&request, &config, &environment, &|_| {})
                 .await
                 .map_err(boxed_with_causes)?;
             // Exit, so that the next process must find the restored state on disk.
             return Ok(());
         }
+        let dependencies = self.seams(context, rng);
         let (node, mut failures) =
             Node::open(config, dependencies, context.keys()).await.map_err(boxed_with_causes)?;
         let health = {
@@ -163,17 +217,7 @@ impl Machine {
         };
         let client = context.network.then(|| connect(context, &rng.lock(), ClientRole::Operator));
         let client = client.transpose().map_err(boxed_with_causes)?;
-        let clock = self.0.clock.clone();
-        let dependencies = chunk::ChunkDependencies {
-            disk: Arc::new(self.0.device.boot()),
-            random: Arc::new(move || {
-                let mut bytes = [0; 16];
-                rng.lock().fill(&mut bytes);
-                bytes
-            }),
-            now: Arc::new(move || clock.micros() / 1000),
-            indexes: Arc::new(MemoryIndexes),
-        };
+        let dependencies = self.chunk_dependencies(Arc::new(self.0.device.boot()), rng);
         let server =
             ChunkServer::open_with(config, dependencies).await.map_err(boxed_with_causes)?;
         let pool = HttpPool::new(context.connector.clone(), &context.key());

@@ -2,6 +2,7 @@
 //! cluster recovers.
 
 mod clocks;
+mod disasters;
 mod health;
 mod members;
 mod network;
@@ -16,6 +17,7 @@ mod years;
 use super::{Options, RunPhase, upgrade_delay};
 use crate::{
     cluster::{Cluster, ClusterSize},
+    disasters::{DisasterPlan, PARTITIONS},
     faults::{FaultSchedule, FaultSet},
     history::History,
     invariant::{Invariant, bucket_owner, convergence, counters, orphan_parts, redundancy},
@@ -128,6 +130,12 @@ pub(super) fn run_scenario(
         options.partitions = plan.partitions();
         observer.track_groups();
     }
+    let disaster = options.disasters.map(|disasters| DisasterPlan::new(seed, disasters));
+    if let Some(plan) = &disaster {
+        options.size = Some(plan.cluster_size());
+        options.partitions = PARTITIONS;
+        observer.only_time_entries();
+    }
     let options = &options;
     let size = options.size.clone().unwrap_or_else(|| ClusterSize {
         // Three nodes take more than twice as long to simulate as one.
@@ -142,7 +150,7 @@ pub(super) fn run_scenario(
         volumes: (0..4).map(|_| 1 + rng.below(2)).collect(),
         gateways: options.owners as usize,
     });
-    let mut cluster = Cluster::new(&size, options, sets_plan, &rng, observer);
+    let mut cluster = Cluster::new(&size, options, sets_plan, disaster.as_ref(), &rng, observer);
     let mut runner = ScenarioRunner {
         cluster: &mut cluster,
         options,
@@ -157,6 +165,9 @@ pub(super) fn run_scenario(
     }
     if let Some(plan) = sets_plan {
         return runner.move_between_sets(plan);
+    }
+    if let Some(plan) = &disaster {
+        return runner.meet_disaster(plan);
     }
     if let Some(scripted) = &options.scripted {
         return runner.play(scripted.body.clone());

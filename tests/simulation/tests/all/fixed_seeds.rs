@@ -24,7 +24,7 @@ macro_rules! seeds {
     };
 }
 
-// Two of each scenario, and one of the two scenarios that take a minute for a seed.
+// Two of each scenario, one of the two scenarios that take a minute for a seed, and four different disasters.
 seeds! {
     default_1: 1 "",
     default_2: 2 "",
@@ -46,4 +46,12 @@ seeds! {
     replication_13: 13 "--replication",
     sets_1: 1 "--sets",
     sets_2: 2 "--sets",
+    // Links from before and after a re-encoding of their source are lost.
+    disasters_13: 13 "--disasters",
+    // One set is current, and the other goes back.
+    disasters_14: 14 "--disasters",
+    // A single node survives three of its disks.
+    disasters_18: 18 "--disasters",
+    // One set has neither a survivor nor a backup.
+    disasters_254: 254 "--disasters",
 }

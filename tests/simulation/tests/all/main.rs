@@ -4,6 +4,7 @@
 mod buckets;
 mod checkers;
 mod clocks;
+mod disasters;
 mod fixed_seeds;
 mod linearizability;
 mod network;
