@@ -55,12 +55,15 @@ fn objects_are_recovered_from_chunk_footers_without_a_backup() {
     operator.new_machine("node1:7800", &address);
     operator.substitute("node1:7810", cluster.address(DaemonId::Chunk(0)));
     operator.substitute("node2:7810", cluster.address(DaemonId::Chunk(1)));
-    operator.run("cairn rescue node1:7810 node2:7810 --secret /etc/cairn/secret --without-backup --data /var/lib/cairn/new --address node1:7800 --partitions 2").ok();
+    operator.run("cairn restore node1:7810 node2:7810 --secret /etc/cairn/secret --without-backup --data /var/lib/cairn/new --address node1:7800 --partitions 2").ok();
     operator.start_restored(&mut cluster);
     operator.run("cairn user create root --role operator --secret-file /etc/cairn/secret --meta node1:7800 --out /etc/cairn/credentials.toml").ok();
     eventually("all volumes are searched", TIMEOUT, || {
         (operator.wait_for_search()["searched"].as_array()?.len() == 4).then_some(())
     });
     operator.salvage_and_check(&objects);
+    operator.run("cairn recovery put-back --yes --secret-file /etc/cairn/secret").ok();
+    operator.run("cairn recovery drop-lost --yes").ok();
     operator.run("cairn recovery finish").ok();
+    NumberedObject::check(&scene, &cluster.store.client(TIMEOUT), &objects);
 }
