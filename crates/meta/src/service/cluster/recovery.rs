@@ -25,6 +25,7 @@ use state::{
     Command,
     read::{self, DataOwner, Holder},
 };
+use std::collections::BTreeSet;
 use tonic::Status;
 
 /// A page of unclaimed blobs ends with the blob that brings it to this many chunks.
@@ -239,6 +240,9 @@ impl Services {
         else {
             return Ok(v1::ListUnclaimedResponse::default());
         };
+        if recovery.finished.is_none() {
+            check_listed(&map, &recovery, &listing.volumes)?;
+        }
         let read::ReconcileResult { mut strays, mut next, .. } =
             leader.reconcile_listing(listing.clone()).await?;
         if let Some(end) = (PAGE_CHUNKS..strays.len())
@@ -302,6 +306,25 @@ fn check_volumes(map: &ClusterMap, recovery: &Recovery) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+/// Rejects a listing that lacks a searched volume. A salvage would miss its objects, and the finish delete them.
+fn check_listed(
+    map: &ClusterMap,
+    recovery: &Recovery,
+    listed: &BTreeSet<VolumeId>,
+) -> Result<(), Error> {
+    let searched = recovery.pass.iter().flat_map(|pass| &pass.volumes);
+    let is_in = |id: &&VolumeId| {
+        map.volume(**id).is_some_and(|volume| volume.administrative != Administrative::Out)
+    };
+    match searched.filter(is_in).find(|id| !listed.contains(id)) {
+        None => Ok(()),
+        Some(id) => Err(Error::unavailable(format!(
+            "volume {id} no longer lists its chunks: start its server, or if the disk is dead, run \
+             `cairn volume rebuild {id} --no-wait`"
+        ))),
+    }
 }
 
 /// Rejects finishing a recovery, which enables garbage collection, while some of the garbage may still be needed.
