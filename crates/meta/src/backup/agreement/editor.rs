@@ -106,11 +106,11 @@ impl StateEditor {
         }
         for id in Vec::from_iter(self.stores.keys().copied()) {
             let time = self.unreached_time(id)?;
-            let begin = BeginRecovery {
-                generation: self.generation,
-                backup_time: self.ages[&id].source,
-                node: node.clone(),
-            };
+            // The state still lacks what an unfinished recovery has not put back.
+            let unfinished = read::recovery(&*self.view(id))?.filter(|it| it.finished.is_none());
+            let backup_time = unfinished.map_or(self.ages[&id].source, |earlier| earlier.backup);
+            let begin =
+                BeginRecovery { generation: self.generation, backup_time, node: node.clone() };
             self.apply_at(id, time, Command::RaiseFeatureLevel { level: level::HIGHEST })?;
             self.apply_at(id, time, Command::BeginRecovery(begin))?;
         }
