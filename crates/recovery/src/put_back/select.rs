@@ -106,7 +106,8 @@ impl Situation<'_> {
         if found.mark == EncryptionMark::Unknown {
             return Some(Reason::MaybeEncrypted);
         }
-        found.flaw.filter(|_| !self.options.unknown_completion)
+        // The chunks of an interrupted run would make an older version current.
+        found.flaw.filter(|flaw| *flaw == Reason::MaybeRepeated || !self.options.unknown_completion)
     }
 
     /// Whether a client has written or changed this revision after the upload.

@@ -29,6 +29,7 @@ pub enum Reason {
     NoEnd,
     MaybeAppended,
     AfterRestore,
+    MaybeRepeated,
     // The data is not a whole object.
     Gap,
     CutShort,
@@ -53,7 +54,14 @@ pub enum Reason {
 impl Reason {
     /// Whether the data has no known defect, but may not be what the client completed.
     pub fn is_unknown_completion(self) -> bool {
-        matches!(self, Self::Multipart | Self::NoEnd | Self::MaybeAppended | Self::AfterRestore)
+        matches!(
+            self,
+            Self::Multipart
+                | Self::NoEnd
+                | Self::MaybeAppended
+                | Self::AfterRestore
+                | Self::MaybeRepeated
+        )
     }
 
     /// Whether the data is known to be less than an object.
@@ -78,6 +86,10 @@ impl Reason {
                 "of unknown completion: written after the restore, by an upload that failed or still \
                  runs, or by the old cluster"
             }
+            Self::MaybeRepeated => {
+                "written after the restore, with the size of an earlier upload: probably by an interrupted \
+                 put-back, or else by the old cluster"
+            }
             Self::Gap => "incomplete: a part is missing, or the client skipped its number",
             Self::CutShort => "incomplete: the upload broke off, or its end is gone",
             Self::Piece => {
@@ -95,9 +107,9 @@ impl Reason {
                 "without a name: chunks of copies, links, renamed objects and snapshots record only \
                  their source, which is listed"
             }
-            Self::Newer => "not needed: the object has a newer version or change",
+            Self::Newer => "superseded: the object has a newer version or change",
             Self::Deleted => {
-                "not needed: a client has deleted the object or its bucket since the restore"
+                "superseded: a client has deleted the object or its bucket since the restore"
             }
             Self::Earlier => {
                 "older than the restored metadata, which lacks them: abandoned, imported, completed only \

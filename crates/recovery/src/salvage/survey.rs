@@ -263,7 +263,6 @@ impl History {
     /// Drops what is no loss, and adds the doubts that depend on the other uploads of the name.
     pub fn judge_by_revisions(&mut self) {
         let Self { found, revisions, times, .. } = self;
-        let mut sizes = BTreeSet::new();
         found.retain(|upload| {
             if upload.copies.is_some() {
                 return true;
@@ -273,20 +272,24 @@ impl History {
                 // A whole blob that the search could not adopt may be all that is left of its version.
                 return upload.flaw.is_none() && matches!(upload.data, Data::Segments(_));
             }
-            let is_repeated = !sizes.insert(upload.size());
             if upload.time < times.restored || matches!(upload.id, UploadKey::Version(_)) {
                 return true;
             }
-            // The upload still runs or has failed, or an interrupted salvage has left these chunks.
+            // The upload still runs, or has failed.
             let is_partial = upload.flaw.is_some_and(Reason::is_incomplete);
-            !(upload.is_open || is_partial || is_repeated)
+            !(upload.is_open || is_partial)
         });
+        let mut sizes = BTreeSet::new();
         let mut has_predecessor = false;
         for upload in found.iter_mut().filter(|upload| upload.copies.is_none()) {
             let is_blob = matches!(upload.id, UploadKey::Blob(_));
             has_predecessor |=
                 revisions.iter().any(|entry| !entry.marker && entry.version.0 < upload.time);
-            if upload.flaw.is_none() && is_blob && upload.time >= times.restored {
+            let is_repeated = !sizes.insert(upload.size());
+            let is_after_restore = is_blob && upload.time >= times.restored;
+            if is_after_restore && is_repeated {
+                upload.flaw = Some(Reason::MaybeRepeated);
+            } else if is_after_restore && upload.flaw.is_none() {
                 upload.flaw = Some(Reason::AfterRestore);
             } else if upload.flaw.is_none() && is_blob && upload.is_unmarked && has_predecessor {
                 upload.flaw = Some(Reason::MaybeAppended);

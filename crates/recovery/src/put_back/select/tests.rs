@@ -96,7 +96,7 @@ fn a_repeated_run_continues_and_never_inserts_below_a_later_version() {
 #[test]
 fn the_chunks_of_an_interrupted_run_are_no_new_upload() {
     let history = history(vec![later(1), upload(2, RESTORED + 1..RESTORED + 2)], Vec::new());
-    assert_eq!(select(&history, Versioning::Unlimited, true), [Write]);
+    assert_eq!(select(&history, Versioning::Unlimited, true), [Write, Left(Reason::MaybeRepeated)]);
 }
 
 #[test]
