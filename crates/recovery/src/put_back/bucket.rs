@@ -67,6 +67,10 @@ impl<'a> Buckets<'a> {
         let id = ContainerId::of(account, name);
         if self.client.cluster().is_deleted_since_restore(&id, None).await? {
             state.obstacle = Some(Reason::Deleted);
+        } else if state.obstacle.is_none()
+            && denies::is_account_shared(self.client, account).await?
+        {
+            state.obstacle = Some(Reason::Shared);
         } else if state.obstacle.is_none() && self.has_tag_rules(account).await? {
             state.obstacle = Some(Reason::TagRules);
         }

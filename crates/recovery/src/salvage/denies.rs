@@ -10,7 +10,7 @@ use s3::{
     settings::BucketSettings,
 };
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub fn denies_reads(text: &str) -> bool {
     Policy::parse_stored(text).0.denies_reads()
@@ -87,4 +87,20 @@ pub fn policy_against(readers: Option<&[String]>) -> s3::Result<Policy> {
     Policy::parse_for_bucket(
         &json!({"Version": "2012-10-17", "Statement": [statement]}).to_string(),
     )
+}
+
+/// Whether the account's Swift ACL names anybody outside the account. It applies to every bucket, also to a new one.
+pub async fn is_account_shared(client: &Client, account: &AccountName) -> Result<bool, Error> {
+    let properties = match client.show_account(account).await {
+        Ok(record) => record.properties,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
+        Err(error) => return Err(error),
+    };
+    let acl = properties.get(&format!("swift:{}", s3::access::swift::ACCOUNT_ACL));
+    let Some(acl) = acl.filter(|acl| !acl.is_empty()) else { return Ok(false) };
+    let Ok(levels) = serde_json::from_str::<BTreeMap<String, Vec<String>>>(acl) else {
+        return Ok(true);
+    };
+    let own_users = format!("{account}:");
+    Ok(levels.values().flatten().any(|name| !name.starts_with(&own_users)))
 }

@@ -73,10 +73,16 @@ impl<'a> Destinations<'a> {
     pub async fn create(&mut self, account: &AccountName) -> Result<(), Error> {
         if !self.created.contains_key(account) {
             let readers = self.denied_readers(account).await?;
+            let is_shared = denies::is_account_shared(self.client, account).await?;
+            if is_shared || !readers.is_empty() {
+                self.require_binding_policies(account)?;
+            }
             self.client.cluster().claim_recovered(account, self.container).await?;
             let create = self.client.create_container(account, self.container);
             let is_created = create.versioning(Versioning::Unlimited).await?;
-            if is_created && !readers.is_empty() {
+            if is_created && is_shared {
+                self.restrict(account, None).await?;
+            } else if is_created && !readers.is_empty() {
                 self.restrict(account, Some(&readers)).await?;
             }
             self.created.insert(account.clone(), is_created);
@@ -98,19 +104,22 @@ impl<'a> Destinations<'a> {
             Some(users) => users,
             unknown => unknown.insert(denies::users_with_keys(self.client, denies_reads).await?),
         };
-        let readers = denies::holders(self.client, account, with_denied_keys, denies_reads).await?;
+        denies::holders(self.client, account, with_denied_keys, denies_reads).await
+    }
+
+    fn require_binding_policies(&self, account: &AccountName) -> Result<(), Error> {
         let features = self.client.cluster().cached_features();
         let binds_only_s3 =
             features.level >= level::IAM && features.policies_bind == PoliciesBind::S3;
-        if binds_only_s3 && !readers.is_empty() {
+        if binds_only_s3 {
             let message = format!(
-                "a policy denies reads to users of account {}, and they could read the copies outside \
-                 S3: first run `cairn cluster set --policies-bind all`",
+                "a policy must deny the copies in account {} to some users, who could still read them \
+                 outside S3: first run `cairn cluster set --policies-bind all`",
                 printable(account.as_str())
             );
             return Err(model::Error::new(ErrorKind::Conflict, Subject::Request, message).into());
         }
-        Ok(readers)
+        Ok(())
     }
 
     /// Denies the copies to these readers, or else to all users of accounts.

@@ -95,8 +95,8 @@ impl SalvageSummary {
         );
         if !self.restricted.is_empty() {
             text += &format!(
-                "in {}, policies deny reads of the originals, so the new bucket's policy denies the \
-                 copies: an admin of the account can change that policy\n",
+                "in {}, policies deny reads of the originals or an ACL shares the account, so the new \
+                 bucket's policy denies the copies: an admin of the account can change that policy\n",
                 accounts(&self.restricted)
             );
         }
