@@ -105,6 +105,12 @@ def test_objects_return_where_that_is_safe_and_the_rest_is_listed(store):
     assert Key(s3, "secret").head_object()["ServerSideEncryption"] == "AES256"
     assert "Contents" not in s3.list_objects_v2(Bucket="public")
 
+    aside = [one["Key"].removeprefix("main/") for one in s3.list_objects_v2(Bucket="salvaged")["Contents"]]
+    assert {"plain/gap.partial", "plain/log.partial", "plain/parts", "public/key"} <= set(aside)
+    assert "plain/deleted" not in aside
+    assert Key(s3, "salvaged", "main/plain/parts").read() == b"".join(PARTS)
+    assert "salvaged-2" not in [one["Name"] for one in s3.list_buckets()["Buckets"]]
+
     code, claimed = recovery(store, "claim", "found")
     assert (code, claimed["incomplete"], claimed["unknown_completion"], claimed["unnamed"]) == (1, 2, 1, 1)
     assert Key(s3, "found", "main/plain/parts").read() == b"".join(PARTS)

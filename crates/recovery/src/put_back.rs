@@ -2,7 +2,8 @@
 //! readers.
 //!
 //! Each version gets a content id that depends on its upload, so a repeated run finds what is done. Each write has
-//! the condition that the object is as the plan saw it.
+//! the condition that the object is as the plan saw it. What cannot return is copied into a new bucket, so that the
+//! end of the recovery deletes nothing that a client may still want.
 
 mod bucket;
 mod report;
@@ -13,7 +14,7 @@ pub use report::{Plan, Replacement, Report};
 use crate::{
     Notes,
     salvage::{
-        Listed, ObjectPath, Reason,
+        self, Listed, Need, ObjectPath, Reason,
         copy::{Copied, Copier, Target},
         encrypted::EncryptedSalvage,
         found::Found,
@@ -39,8 +40,16 @@ pub struct Options {
 struct Work {
     progress: steps::Progress,
     survey: Survey,
-    /// For each history, the indexes of the uploads to write.
-    writes: Vec<Vec<usize>>,
+    /// One for each history.
+    names: Vec<NamePlan>,
+}
+
+struct NamePlan {
+    /// The indexes of the uploads to write.
+    writes: Vec<usize>,
+    /// For each upload, what it needs once those are written.
+    needs: Vec<Need>,
+    keeps_versions: bool,
 }
 
 /// Finds what would be put back, and changes nothing. The client must have a daemon's rights.
@@ -54,7 +63,7 @@ pub async fn plan(client: &Client, options: Options, note: Notes<'_>) -> Result<
     let survey = Box::pin(survey::survey(client, note)).await?;
     let mut plan = Plan { left: survey.unread.clone(), ..Plan::default() };
     let mut buckets = Buckets::new(client);
-    let mut writes = Vec::new();
+    let mut names = Vec::new();
     for histories in by_bucket(&survey.histories) {
         let path = &histories[0].path;
         let mut bucket = Box::pin(buckets.look_up(path)).await?;
@@ -70,9 +79,15 @@ pub async fn plan(client: &Client, options: Options, note: Notes<'_>) -> Result<
                 let verdicts = situation.select(history);
                 plan.add(history, &verdicts, &bucket);
                 let indexes = (0..verdicts.len()).filter(|at| verdicts[*at] == Verdict::Write);
-                writes.push(indexes.collect());
-                if writes.len().is_multiple_of(NAMES_PER_NOTE) {
-                    note(&format!("planned {} of {} names", writes.len(), survey.histories.len()));
+                let keeps_versions = bucket.versioning.is_some_and(Versioning::keeps_versions);
+                let needs = Vec::from_iter(verdicts.iter().map(|it| it.need(keeps_versions)));
+                if !progress.salvaged {
+                    plan.set_aside +=
+                        needs.iter().filter(|need| **need == Need::Copy).count() as u64;
+                }
+                names.push(NamePlan { writes: indexes.collect(), needs, keeps_versions });
+                if names.len().is_multiple_of(NAMES_PER_NOTE) {
+                    note(&format!("planned {} of {} names", names.len(), survey.histories.len()));
                 }
             }
         }
@@ -80,7 +95,7 @@ pub async fn plan(client: &Client, options: Options, note: Notes<'_>) -> Result<
             plan.new_buckets.push(format!("{}/{}", path.account, path.container));
         }
     }
-    plan.work = Some(Work { progress, survey, writes });
+    plan.work = Some(Work { progress, survey, names });
     Ok(plan)
 }
 
@@ -93,41 +108,62 @@ pub async fn apply(
     note: Notes<'_>,
 ) -> Result<Report, Error> {
     let mut report = Report::new(plan);
-    let Some(Work { progress, survey, writes }) = &plan.work else { return Ok(report) };
+    let Some(Work { progress, survey, names }) = &plan.work else { return Ok(report) };
     check_stage(&steps::progress(client).await?)?;
     let encrypted = EncryptedSalvage::new(client, secret, progress.report.restored);
     let copier = Copier { client, addresses: &survey.addresses, encrypted };
     let mut buckets = Buckets::new(client);
-    let mut writes = writes.iter();
-    let mut done = 0_usize;
+    let mut plans = names.iter();
+    let mut left = Vec::new();
     for histories in by_bucket(&survey.histories) {
-        let mut names: Vec<(&History, &Vec<usize>)> = histories.iter().zip(&mut writes).collect();
-        names.retain(|(_, indexes)| !indexes.is_empty());
-        if names.is_empty() {
+        let (unwritten, written): (Vec<_>, Vec<_>) =
+            histories.iter().zip(&mut plans).partition(|(_, name)| name.writes.is_empty());
+        left.extend(unwritten.into_iter().map(|(history, name)| (history, name.needs.clone())));
+        if written.is_empty() {
             continue;
         }
-        let has_versions = names.iter().any(|(_, indexes)| indexes.len() > 1);
+        let has_versions = written.iter().any(|(_, name)| name.writes.len() > 1);
         // The bucket may have changed while the operator read the plan.
         let bucket = Box::pin(buckets.prepare(&histories[0].path, has_versions)).await;
-        for batch in names.chunks(CONCURRENT_NAMES) {
+        for batch in written.chunks(CONCURRENT_NAMES) {
             let mut tasks = Vec::new();
-            for (history, indexes) in batch {
-                tasks.push(Box::pin(write_name(&copier, &bucket, history, indexes)));
+            for (history, name) in batch {
+                tasks.push(Box::pin(write_name(&copier, &bucket, history, &name.writes)));
             }
-            for outcome in join_all(tasks).await.into_iter().flatten() {
-                report.add(outcome);
-                done += 1;
-                if done.is_multiple_of(NAMES_PER_NOTE) {
-                    note(&format!("put back {} of {} objects", report.objects, plan.objects));
+            for ((history, name), outcomes) in batch.iter().zip(join_all(tasks).await) {
+                left.push((*history, name.needs_after(&outcomes)));
+                for outcome in outcomes {
+                    let is_written = outcome.is_ok();
+                    report.add(outcome);
+                    if is_written && report.objects.is_multiple_of(NAMES_PER_NOTE as u64) {
+                        note(&format!("put back {} of {} objects", report.objects, plan.objects));
+                    }
                 }
             }
         }
+    }
+    left.retain(|(_, needs)| needs.contains(&Need::Copy));
+    // After a failure the command is repeated, and after a complete run the copies exist.
+    if report.failed() == 0 && !progress.salvaged && !left.is_empty() {
+        report.set_aside = Some(Box::pin(salvage::copy_aside(&copier, &left, note)).await?);
     }
     report.stand_in_keys = copier.encrypted.into_stand_in_keys();
     if report.failed() == 0 {
         steps::record_salvage(client, progress).await?;
     }
     Ok(report)
+}
+
+impl NamePlan {
+    fn needs_after(&self, outcomes: &[Result<u64, Listed>]) -> Vec<Need> {
+        let mut needs = self.needs.clone();
+        for (index, outcome) in self.writes.iter().zip(outcomes) {
+            if let Err(entry) = outcome {
+                needs[*index] = Verdict::Left(entry.reason).need(self.keeps_versions);
+            }
+        }
+        needs
+    }
 }
 
 /// Gaps and the order of versions are only known once all disks are searched.

@@ -38,10 +38,23 @@ const PARTIAL_SUFFIX: &str = ".partial";
 /// The name suffix of the data of copies, which stands under the name of their source.
 const COPY_SUFFIX: &str = ".copy";
 
+/// The bucket for what `put-back` cannot return to its own.
+const ASIDE_BUCKET: &str = "salvaged";
+
+/// Whether an upload needs a copy in the new bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Need {
+    Copy,
+    /// Its own bucket has it.
+    AtHand,
+    /// A client has replaced or deleted it, or it cannot be read.
+    Nothing,
+}
+
 struct Claim<'a> {
     container: &'a ContainerName,
     destinations: Destinations<'a>,
-    copier: Copier<'a>,
+    copier: &'a Copier<'a>,
     note: Notes<'a>,
     summary: SalvageSummary,
 }
@@ -61,48 +74,97 @@ pub async fn claim(
     let account = collector.cloned().map_or_else(|| "default".parse(), Ok)?;
     let mut destinations = Destinations::new(client, container, collector);
     destinations.create(&account).await?;
-    let mut summary = SalvageSummary {
-        account: account.to_string(),
-        container: container.to_string(),
-        ..SalvageSummary::default()
-    };
-    survey.unread.into_iter().for_each(|pack| summary.list(pack));
     let encrypted = EncryptedSalvage::new(client, secret, progress.report.restored);
     let copier = Copier { client, addresses: &survey.addresses, encrypted };
-    let mut task = Claim { container, destinations, copier, note, summary };
-    for (index, history) in survey.histories.iter().enumerate() {
-        if index > 0 && index.is_multiple_of(NAMES_PER_NOTE) {
-            note(&format!("copied {index} of {} objects", survey.histories.len()));
-        }
-        Box::pin(task.salvage_name(history)).await;
+    let mut names = Vec::new();
+    for history in &survey.histories {
+        let need = |found: &Found| {
+            let is_back = found.copies.is_none() && found.is_back_in(&history.revisions);
+            if is_back { Need::AtHand } else { Need::Copy }
+        };
+        names.push((history, history.found.iter().map(need).collect()));
     }
-    let mut summary = task.summary;
-    summary.accounts = task.destinations.accounts();
-    summary.restricted.extend(task.destinations.restricted);
-    summary.stand_in_keys = task.copier.encrypted.into_stand_in_keys();
+    let mut summary = Box::pin(copy_into(container, destinations, &copier, &names, note)).await;
+    summary.account = account.to_string();
+    survey.unread.iter().for_each(|pack| summary.list(pack.clone()));
+    summary.stand_in_keys = copier.encrypted.into_stand_in_keys();
     if summary.failed == 0 && progress.report.finished.is_none() {
         steps::record_salvage(client, &progress).await?;
     }
     Ok(summary)
 }
 
+/// Copies the uploads that need it into a bucket of their accounts, under a name that none of them has yet.
+pub(crate) async fn copy_aside(
+    copier: &Copier<'_>,
+    names: &[(&History, Vec<Need>)],
+    note: Notes<'_>,
+) -> Result<SalvageSummary, Error> {
+    let accounts = BTreeSet::from_iter(names.iter().map(|(history, _)| &history.path.account));
+    let mut container: ContainerName = ASIDE_BUCKET.parse()?;
+    let mut number = 1;
+    while is_taken(copier.client, &accounts, &container).await? {
+        number += 1;
+        container = format!("{ASIDE_BUCKET}-{number}").parse()?;
+    }
+    let destinations = Destinations::new(copier.client, &container, None);
+    Ok(Box::pin(copy_into(&container, destinations, copier, names, note)).await)
+}
+
+async fn is_taken(
+    client: &Client,
+    accounts: &BTreeSet<&AccountName>,
+    container: &ContainerName,
+) -> Result<bool, Error> {
+    for account in accounts {
+        match client.show_container(account, container).await {
+            Ok(_) => return Ok(true),
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(false)
+}
+
+async fn copy_into<'a>(
+    container: &'a ContainerName,
+    destinations: Destinations<'a>,
+    copier: &'a Copier<'a>,
+    names: &[(&History, Vec<Need>)],
+    note: Notes<'a>,
+) -> SalvageSummary {
+    let summary = SalvageSummary { container: container.to_string(), ..SalvageSummary::default() };
+    let mut task = Claim { container, destinations, copier, note, summary };
+    for (index, (history, needs)) in names.iter().enumerate() {
+        if index > 0 && index.is_multiple_of(NAMES_PER_NOTE) {
+            note(&format!("copied {index} of {} objects", names.len()));
+        }
+        Box::pin(task.salvage_name(history, needs)).await;
+    }
+    let mut summary = task.summary;
+    summary.accounts = task.destinations.accounts();
+    summary.restricted.extend(task.destinations.restricted);
+    summary
+}
+
 impl Claim<'_> {
-    async fn salvage_name(&mut self, history: &History) {
+    async fn salvage_name(&mut self, history: &History, needs: &[Need]) {
         // The uploads whose data is at hand without their copies.
         let mut saved = BTreeSet::new();
-        for found in &history.found {
-            if found.copies.is_none() && !found.flaw.is_some_and(Reason::is_incomplete) {
+        for (found, need) in history.found.iter().zip(needs) {
+            let is_whole = found.copies.is_none() && !found.flaw.is_some_and(Reason::is_incomplete);
+            if is_whole && *need != Need::Nothing {
                 saved.insert(found.id);
             }
         }
-        for found in &history.found {
+        for (found, _) in history.found.iter().zip(needs).filter(|(_, need)| **need == Need::Copy) {
             if found.copies.is_some() {
                 let has_source = history.revisions.iter().any(|entry| found.is_committed_as(entry));
                 let is_needed = !has_source && saved.insert(found.id);
                 let name = if is_needed { self.salvage(found).await } else { None };
                 let entries = found.listed_copies(name.as_ref().map(ObjectName::as_str));
                 entries.into_iter().for_each(|entry| self.summary.list(entry));
-            } else if !found.is_back_in(&history.revisions) {
+            } else {
                 let name = self.salvage(found).await;
                 if let Some((flaw, name)) = found.flaw.zip(name) {
                     let detail = flaw.is_incomplete().then(|| format!("salvaged as {name}"));

@@ -154,8 +154,8 @@ pub enum RecoveryAction {
     #[command(after_help = "\
 Prints a plan and asks. It overwrites nothing newer, and writes into no bucket that is public or
 shared with another account. Deleted objects may return; locks, tags and user metadata do not. What
-does not return is listed, and the exit code is 1. The command can be interrupted and repeated.
-It needs the cluster secret, and finds it on a server.
+does not return is listed and copied into a new private bucket `salvaged`, and the exit code is 1.
+The command can be interrupted and repeated. It needs the cluster secret, and finds it on a server.
 
 Example: cairn recovery put-back --plan")]
     PutBack {

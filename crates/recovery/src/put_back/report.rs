@@ -6,7 +6,8 @@ use super::{
     select::{Verdict, replaced_by},
 };
 use crate::salvage::{
-    Listed, ObjectPath, Reason, encrypted::stand_in_text, reason::list_text, survey::History,
+    Listed, ObjectPath, Reason, SalvageSummary, encrypted::stand_in_text, reason::list_text,
+    survey::History,
 };
 use diagnosis::words::{format_bytes, format_count, format_number};
 use logging::printable;
@@ -36,6 +37,8 @@ pub struct Plan {
     pub leftovers: u64,
     /// All other uploads.
     pub left: Vec<Listed>,
+    /// How many of them are copied into a new bucket.
+    pub set_aside: u64,
     #[serde(skip)]
     pub(super) work: Option<Work>,
 }
@@ -73,7 +76,7 @@ impl Plan {
 
     /// Whether the plan writes nothing.
     pub fn is_empty(&self) -> bool {
-        self.objects == 0
+        self.objects == 0 && self.set_aside == 0
     }
 
     /// The plan for people.
@@ -83,12 +86,18 @@ impl Plan {
             format_count(self.objects, "object"),
             format_bytes(self.bytes)
         );
-        if !self.is_empty() {
+        if self.objects > 0 {
             text += &self.consequences();
         }
         text += &counts_text(self.present, self.overwritten, self.leftovers);
         if !self.left.is_empty() {
             text += &format!("These are not put back:\n{}", list_text(&self.left, NAMES_IN_PLAN));
+        }
+        if self.set_aside > 0 {
+            text += &format!(
+                "{} of them will be copied into a new private bucket of each account.\n",
+                format_number(self.set_aside)
+            );
         }
         if has_unknown_completion(&self.left) {
             text += "--unknown-completion puts those of unknown completion back too. Decide now: they \
@@ -173,6 +182,8 @@ pub struct Report {
     pub leftovers: u64,
     /// The uploads that the plan leaves, and those that could not be written.
     pub left: Vec<Listed>,
+    /// The copies of those that this run has made in a new bucket.
+    pub set_aside: Option<SalvageSummary>,
     /// The disabled KMS keys that stand in for keys that the metadata lacks, as `ACCOUNT:NAME`.
     pub stand_in_keys: Vec<String>,
 }
@@ -201,10 +212,11 @@ impl Report {
 
     /// The number of objects that a repeated run may put back.
     pub fn failed(&self) -> u64 {
-        self.left.iter().filter(|entry| entry.reason == Reason::Failed).count() as u64
+        let unwritten = self.left.iter().filter(|entry| entry.reason == Reason::Failed).count();
+        unwritten as u64 + self.set_aside.as_ref().map_or(0, |copies| copies.failed)
     }
 
-    /// Why the run counts as failed, if it does. An object that a client has replaced or deleted is no loss.
+    /// Why the run counts as failed, if it does. An object that a client has since removed is no loss.
     pub fn failure(&self) -> Option<String> {
         if self.failed() > 0 {
             return Some(format!(
@@ -214,6 +226,7 @@ impl Report {
         }
         let is_missed = |entry: &&Listed| !matches!(entry.reason, Reason::Newer | Reason::Deleted);
         let missed = self.left.iter().filter(is_missed).count() as u64;
+        let missed = missed.max(self.set_aside.as_ref().map_or(0, |copies| copies.objects));
         (missed > 0)
             .then(|| format!("{} did not return: see the list", format_count(missed, "object")))
     }
@@ -235,14 +248,21 @@ impl Report {
             return text;
         }
         text += &format!("These were not put back:\n{}", list_text(&self.left, usize::MAX));
-        text += "The end of the recovery deletes their data. To keep it, first run:\n";
+        if let Some(copies) = self.set_aside.as_ref().filter(|copies| !copies.accounts.is_empty()) {
+            text += &copies.place_text();
+        }
         if has_unknown_completion(&self.left) {
             let command = with_options("cairn recovery put-back --unknown-completion");
-            text += &format!("  `{command}`, which puts back those of unknown completion, or\n");
+            text += &format!(
+                "Until the recovery is finished, `{command}` puts back those of unknown completion.\n"
+            );
         }
-        let command = with_options("cairn recovery claim found");
-        text + &format!(
-            "  `{command}`, which copies all that is readable into new private buckets\n"
-        )
+        if self.failed() > 0 {
+            let command = with_options("cairn recovery claim found");
+            text += &format!(
+                "If the failures remain, `{command}` copies all that is readable into new private buckets.\n"
+            );
+        }
+        text
     }
 }

@@ -5,7 +5,7 @@ mod tests;
 
 use super::{Options, bucket::BucketState};
 use crate::salvage::{
-    Reason,
+    Need, Reason,
     found::{Found, UploadKey},
     survey::History,
 };
@@ -22,6 +22,19 @@ pub enum Verdict {
     /// A later upload replaces it in a bucket that keeps no versions.
     Overwritten,
     Left(Reason),
+}
+
+impl Verdict {
+    /// Where versions are kept, a client's later write or delete would not have removed the upload.
+    pub fn need(self, keeps_versions: bool) -> Need {
+        match self {
+            Self::Write | Self::Present => Need::AtHand,
+            Self::Leftover | Self::Overwritten => Need::Nothing,
+            Self::Left(Reason::Unreadable | Reason::KeyLost) => Need::Nothing,
+            Self::Left(Reason::Newer | Reason::Deleted) if !keeps_versions => Need::Nothing,
+            Self::Left(_) => Need::Copy,
+        }
+    }
 }
 
 /// All that the verdicts depend on, besides the name's history.

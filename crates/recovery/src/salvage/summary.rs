@@ -75,14 +75,31 @@ impl SalvageSummary {
         })
     }
 
+    /// Where the copies are, and who can read them.
+    pub(crate) fn place_text(&self) -> String {
+        format!(
+            "Their readable data is in the new private bucket {} of {}, under the names \
+             ACCOUNT/BUCKET/OBJECT.\n{}",
+            printable(&self.container),
+            accounts(&self.accounts),
+            self.restriction_text()
+        )
+    }
+
+    fn restriction_text(&self) -> String {
+        if self.restricted.is_empty() {
+            return String::new();
+        }
+        format!(
+            "in {}, policies deny reads of the originals or an ACL shares the account, so the new \
+             bucket's policy denies the copies: an admin of the account can change that policy\n",
+            accounts(&self.restricted)
+        )
+    }
+
     /// The summary for people.
     pub fn text(&self) -> String {
         let Self { objects, bytes, incomplete, encrypted, sealed, unverified, .. } = self;
-        let accounts = |names: &[AccountName]| {
-            let noun = if names.len() == 1 { "account" } else { "accounts" };
-            let names = Vec::from_iter(names.iter().map(AccountName::as_str));
-            format!("{noun} {}", printable(&names.join(", ")))
-        };
         let mut text = format!(
             "claimed {}, {}, into bucket {} of {}; {incomplete} incomplete, {} of unknown completion, {} \
              without a name\n",
@@ -93,13 +110,7 @@ impl SalvageSummary {
             self.unknown_completion,
             self.unnamed
         );
-        if !self.restricted.is_empty() {
-            text += &format!(
-                "in {}, policies deny reads of the originals or an ACL shares the account, so the new \
-                 bucket's policy denies the copies: an admin of the account can change that policy\n",
-                accounts(&self.restricted)
-            );
-        }
+        text += &self.restriction_text();
         text += &stand_in_text(&self.stand_in_keys);
         text += &list_text(&self.listed, usize::MAX);
         let lists = [
@@ -116,4 +127,10 @@ impl SalvageSummary {
         }
         text
     }
+}
+
+fn accounts(names: &[AccountName]) -> String {
+    let noun = if names.len() == 1 { "account" } else { "accounts" };
+    let names = Vec::from_iter(names.iter().map(AccountName::as_str));
+    format!("{noun} {}", printable(&names.join(", ")))
 }

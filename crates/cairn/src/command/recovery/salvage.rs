@@ -51,7 +51,7 @@ pub async fn put_back(
     }
     if !output.json && !plan.is_empty() {
         output.show(&plan, Plan::text)?;
-        let answer = confirm::ask("Put them back?".to_owned(), options.yes, output).await?;
+        let answer = confirm::ask("Go ahead?".to_owned(), options.yes, output).await?;
         anyhow::ensure!(answer != Some(false), "cancelled: nothing was changed");
     }
     let report = put_back::apply(&client, secret, &plan, &note).await?;
