@@ -5,6 +5,7 @@ mod changes;
 mod credentials;
 mod disk_recovery;
 mod encrypted_objects;
+mod mixed_ages;
 mod peers;
 mod restores;
 mod sets;
