@@ -10,6 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How many names a sentence lists.
 const MAX_NAMES: usize = 10;
 
+/// The source of a partition that starts empty.
+const NO_SOURCE: &str = "no source";
+
 /// The state that each partition gets.
 #[derive(Debug, Clone, Serialize)]
 pub struct Plan {
@@ -29,7 +32,7 @@ pub struct PartitionPlan {
     pub set: SetId,
     /// Where the state comes from, in words.
     pub source: String,
-    /// When the backup started, or the date of the last change.
+    /// When the backup started, or the date of the last change. 0 if the partition starts empty.
     pub time: u64,
     /// The state has every change that was acknowledged before this time. 0 if no such time is known.
     pub complete_until: u64,
@@ -43,16 +46,19 @@ pub struct PartitionPlan {
 impl Plan {
     pub(super) fn new(evidence: &Evidence, selection: &Selection, warnings: Vec<String>) -> Self {
         let summary = &evidence.candidates[selection.directory].summary;
-        let partitions = selection.partitions.iter().map(|(id, choice)| {
-            let source = &evidence.candidates[choice.source];
+        let partitions = (0..=summary.partitions).map(PartitionId).map(|id| {
+            let choice = selection.partitions.get(&id);
+            let source = choice.map(|choice| &evidence.candidates[choice.source]);
+            let state = source.and_then(|source| source.state(id));
+            let times = choice.map(|choice| choice.times).unwrap_or_default();
             PartitionPlan {
-                partition: *id,
-                set: summary.directory.layout.assignment(*id).voting().set,
-                source: source.name.clone(),
-                time: choice.times.time,
-                complete_until: choice.times.complete_until,
-                is_current: choice.is_current,
-                buckets: source.state(*id).map(|state| state.buckets.clone()).unwrap_or_default(),
+                partition: id,
+                set: summary.directory.layout.assignment(id).voting().set,
+                source: source.map_or(NO_SOURCE.to_owned(), |source| source.name.clone()),
+                time: times.time,
+                complete_until: times.complete_until,
+                is_current: choice.is_some_and(|choice| choice.is_current),
+                buckets: state.map(|state| state.buckets.clone()).unwrap_or_default(),
             }
         });
         let partitions = partitions.collect();
@@ -100,6 +106,13 @@ fn paragraph(group: &[&PartitionPlan], has_sets: bool) -> String {
     let sets = BTreeSet::from_iter(group.iter().map(|partition| partition.set));
     let sets = bounded_list(&Vec::from_iter(sets.iter().map(|set| format!("set {set}"))));
     let sets = if has_sets { format!(" ({sets})") } else { String::new() };
+    if group.iter().all(|partition| partition.time == 0) {
+        return format!(
+            "Empty{sets}, for lack of a source:\n  {}\n  Their buckets, settings and locks are lost. \
+             The recovery then puts back the objects that the volumes have.",
+            format_count(group.len() as u64, "partition")
+        );
+    }
     let mut buckets =
         Vec::from_iter(group.iter().flat_map(|it| &it.buckets).map(|it| printable(it)));
     buckets.sort();

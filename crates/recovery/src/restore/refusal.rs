@@ -15,7 +15,7 @@ pub struct Refusal {
     pub reasons: Vec<String>,
     /// The addresses of chunk servers that should be added to the sources.
     pub servers: Vec<String>,
-    /// What accepting the loss would restore. `None` if some partition has no state at all.
+    /// What accepting the loss would restore. `None` if there is no metadata, or a backup would lack a partition.
     pub plan: Option<Plan>,
     /// *Not found* if volumes have no backup, or the kind of a chunk server's error.
     pub kind: Option<ErrorKind>,
@@ -61,14 +61,16 @@ pub(super) fn decide(
     let partitions = evidence.candidates[selection.directory].summary.partitions;
     let is_complete = selection.partitions.len() > partitions as usize;
     let mut plan = Plan::new(evidence, &selection, review.warnings);
-    if is_complete && (accept_loss || review.doubts.is_empty()) {
+    // A set without any source must not take the other sets with it.
+    let has_plan = is_complete || purpose == Purpose::Restore;
+    if has_plan && accept_loss || is_complete && review.doubts.is_empty() {
         plan.accepted = review.doubts;
         return Ok((selection, plan));
     }
     Err(Box::new(Refusal {
         reasons: review.doubts,
         servers: review.servers,
-        plan: is_complete.then_some(plan),
+        plan: has_plan.then_some(plan),
         kind: evidence.failures.iter().find_map(|failure| failure.kind),
     }))
 }

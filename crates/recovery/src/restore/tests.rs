@@ -174,7 +174,14 @@ fn a_lone_survivor_is_not_current() {
 }
 
 #[test]
-fn a_set_without_any_source_cannot_be_passed() {
+fn a_set_without_any_source_starts_empty_only_on_order() {
+    let evidence = of(vec![node(0, 20), node(1, 20)]);
+    assert!(refused(&evidence).contains("Empty (set 1), for lack of a source"));
+    assert_eq!(sources(&ordered(&evidence)), ["dir0*", "dir0*", "no source"]);
+}
+
+#[test]
+fn no_backup_is_written_without_a_set() {
     let evidence = of(vec![node(0, 20), node(1, 20)]);
     let refusal = decide(&evidence, Purpose::Backup, true, NOW).err().unwrap();
     assert!(refusal.plan.is_none());

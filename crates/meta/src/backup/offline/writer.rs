@@ -27,10 +27,10 @@ pub struct ChosenPartition<'a> {
 }
 
 /// Writes a backup into the empty file `out`, which is at `path`, and does not sync it. The header has the time of the
-/// oldest partition.
+/// oldest partition. A data partition that `chosen` lacks is empty, and has no time.
 ///
 /// # Errors
-/// A partition is missing from `chosen` or from its source, a source cannot be read, or `out` cannot be written.
+/// `chosen` lacks the directory, a source lacks its partition or cannot be read, or `out` cannot be written.
 #[boxed]
 pub async fn write_backup(
     chosen: &BTreeMap<PartitionId, ChosenPartition<'_>>,
@@ -52,7 +52,12 @@ pub async fn write_backup(
     let mut hash = header.hasher();
     out.append(&header.encode()).map_err(write_failed)?;
     for id in header.partitions_in_file_order() {
-        let ChosenPartition { source, times } = chosen.get(&id).ok_or_else(|| lacks(id))?;
+        let Some(ChosenPartition { source, times }) = chosen.get(&id) else {
+            let empty =
+                SnapshotWriter::new(&mut out, LogPosition::default(), StateTimes::default());
+            hash.update(empty.and_then(SnapshotWriter::finish).map_err(write_failed)?.as_bytes());
+            continue;
+        };
         let state = source.summary.states.get(&id).ok_or_else(|| lacks(id))?;
         let mut snapshot =
             SnapshotWriter::new(&mut out, state.position, *times).map_err(write_failed)?;
