@@ -139,16 +139,17 @@ pub fn uploads_in(blobs: Vec<Remains>) -> Vec<Found> {
 }
 
 fn copies_in(slot: Slot, links: Vec<Remains>) -> Vec<Found> {
-    // For each origin, the number of its links and the time of the last.
-    let mut origins = BTreeMap::<BlobId, (usize, u64)>::new();
+    // For each source, the number of its links and the time of the last. Re-encoding keeps its address, but not its id.
+    let source = |link: &Remains| link.extent.origin.address(0);
+    let mut origins = BTreeMap::<u64, (usize, u64)>::new();
     for link in &links {
-        let (count, time) = origins.entry(link.extent.origin).or_default();
+        let (count, time) = origins.entry(source(link)).or_default();
         *count += 1;
         *time = link.written_micros().unwrap_or(0).max(*time);
     }
     let mut found = Vec::new();
     for segments in group_by_object(links) {
-        let of_segments = || segments.iter().filter_map(|it| origins.get(&it.blob.extent.origin));
+        let of_segments = || segments.iter().filter_map(|it| origins.get(&source(&it.blob)));
         let count = of_segments().map(|(count, _)| *count).max().unwrap_or(1);
         let time = of_segments().map(|(_, time)| *time).max().unwrap_or(0);
         let copies = Some(Copies { count, slot, containers: Vec::new() });

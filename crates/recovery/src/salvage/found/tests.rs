@@ -115,6 +115,17 @@ fn links_are_counted_and_never_pass_for_their_source() {
 }
 
 #[test]
+fn links_from_before_and_after_a_reencoding_of_their_source_both_count() {
+    let source = upload(1, 1..2);
+    let mut reencoded = source.clone();
+    reencoded.label.origin = source.label.origin.reencoded(0, [9; 6]);
+    reencoded.extent.origin = reencoded.label.origin;
+    let found = uploads_in(vec![link(10, &source), link(11, &reencoded)]);
+    let counts = Vec::from_iter(found.iter().map(|it| it.copies.as_ref().map(|it| it.count)));
+    assert_eq!(counts, [Some(2)]);
+}
+
+#[test]
 fn a_manifest_differs_from_other_json() {
     let manifest =
         br#"[{"name":"/c/1","bytes":1,"hash":"x","content_type":"t","last_modified":"2"}]"#;
