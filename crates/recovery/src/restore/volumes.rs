@@ -176,7 +176,10 @@ impl Volumes {
                 let why = "it belongs to another cluster than the volumes before it: leave it out";
                 return Err(invalid(volume.path, why));
             }
-            self.addresses.insert(VolumeId(volume.id), address.to_owned());
+            // A new disk has no number until it registers, and so no chunks.
+            if volume.id != 0 {
+                self.addresses.insert(VolumeId(volume.id), address.to_owned());
+            }
         }
         Ok(())
     }
