@@ -52,6 +52,7 @@ def write_around_a_backup(store, backup):
     gap = Key(s3, "plain", "gap").upload()
     gap.send(2, NEW)
     gap.complete()
+    Key(s3, "kept", "saved").copy_object(CopySource="plain/replaced")
     for name in "replaced", "deleted", "newer", "source":
         Key(s3, "plain", name).put_object(Body=NEW)
     Key(s3, "kept", "copy").copy_object(CopySource="plain/source")
@@ -84,7 +85,7 @@ def test_objects_return_where_that_is_safe_and_the_rest_is_listed(store):
     s3.delete_bucket(Bucket="gone")
     left = [("gone", "key", "deleted"), ("plain", "deleted", "deleted"), ("plain", "gap", "gap"),
             ("plain", "log", "piece"), ("plain", "newer", "newer"), ("plain", "parts", "multipart"),
-            ("plain", "source", "copy"), ("public", "key", "shared")]
+            ("plain", "replaced", "copy"), ("plain", "source", "copy"), ("public", "key", "shared")]
 
     code, plan = recovery(store, "put-back", "--plan")
     assert (code, plan["objects"], reasons(plan["left"])) == (0, 7, left)
@@ -108,15 +109,16 @@ def test_objects_return_where_that_is_safe_and_the_rest_is_listed(store):
     aside = [one["Key"].removeprefix("main/") for one in s3.list_objects_v2(Bucket="salvaged")["Contents"]]
     assert {"plain/gap.partial", "plain/log.partial", "plain/parts", "public/key"} <= set(aside)
     assert "plain/deleted" not in aside
+    assert Key(s3, "salvaged", "main/plain/replaced.copy").read() == OLD
     assert Key(s3, "salvaged", "main/plain/parts").read() == b"".join(PARTS)
     assert "salvaged-2" not in [one["Name"] for one in s3.list_buckets()["Buckets"]]
 
     code, claimed = recovery(store, "claim", "found")
-    assert (code, claimed["incomplete"], claimed["unknown_completion"], claimed["unnamed"]) == (1, 2, 1, 1)
+    assert (code, claimed["incomplete"], claimed["unknown_completion"], claimed["unnamed"]) == (1, 2, 1, 2)
     assert Key(s3, "found", "main/plain/parts").read() == b"".join(PARTS)
     copies = [one["Key"].removeprefix("main/") for one in s3.list_objects_v2(Bucket="found")["Contents"]]
     assert copies == ["gone/key", "plain/deleted", "plain/gap.partial", "plain/log.partial", "plain/newer",
-                      "plain/parts", "public/key"]
+                      "plain/parts", "plain/replaced.copy", "public/key"]
 
     assert recovery(store, "put-back", "--unknown-completion")[1]["objects"] == 1
     assert Key(s3, "plain", "parts").read() == b"".join(PARTS)

@@ -157,10 +157,12 @@ impl Claim<'_> {
                 saved.insert(found.id);
             }
         }
+        // An upload that is put back may replace the version whose bytes a copy shares.
+        let may_replace_source = history.found.iter().any(|found| found.copies.is_none());
         for (found, _) in history.found.iter().zip(needs).filter(|(_, need)| **need == Need::Copy) {
             if found.copies.is_some() {
                 let has_source = history.revisions.iter().any(|entry| found.is_committed_as(entry));
-                let is_needed = !has_source && saved.insert(found.id);
+                let is_needed = (!has_source || may_replace_source) && saved.insert(found.id);
                 let name = if is_needed { self.salvage(found).await } else { None };
                 let entries = found.listed_copies(name.as_ref().map(ObjectName::as_str));
                 entries.into_iter().for_each(|entry| self.summary.list(entry));

@@ -95,7 +95,8 @@ impl Plan {
         }
         if self.set_aside > 0 {
             text += &format!(
-                "{} of them will be copied into a new private bucket of each account.\n",
+                "The data of {} of them goes into a new private bucket of each account, unless the \
+                 listed source keeps the same bytes.\n",
                 format_number(self.set_aside)
             );
         }
@@ -112,6 +113,7 @@ impl Plan {
              an upload that failed at its very end.\n\
              They return as new versions, without their locks, tags, ACLs and user metadata; a bucket's \
              default retention begins anew.\n\
+             Empty objects, and small ones that were not packed yet, have left no chunks and cannot return.\n\
              The restored policies decide who reads them: first set again any Deny that was newer.\n",
         );
         if !self.replaced.is_empty() {

@@ -79,7 +79,7 @@ impl SalvageSummary {
     pub(crate) fn place_text(&self) -> String {
         format!(
             "Their readable data is in the new private bucket {} of {}, under the names \
-             ACCOUNT/BUCKET/OBJECT.\n{}",
+             ACCOUNT/BUCKET/OBJECT. That of a copy ends in .copy, or is only in its source.\n{}",
             printable(&self.container),
             accounts(&self.accounts),
             self.restriction_text()
