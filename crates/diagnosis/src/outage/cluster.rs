@@ -26,6 +26,13 @@ pub enum Readiness {
     Ready(String),
 }
 
+impl Readiness {
+    /// Whether a node has metadata, and only waits for the other nodes.
+    pub fn is_waiting_survivor(&self) -> bool {
+        matches!(self, Self::NotReady(reason) if is_for_lack_of_majority(reason))
+    }
+}
+
 /// The addresses of the nodes, by the result of their checks.
 #[derive(Default)]
 struct NodeGroups {

@@ -65,7 +65,8 @@ async fn probe_all(access: &ConnectionArgs) -> Vec<(String, Readiness)> {
     addresses.iter().cloned().zip(results).collect()
 }
 
-async fn probe(address: &str) -> Readiness {
+/// The readiness of one daemon.
+pub async fn probe(address: &str) -> Readiness {
     match tokio::time::timeout(PROBE_TIMEOUT, fetch(address)).await {
         Ok(Ok(Some(readiness))) => readiness,
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Readiness::Refused,

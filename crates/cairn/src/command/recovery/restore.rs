@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     arguments::{RescueCommand, RestoreOptions},
+    command::common::readiness,
     config::{ClusterTls, fitting_policy},
     daemon::{DataDir, restore_server_files, shell_quote},
     failure::usage,
@@ -40,6 +41,7 @@ pub async fn run(
         return Err(usage!("{address:?} is not an address: write HOST:PORT, as in meta1:7800"));
     }
     let order = RestoreOrder { sources, options };
+    order.check_running_survivors(output).await?;
     if order.options.plan {
         return Box::pin(order.show_plan(output)).await;
     }
@@ -67,6 +69,26 @@ struct RestoreOrder {
 }
 
 impl RestoreOrder {
+    /// A server that is given by its address supplies only its volumes, although its own metadata may be the newest.
+    async fn check_running_survivors(&self, output: Output) -> anyhow::Result<()> {
+        for source in self.sources.iter().filter(|source| is_server(source)) {
+            let address = source.to_string_lossy();
+            if !readiness::probe(&address).await.is_waiting_survivor() {
+                continue;
+            }
+            let warning = format!(
+                "{address} still has its metadata, which may be newer than any backup: stop that \
+                 server, and pass its data directory, or a copy of it, in place of its address"
+            );
+            anyhow::ensure!(
+                self.options.accept_loss,
+                "nothing was written, because {warning}. To give that metadata up, add --accept-loss"
+            );
+            output.note(&format!("warning: {warning}"));
+        }
+        Ok(())
+    }
+
     async fn show_plan(&self, output: Output) -> anyhow::Result<()> {
         let machine = self.machine()?;
         let request = request(&self.sources, self.options.accept_loss);
