@@ -226,8 +226,9 @@ impl RecoveryStep {
         match self {
             Self::Switch { volumes, nodes } => format!(
                 "wait for the volumes to switch: the cluster at {} still controls {}. They switch once a \
-                 majority of those nodes has been unreachable for the restored node's --takeover-after, \
-                 so stop those nodes if you are replacing them",
+                 majority of those nodes has been unreachable for the restored node's --takeover-after \
+                 (ten minutes), or at once if only new nodes respond there. So stop those nodes if you are \
+                 replacing them, and move their metadata directories aside",
                 nodes.join(", "),
                 format_count(volumes.len() as u64, "volume")
             ),

@@ -236,6 +236,11 @@ fn report(restored: &Restored, data: &Path, address: &str) -> String {
         "Start `cairn server` if this is its `meta` directory. Otherwise start the node with the old \
          cluster's secret:\n  cairn meta --data {dir} --listen {address} --secret FILE"
     ));
+    lines.push(
+        "On every other machine, first stop the old metadata node and move its directory aside. \
+         Otherwise the volumes wait ten minutes for the old cluster."
+            .to_owned(),
+    );
     lines.push("Next: start the servers, and run `cairn recovery show --wait 1h`".to_owned());
     lines.join("\n")
 }
