@@ -98,7 +98,10 @@ impl<'a> Reviewer<'a> {
             }
             let later_change = |(id, choice): (&PartitionId, &Choice)| {
                 let restored_from = self.source(choice).state(*id)?.restored_from;
-                Some(other.state(*id)?.times.time).filter(|time| is_future(*time, restored_from))
+                let state = other.state(*id)?;
+                // A backup of an idle partition is later than its last change.
+                let last_change = state.times.time.min(state.position.log_time);
+                is_future(last_change, restored_from).then_some(last_change)
             };
             let Some(time) = self.selection.partitions.iter().filter_map(later_change).max() else {
                 continue;

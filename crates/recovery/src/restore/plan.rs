@@ -128,10 +128,16 @@ fn paragraph(group: &[&PartitionPlan], has_sets: bool) -> String {
         );
     }
     let time = date(group.iter().map(|partition| partition.complete_until).min().unwrap_or(0));
-    format!(
+    let text = format!(
         "As of {time}{sets}, from {sources}:\n  {buckets}\n  Later changes of their objects, \
          settings and policies may be lost, and buckets that were created later are unknown."
-    )
+    );
+    // A node proves its state only until the last change of its idlest partition.
+    let last_change = date(group.iter().map(|partition| partition.time).max().unwrap_or(0));
+    if last_change == time {
+        return text;
+    }
+    format!("{text} The source also has changes until {last_change}.")
 }
 
 /// Microseconds since 1970 as `2026-01-31T12:00:00Z`.
