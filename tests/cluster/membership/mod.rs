@@ -179,7 +179,11 @@ impl<'a> ManualRunner<'a> {
     /// Salvages the objects that were written after the backup, and asserts that `objects` are among them.
     #[track_caller]
     fn salvage_and_check(&self, objects: &[NumberedObject]) {
-        self.run("cairn recovery claim found --secret-file /etc/cairn/secret").ok();
+        let claim = self.run("cairn recovery claim found --secret-file /etc/cairn/secret");
+        // Writers that were killed leave uploads that are listed as incomplete.
+        if !claim.stderr.contains("the salvage is not exact") {
+            claim.ok();
+        }
         for object in objects {
             let read = self.run(&format!(
                 "cairn object get found default/{}/{} -",
