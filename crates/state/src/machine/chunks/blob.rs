@@ -14,10 +14,10 @@ use crate::{
             tombstone::{self, BlobTombstone},
         },
     },
-    machine::{ApplyContext, objects::recent_deletion},
+    machine::ApplyContext,
     reason::Reason,
 };
-use model::BlobId;
+use model::{BlobId, Recovery, level};
 
 /// How long a tombstone is kept, in microseconds of log time. After that, the GC watermark rejects the blob.
 pub(crate) const TOMBSTONE_TTL: u64 = 3 * 24 * 3600 * 1_000_000;
@@ -115,7 +115,7 @@ pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
         return Ok(());
     }
     // During a recovery, tombstones tell deleted data from data that the restored metadata has never seen.
-    if recent_deletion::recording(cx)?.is_some() {
+    if recording_recovery(cx)?.is_some() {
         return Ok(());
     }
     let all = tombstone::expiry();
@@ -142,4 +142,13 @@ pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
 
 fn is_expired(cx: &ApplyContext, written_at: u64) -> bool {
     written_at.saturating_add(TOMBSTONE_TTL) <= cx.now()
+}
+
+/// The recovery in progress, if the partition records deletions for it.
+pub(crate) fn recording_recovery(cx: &ApplyContext) -> Result<Option<Recovery>, Fatal> {
+    if cx.partition.feature_level < level::RECOVERY_DELETIONS {
+        return Ok(None);
+    }
+    let recovery: Option<Recovery> = kv::get(&cx.txn, kv::admin::recovery::key().as_bytes())?;
+    Ok(recovery.filter(|recovery| recovery.finished.is_none()))
 }

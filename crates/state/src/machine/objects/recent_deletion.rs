@@ -2,23 +2,12 @@
 //! versioning a deletion leaves no other trace. The record is a tombstone, which expires after the recovery.
 
 use crate::{
-    Fatal,
     error::ApplyError,
-    kv,
     machine::{ApplyContext, chunks::blob},
     read,
     reason::Reason,
 };
-use model::{BlobId, ContainerId, ContentId, ObjectName, Recovery, Which, level};
-
-/// The recovery in progress, if the partition records deletions for it.
-pub(crate) fn recording(cx: &ApplyContext) -> Result<Option<Recovery>, Fatal> {
-    if cx.partition.feature_level < level::RECOVERY_DELETIONS {
-        return Ok(None);
-    }
-    let recovery: Option<Recovery> = kv::get(&cx.txn, kv::admin::recovery::key().as_bytes())?;
-    Ok(recovery.filter(|recovery| recovery.finished.is_none()))
-}
+use model::{BlobId, ContainerId, ContentId, ObjectName, Which};
 
 /// Records the deletion of an object. To remove one of the restored versions says nothing about the later ones.
 pub(crate) fn record_object(
@@ -27,7 +16,7 @@ pub(crate) fn record_object(
     object: &ObjectName,
     which: Which,
 ) -> Result<(), ApplyError> {
-    let Some(recovery) = recording(cx)? else { return Ok(()) };
+    let Some(recovery) = blob::recording_recovery(cx)? else { return Ok(()) };
     let is_restored_version = which.number().is_some_and(|version| version.0 < recovery.began);
     if !is_restored_version {
         blob::renew_tombstone(cx, &BlobId::of_deletion(container, Some(object)))?;
@@ -40,7 +29,7 @@ pub(crate) fn record_container(
     cx: &mut ApplyContext,
     container: &ContainerId,
 ) -> Result<(), ApplyError> {
-    if recording(cx)?.is_some() {
+    if blob::recording_recovery(cx)?.is_some() {
         blob::renew_tombstone(cx, &BlobId::of_deletion(container, None))?;
     }
     Ok(())
@@ -56,7 +45,7 @@ pub(crate) fn check(
     if !content.is_of_put_back() {
         return Ok(());
     }
-    let Some(recovery) = recording(cx)? else { return Ok(()) };
+    let Some(recovery) = blob::recording_recovery(cx)? else { return Ok(()) };
     for id in [BlobId::of_deletion(container, Some(object)), BlobId::of_deletion(container, None)] {
         if read::is_deleted_since_restore(&cx.txn, &id, &recovery)? {
             return Err(Reason::ConditionOnMissingObject { object: object.clone() }.into());
