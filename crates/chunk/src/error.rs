@@ -221,7 +221,7 @@ pub enum VolumeOpenError {
     },
     /// The directory holds something else.
     #[error(
-        "{path} is not a volume and not empty, so it is left unchanged: empty it or use another \
+        "{path} is not a volume and not empty, so it is left unchanged: move its files away or use another \
      directory"
     )]
     NotEmpty {

@@ -8,6 +8,9 @@ pub use cluster::{EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED, Readiness, of_cluster, 
 pub use set::{SetNames, SetOutage};
 pub(crate) use set::{is_consequence, silent_member_text};
 
+use model::text::shell_word;
+use std::path::Path;
+
 /// The most names in a list. The others are counted.
 const MAX_NAMES: usize = 6;
 
@@ -67,6 +70,12 @@ pub fn unusable_directory_advice() -> String {
          directory, and {}",
         RestoreAdvice::default().text()
     )
+}
+
+/// The command that frees the path of a metadata directory. No advice erases one, because it may be the last good copy.
+pub fn move_aside_command(directory: &Path) -> String {
+    let directory = shell_word(directory.to_string_lossy().trim_end_matches('/'));
+    format!("mv {directory} {directory}-old-$(date +%s)")
 }
 
 fn in_parentheses(names: &[String]) -> String {

@@ -58,7 +58,8 @@ pub enum Error {
     /// The node is no longer a member. It serves nothing from then on, so its process may go on without it.
     #[error(
         "the data directory {path} cannot be used: node {node} is no longer a member of its \
-         cluster, according to {peer}. To join as a new node, empty the metadata directory"
+         cluster, according to {peer}. To join as a new node, run `{}`, and start again",
+        diagnosis::outage::move_aside_command(.path)
     )]
     Removed {
         /// The data directory.
@@ -87,8 +88,10 @@ pub enum Error {
     /// The cluster was restored elsewhere, and its volumes now use the restored metadata nodes.
     #[error(
         "the metadata in {path} is out of date: the cluster has been restored, and its \
-         volumes now use the metadata nodes at {nodes}. Empty the directory, and join that \
-         cluster with `--join`"
+         volumes now use the metadata nodes at {nodes}. Keep the directory until you have \
+         checked the restored cluster: run `{}`, and start again, with `--join` and one of those \
+         addresses unless the server has `--peers`",
+        diagnosis::outage::move_aside_command(.path)
     )]
     Superseded {
         /// The data directory.

@@ -108,7 +108,7 @@ pub async fn find_other_cluster(
         {
             return Some(anyhow!(
                 "the peers {first} and {second} have separate stores, which cannot be merged. Keep \
-                 one store, and give the other servers empty data directories and volumes"
+                 one store, and move the data directories and volumes of the other servers aside"
             ));
         }
         tokio::time::sleep(IDENTIFY_TIMEOUT).await;

@@ -101,8 +101,8 @@ pub fn check_secret_of_copy(
     }
     Err(usage!(
         "{path} is not the secret of the store on the data disks: put that secret there, and start \
-         again. If it is lost for good, `rm {path} && cairn secret reset {path} --lose-keys` lets \
-         the next start bring back everything but the access keys and the objects that the server \
+         again. If it is lost for good, `mv {path} {path}-other && cairn secret reset {path} \
+         --lose-keys` lets the next start bring back everything but the access keys and the objects that the server \
          encrypted",
         path = shell_quote(&path)
     ))

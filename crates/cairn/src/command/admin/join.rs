@@ -165,7 +165,7 @@ pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
         anyhow::Ok(())
     };
     write_files()
-        .context("the token has been used: empty the directory, and create a new token")?;
+        .context("the token has been used: choose another directory, and create a new token")?;
     output.show(&JoinView { role, config, secret }, |joined| {
         format!("This machine has the cluster's secret and settings. Start it with:\n  cairn {} --config {}", role.name(), shell_quote(&joined.config))
     })?;

@@ -91,7 +91,7 @@ impl Services {
         self.update_members(set, |layout, members| match layout.set_of(NodeId(id)) {
             Some(known) if known == set => Ok(()),
             Some(known) => Err(Error::invalid(format!(
-                "node {id} belongs to set {known}: to join set {set}, empty its data directory"
+                "node {id} belongs to set {known}: to join set {set}, move its metadata directory aside"
             ))),
             None if set == SetId::FIRST => members.join(NodeId(id), &address),
             None => {
@@ -123,7 +123,7 @@ impl Services {
         }
         if joiner.partitions != config.partitions {
             return Err(Error::invalid(format!(
-                "the cluster's number of partitions is {0}: empty the data directory, and \
+                "the cluster's number of partitions is {0}: move the metadata directory aside, and \
                  start with --partitions {0}",
                 config.partitions
             )));
