@@ -9,6 +9,7 @@ mod doubts;
 mod evidence;
 mod plan;
 mod refusal;
+mod running;
 mod sources;
 mod stored;
 #[cfg(test)]
@@ -22,8 +23,10 @@ use crate::Notes;
 use boxed::boxed;
 use choice::Selection;
 use chunk::ChunkDependencies;
+use diagnosis::outage::Readiness;
 use disk::OpenMode;
 use doubts::Purpose;
+use futures::future::BoxFuture;
 use meta::{
     Seams,
     backup::{self, ChosenPartition, RestoreSource, RestoredNode},
@@ -58,6 +61,8 @@ pub struct Environment {
     pub secret: Secret,
     /// A directory for files as large as several backups. It is created when it is needed; the caller removes it.
     pub scratch: PathBuf,
+    /// Checks the metadata node at an address. Without it, only the sources are contacted.
+    pub probe: Option<fn(String) -> BoxFuture<'static, Readiness>>,
 }
 
 /// The operator's order.

@@ -27,6 +27,11 @@ pub enum Readiness {
 }
 
 impl Readiness {
+    /// Whether a node runs without metadata.
+    pub fn is_empty_node(&self) -> bool {
+        matches!(self, Self::NotReady(reason) if reason == EMPTY_NODE)
+    }
+
     /// Whether a node has metadata, and only waits for the other nodes.
     pub fn is_waiting_survivor(&self) -> bool {
         matches!(self, Self::NotReady(reason) if is_for_lack_of_majority(reason))

@@ -14,6 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// in microseconds, shows that the partition ran on.
 const MAX_IDLE_TIME: u64 = 10 * 60 * 1_000_000;
 
+/// A cluster with more volumes than this stores each backup on at least this many.
+const SPREAD_BACKUP_VOLUMES: usize = 3;
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     Restore,
@@ -38,6 +41,7 @@ pub(super) fn review(evidence: &Evidence, selection: &Selection, purpose: Purpos
     reviewer.check_traces();
     reviewer.check_other_generations();
     reviewer.check_dates();
+    reviewer.check_running_survivors();
     reviewer.check_nodes(purpose);
     if let Some(volumes) = &evidence.volumes {
         reviewer.check_volumes(volumes);
@@ -137,6 +141,18 @@ impl<'a> Reviewer<'a> {
         }
     }
 
+    fn check_running_survivors(&mut self) {
+        if self.selection.partitions.values().all(|choice| choice.is_current) {
+            return;
+        }
+        for address in &self.evidence.running_survivors {
+            self.review.doubts.push(format!(
+                "{address} runs, and still has its metadata: stop it, and add its data directory, \
+                 or a copy of it"
+            ));
+        }
+    }
+
     fn check_nodes(&mut self, purpose: Purpose) {
         for (index, why) in &self.selection.outdated {
             let name = &self.evidence.candidates[*index].name;
@@ -152,7 +168,11 @@ impl<'a> Reviewer<'a> {
         for (set, gaps) in self.gaps_of_sets(&here) {
             let has_sets = self.directory.layout.has_sets();
             let name = if has_sets { format!("set {set}") } else { "the metadata".to_owned() };
-            let addresses = BTreeSet::from_iter(gaps.absent.into_values());
+            let mut addresses = BTreeSet::from_iter(gaps.absent.into_values());
+            // An empty node has nothing to add. The plan still says that later changes may be lost.
+            if gaps.unserved.is_none() {
+                addresses.retain(|address| !self.evidence.empty_nodes.contains(address));
+            }
             let absent = bounded_list(&Vec::from_iter(addresses));
             if let Some(partition) = gaps.unserved {
                 self.review.doubts.push(format!(
@@ -227,8 +247,11 @@ impl<'a> Reviewer<'a> {
         let is_searched = |address: &str| searched.iter().any(|volume| volume.address == address);
         let is_current = self.selection.partitions.values().all(|choice| choice.is_current);
         let is_from_copy = self.evidence.candidates[self.selection.directory].kind == Kind::Copy;
+        let has_stored = self.evidence.candidates.iter().any(|it| it.kind == Kind::Stored)
+            || !self.evidence.traces.is_empty();
+        let would_be_spread = !has_stored && searched.len() >= SPREAD_BACKUP_VOLUMES;
         // Any backup that is partly on the one absent disk has left chunks on another.
-        let hides_no_backup = volumes.has_spread_backups
+        let hides_no_backup = (volumes.has_spread_backups || would_be_spread)
             && matches!(absent[..], [only] if is_searched(&only.address));
         let hides_nothing =
             if is_from_copy { volumes.has_quorum_of_copies } else { hides_no_backup };

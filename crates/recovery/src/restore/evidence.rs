@@ -14,6 +14,10 @@ pub(super) struct Evidence {
     pub volumes: Option<VolumeEvidence>,
     /// The sources that hold nothing.
     pub skipped: Vec<String>,
+    /// The addresses of members at which a node now runs without metadata.
+    pub empty_nodes: BTreeSet<String>,
+    /// Those at which a node runs with metadata, and waits for a majority.
+    pub running_survivors: BTreeSet<String>,
 }
 
 /// A source of partitions.

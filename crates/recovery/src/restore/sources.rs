@@ -3,7 +3,7 @@
 use super::{
     Environment, Error, Source, describe,
     evidence::{Candidate, Evidence, Failure, Kind},
-    invalid, stored,
+    invalid, running, stored,
     volumes::Volumes,
 };
 use crate::Notes;
@@ -87,6 +87,7 @@ impl OpenSources {
         }
         self.check_one_cluster(cluster)?;
         self.find_outdated_nodes();
+        running::probe_nodes(&mut self.evidence, environment).await;
         Ok(())
     }
 

@@ -174,6 +174,38 @@ fn a_lone_survivor_is_not_current() {
 }
 
 #[test]
+fn a_node_that_runs_empty_is_not_missed_and_one_that_runs_with_metadata_is() {
+    let mut evidence = of(vec![node(0, 20), node(1, 20), node(4, 20)]);
+    evidence.empty_nodes.insert("node3:1".to_owned());
+    assert!(refused(&evidence).contains("set 1 may have later changes on node5:1:"));
+    evidence.empty_nodes.insert("node5:1".to_owned());
+    assert_eq!(sources(&planned(&evidence)), ["dir0*", "dir0*", "dir4"]);
+
+    let mut evidence = of(vec![backup("old", 10)]);
+    evidence.running_survivors.insert("node4:1".to_owned());
+    assert!(refused(&evidence).contains("node4:1 runs, and still has its metadata"));
+}
+
+#[test]
+fn one_dead_disk_of_six_hides_no_backup_if_the_others_have_none() {
+    let with_searched = |count: u32| {
+        let searched = (0..count).map(VolumeId).collect();
+        let volumes = Some(VolumeEvidence { searched, ..Default::default() });
+        Evidence { volumes, ..of(vec![backup("file", 10)]) }
+    };
+    assert_eq!(sources(&planned(&with_searched(5))), ["file"; 3]);
+    assert!(refused(&with_searched(4)).contains("2 volumes of host2:1"));
+}
+
+#[test]
+fn a_survivor_is_dated_by_its_last_change_too() {
+    let idle = |n| changed(node(n, 20), |state| state.times.complete_until = START);
+    let text = ordered(&of(vec![idle(0), idle(3)])).text();
+    assert!(text.contains("As of 2023-11-14T22:13:20Z (set 0)"), "{text}");
+    assert!(text.contains("also has changes until 2023-11-15T18:13:20Z"), "{text}");
+}
+
+#[test]
 fn a_set_without_any_source_starts_empty_only_on_order() {
     let evidence = of(vec![node(0, 20), node(1, 20)]);
     assert!(refused(&evidence).contains("Empty (set 1), for lack of a source"));

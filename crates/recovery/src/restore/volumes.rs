@@ -164,7 +164,11 @@ impl Volumes {
                 // The operator has named a directory, but not each disk of a server.
                 match address == LOCAL_ADDRESS {
                     true => evidence.failures.push(Failure { message, kind: None }),
-                    false => evidence.skipped.push(format!("{address}: {message}")),
+                    // The advice after the semicolon is for a cluster that runs.
+                    false => {
+                        let fact = message.split_once("; ").map_or(&*message, |(fact, _)| fact);
+                        evidence.skipped.push(format!("{address}: {fact}"));
+                    }
                 }
                 continue;
             }

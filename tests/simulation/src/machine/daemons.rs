@@ -111,6 +111,7 @@ impl Machine {
             seams,
             secret: Secret::new(context.secret),
             scratch: SCRATCH_DIR.into(),
+            probe: None,
         }
     }
 

@@ -12,7 +12,9 @@ use crate::{
     failure::usage,
     output::Output,
 };
+use diagnosis::outage::Readiness;
 use disk::OsDisk;
+use futures::future::BoxFuture;
 use model::PolicyName;
 use recovery::restore::{self, Error, Restored};
 use std::{
@@ -130,6 +132,12 @@ impl RestoreOrder {
     }
 
     fn machine(&self) -> anyhow::Result<Machine> {
+        let mut machine = self.machine_for_sources()?;
+        machine.environment.probe = Some(probe);
+        Ok(machine)
+    }
+
+    fn machine_for_sources(&self) -> anyhow::Result<Machine> {
         if !self.sources.iter().any(|source| is_server(source)) {
             return Machine::new(&self.options.data, None);
         }
@@ -211,6 +219,10 @@ impl RestoreOrder {
         }
         aside
     }
+}
+
+fn probe(address: String) -> BoxFuture<'static, Readiness> {
+    Box::pin(async move { readiness::probe(&address).await })
 }
 
 fn report(restored: &Restored, data: &Path, address: &str) -> String {

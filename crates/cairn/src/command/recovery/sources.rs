@@ -36,6 +36,7 @@ impl Machine {
             seams,
             secret: access.map_or_else(|| Secret::new(rand::random()), |(secret, _)| secret),
             scratch: std::path::absolute(target)?.with_file_name(name),
+            probe: None,
         };
         Ok(Self { environment })
     }
