@@ -61,7 +61,7 @@ does not harm a running cluster.
 
 Examples:
   cairn restore /backups/cairn.backup --data /var/lib/cairn/meta --address meta1:7800
-  cairn restore /var/lib/cairn/meta-old /backups/cairn.backup --data /var/lib/cairn/meta \\
+  cairn restore /var/lib/cairn/meta /backups/cairn.backup --data /var/lib/cairn/meta \\
       --address meta1:7800 --plan
   cairn restore /disks/a /disks/b node2:7800 node3:7800 --data /var/lib/cairn/meta \\
       --address node1:7800")]
@@ -97,7 +97,7 @@ pub struct RescueCommand {
 #[derive(Debug, Args)]
 pub struct RestoreOptions {
     /// Data directory of the new node, which must be empty; for `cairn server`, use the `meta`
-    /// subdirectory of its data directory
+    /// subdirectory of its data directory, which may be a source too and is then kept as `meta-old`
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
     /// Address of the new node; reuse that of a lost node so that gateways and clients find it

@@ -121,7 +121,7 @@ async fn check(path: &Path) -> anyhow::Result<VerifiedBackup> {
     Ok(tokio::task::spawn_blocking(move || backup::check(&OsDisk, &path)).await??)
 }
 
-pub fn summary(backup: &VerifiedBackup) -> String {
+fn summary(backup: &VerifiedBackup) -> String {
     format!(
         "{} and {} of cluster {} at {}, {}",
         words::format_count(backup.containers, "bucket"),

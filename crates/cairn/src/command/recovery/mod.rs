@@ -4,7 +4,9 @@
 pub mod backup;
 mod drop_lost;
 mod next;
+mod replacement;
 pub mod restore;
+mod restore_report;
 mod salvage;
 mod sources;
 

@@ -1,7 +1,8 @@
 //! `cairn restore` and `cairn rescue`.
 
 use super::{
-    backup::summary,
+    replacement::{Replacement, free_name, is_replaceable},
+    restore_report::report,
     sources::{Machine, explain, is_address, is_server, request, shell_words},
 };
 use crate::{
@@ -17,10 +18,7 @@ use disk::OsDisk;
 use futures::future::BoxFuture;
 use model::PolicyName;
 use recovery::restore::{self, Error, Restored};
-use std::{
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 use transport::Secret;
 
 pub async fn rescue(command: RescueCommand, output: Output) -> anyhow::Result<()> {
@@ -47,22 +45,19 @@ pub async fn run(
     if order.options.plan {
         return Box::pin(order.show_plan(output)).await;
     }
-    let is_new = !order.options.data.exists();
-    let data = DataDir::open(&order.options.data)?;
-    let restored = Box::pin(order.restore(data.path(), output)).await;
-    if restored.is_err() && is_new {
-        // A refusal leaves nothing behind that the daemon's user could not open.
-        let _ = std::fs::remove_file(data.path().join("lock"));
-        let _ = std::fs::remove_dir(data.path());
-    }
-    let restored = restored?;
+    let (restored, former) = match order.replaces_target() {
+        true => Box::pin(order.replace_target(output)).await?,
+        false => (Box::pin(order.fill_target(output)).await?, None),
+    };
     if let Some(copy) = &restored.copy {
         restore_server_files(copy, &order.options.data)?;
     }
     if let Some(plan) = &restored.plan {
         output.note(&plan.text());
     }
-    Ok(output.show(&restored, |restored| report(restored, data.path(), &order.options.address))?)
+    let data = order.options.data.canonicalize()?;
+    let address = &order.options.address;
+    Ok(output.show(&restored, |restored| report(restored, &data, former.as_deref(), address))?)
 }
 
 struct RestoreOrder {
@@ -101,16 +96,41 @@ impl RestoreOrder {
         Ok(output.show(&plan, |plan| format!("{}\nNext: `{command}`", plan.text()))?)
     }
 
-    async fn restore(&self, data: &Path, output: Output) -> anyhow::Result<Restored> {
+    /// Returns the result, and the new path of the former directory.
+    async fn replace_target(&self, output: Output) -> anyhow::Result<(Restored, Option<PathBuf>)> {
+        let replacement = Replacement::begin(&self.options.data)?;
+        let restored = Box::pin(self.restore(replacement.path(), output)).await;
+        match restored {
+            Ok(restored) => Ok((restored, Some(replacement.commit()?))),
+            Err(error) => {
+                replacement.abandon();
+                Err(error)
+            }
+        }
+    }
+
+    async fn fill_target(&self, output: Output) -> anyhow::Result<Restored> {
+        let is_new = !self.options.data.exists();
+        let data = DataDir::open(&self.options.data)?;
         if self.is_occupied() {
             anyhow::bail!(
                 "the data directory {} is not empty, and a restore never overwrites data: specify \
                  a new directory, or move it aside. If it has metadata, this command adds it to the \
                  sources: `{}`",
-                data.display(),
+                data.path().display(),
                 self.command(&[], self.options.accept_loss)
             );
         }
+        let restored = Box::pin(self.restore(data.path(), output)).await;
+        if restored.is_err() && is_new {
+            // A refusal leaves nothing behind that the daemon's user could not open.
+            let _ = std::fs::remove_file(data.path().join("lock"));
+            let _ = std::fs::remove_dir(data.path());
+        }
+        restored
+    }
+
+    async fn restore(&self, data: &Path, output: Output) -> anyhow::Result<Restored> {
         let machine = self.machine()?;
         let request = request(&self.sources, self.options.accept_loss);
         let note = |line: &str| output.note(line);
@@ -164,12 +184,46 @@ impl RestoreOrder {
             )
     }
 
+    /// Whether the target is a server's directory that is among the sources, or whose node has only waited to join.
+    fn replaces_target(&self) -> bool {
+        let data = &self.options.data;
+        let is_source = self.sources.iter().any(|source| self.is_target(source));
+        let has_only_waited =
+            meta::partitions_of(&OsDisk, data).is_some() && !meta::may_have_metadata(&OsDisk, data);
+        is_replaceable(data) && self.is_occupied() && (is_source || has_only_waited)
+    }
+
+    fn is_target(&self, source: &Path) -> bool {
+        let Ok(target) = self.options.data.canonicalize() else { return false };
+        let is_same = |path: &Path| path.canonicalize().is_ok_and(|path| path == target);
+        is_same(source) || is_same(&source.join("meta"))
+    }
+
+    /// What to do if the volumes have no trace of a backup.
+    fn advice_without_backup(&self) -> String {
+        let mut command = self.command(&[], false) + " --without-backup";
+        if let Some(count) = meta::partitions_of(&OsDisk, &self.options.data) {
+            command += &format!(" --partitions {count}");
+        }
+        format!(
+            ", but not the users, keys and settings. So if you have a backup file, add its path to \
+             this command. Otherwise run `{command}`"
+        )
+    }
+
     fn explain(&self, mut error: Error) -> anyhow::Error {
         // This server cannot start before the restore, so its volumes are given as directories.
         if let Error::Refused(refusal) = &mut error
             && self.sources.iter().any(|source| source.is_dir())
         {
             refusal.servers.retain(|server| *server != self.options.address);
+        }
+        if let Error::Refused(refusal) = &mut error
+            && refusal.servers.is_empty()
+            && let Some(reason) = refusal.reasons.last_mut()
+            && reason.contains("--without-backup")
+        {
+            *reason += &self.advice_without_backup();
         }
         explain(error, |servers, accept_loss| self.command(servers, accept_loss))
     }
@@ -179,9 +233,8 @@ impl RestoreOrder {
         let options = &self.options;
         let mut sources = self.sources.clone();
         let mut words = Vec::new();
-        if self.is_occupied() {
-            let aside = self.move_target_aside(&mut sources);
-            words.push(format!("mv {} &&", shell_words(&[&options.data, &aside])));
+        if self.is_occupied() && !self.replaces_target() {
+            words.extend(self.free_target(&mut sources));
         }
         sources.extend(servers.iter().map(PathBuf::from));
         words.push(format!("cairn restore {}", shell_words(&sources)));
@@ -201,64 +254,23 @@ impl RestoreOrder {
         words.join(" ")
     }
 
-    /// Returns a free name beside the target. If the target is a member's directory, that name joins the sources.
-    fn move_target_aside(&self, sources: &mut Vec<PathBuf>) -> PathBuf {
+    /// Adds a target that is a member's directory to the sources. Returns the command that moves the target aside,
+    /// unless the restore will replace it.
+    fn free_target(&self, sources: &mut Vec<PathBuf>) -> Option<String> {
         let data = &self.options.data;
-        let name = data.file_name().unwrap_or_default().to_string_lossy();
-        let mut aside = data.with_file_name(format!("{name}-old"));
-        let mut number = 1;
-        while aside.exists() {
-            number += 1;
-            aside = data.with_file_name(format!("{name}-old{number}"));
-        }
+        let aside = free_name(data, "old");
         if meta::cluster_of(&OsDisk, data).is_some() && !self.options.without_backup {
-            let target = data.canonicalize().ok();
-            let is_target = |path: PathBuf| path.canonicalize().ok() == target;
-            sources.retain(|source| !is_target(source.clone()) && !is_target(source.join("meta")));
+            if is_replaceable(data) {
+                sources.insert(0, data.clone());
+                return None;
+            }
+            sources.retain(|source| !self.is_target(source));
             sources.insert(0, aside.clone());
         }
-        aside
+        Some(format!("mv {} &&", shell_words(&[data, &aside])))
     }
 }
 
 fn probe(address: String) -> BoxFuture<'static, Readiness> {
     Box::pin(async move { readiness::probe(&address).await })
-}
-
-fn report(restored: &Restored, data: &Path, address: &str) -> String {
-    let node = &restored.node;
-    let mut lines = vec![match &node.backup {
-        Some(backup) => format!("restored {}\nAll temporary keys have ended.", summary(backup)),
-        None => format!("restored cluster {} without metadata", node.cluster),
-    }];
-    if !node.disagreements.is_empty() {
-        lines.push(
-            "The partitions are of different ages. Once the cluster runs, check this:".to_owned(),
-        );
-        lines.extend(node.disagreements.iter().map(|sentence| format!("  - {sentence}")));
-    }
-    let dir = shell_quote(data);
-    if let Some(parent) = data.parent().filter(|parent| is_of_other_user(parent, data)) {
-        let parent = shell_quote(parent);
-        lines.push(format!(
-            "Give the directory to the daemon: `chown -R --reference {parent} {dir}`"
-        ));
-    }
-    lines.push(format!(
-        "Start `cairn server` if this is its `meta` directory. Otherwise start the node with the old \
-         cluster's secret:\n  cairn meta --data {dir} --listen {address} --secret FILE"
-    ));
-    lines.push(
-        "On every other machine, first stop the old metadata node and move its directory aside. \
-         Otherwise the volumes wait ten minutes for the old cluster."
-            .to_owned(),
-    );
-    lines.push("Next: start the servers, and run `cairn recovery show --wait 1h`".to_owned());
-    lines.join("\n")
-}
-
-/// Whether root has restored into a directory of the daemon's user.
-fn is_of_other_user(parent: &Path, data: &Path) -> bool {
-    let owner = |path: &Path| path.metadata().ok().map(|metadata| metadata.uid());
-    owner(data) == Some(0) && owner(parent).is_some_and(|owner| owner != 0)
 }
