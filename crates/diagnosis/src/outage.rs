@@ -2,9 +2,13 @@
 //! advises a step that loses more than necessary.
 
 mod cluster;
+mod servers;
 mod set;
 
-pub use cluster::{EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED, Readiness, of_cluster, of_new_cluster};
+pub use cluster::{
+    EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED, Readiness, ReportedPaths, of_cluster, of_new_cluster,
+};
+pub use servers::ServerPaths;
 pub use set::{SetNames, SetOutage};
 pub(crate) use set::{is_consequence, silent_member_text};
 

@@ -137,10 +137,16 @@ fn three_servers_without_metadata_are_restored_by_the_printed_command() {
     assert!(!scene.path("0/meta").exists());
 
     daemons = (0..3).map(|n| servers.start(n, 3)).collect();
-    let log = daemons[0].try_ready().unwrap_err().log;
-    let advised = log.rsplit('`').find(|text| text.starts_with("cairn restore")).unwrap();
+    // The log serves an operator who has lost the credentials too.
+    for daemon in &daemons {
+        wait_for_log(daemon, "waiting to join the cluster");
+    }
+    let log = daemons[0].log();
+    let advised = log.split('`').find(|text| text.starts_with("cairn restore")).unwrap();
+    run(advised).assert_error(1, &["stop its server, and repeat this command"]);
+    daemons[0].kill();
     let restored = String::from_utf8(run(advised).ok().stdout).unwrap();
-    assert!(restored.trim_end().ends_with("`cairn recovery show --wait 1h`"), "{restored}");
+    assert!(restored.contains("`cairn recovery show --wait 1h --credentials /"), "{restored}");
     daemons[0] = servers.start(0, 3);
     daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
     store.cli(&["recovery", "show", "--wait", "2m"]).ok();

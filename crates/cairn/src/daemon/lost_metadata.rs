@@ -1,22 +1,81 @@
 //! Keeps a server that has lost its metadata from bootstrapping a new cluster beside its old volumes.
 
-use super::auto_upgrade::shell_quote;
+use super::{auto_upgrade::shell_quote, peers::identify};
 use crate::{config::ServerSettings, failure::chain};
 use anyhow::Context;
-use chunk::identity::{KnownVolumes, VolumeIdentity};
+use chunk::{
+    ChunkServer,
+    identity::{KnownVolumes, VolumeIdentity},
+};
 use client::{Client, Credentials};
-use diagnosis::outage::{RestoreAdvice, unusable_directory_advice};
+use diagnosis::outage::{Readiness, RestoreAdvice, ServerPaths, unusable_directory_advice};
 use disk::{Disk, OsDisk};
+use futures::future::join_all;
 use model::{ClusterId, MAX_VOTERS, SetId, text::shell_word};
-use std::{io::ErrorKind::WouldBlock, path::Path, time::Duration};
+use std::{io::ErrorKind::WouldBlock, path::Path, sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::timeout};
-use transport::Secret;
+use transport::{Health, Secret};
 
 /// The timeout for reading the volumes' identities, and for the other members' response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The timeout for the report on the replica sets, for which the leader first waits for this silent server.
 const SETS_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Precedes the [`ServerPaths`], as JSON, in the response to a readiness check.
+pub const PATHS_LINE: &str = "\npaths: ";
+
+/// Adds the server's paths to its readiness check while it waits for the other metadata nodes. Nobody can log in then,
+/// and `cairn cluster status` needs them for the command that restores the metadata.
+pub fn with_paths(
+    health: Health,
+    config: &ServerSettings,
+    data: &Path,
+    server: &ChunkServer,
+) -> Health {
+    let text = |path: &Path| path.to_string_lossy().into_owned();
+    let secret = config.secret.as_ref().and_then(|file| file.canonicalize().ok());
+    let fixed = ServerPaths {
+        address: server.address().to_owned(),
+        meta: text(&data.join("meta")),
+        secret: text(&secret.unwrap_or_else(|| data.join("secret"))),
+        uses_tls: config.tls.option().is_some(),
+        ..Default::default()
+    };
+    let volumes = server.volumes().clone();
+    Arc::new(move || {
+        let Err(reason) = health() else { return Ok(()) };
+        let readiness = Readiness::NotReady(reason.clone());
+        if !readiness.is_empty_node() && !readiness.is_waiting_survivor() {
+            return Err(reason);
+        }
+        let mut paths = fixed.clone();
+        paths.unopened.extend(volumes.unserved().iter().map(|(path, _)| text(path)));
+        for volume in volumes.all().iter().filter(|volume| volume.local_disk().is_some()) {
+            let has_failed = volume.health().failed().is_some();
+            let list = if has_failed { &mut paths.unopened } else { &mut paths.volumes };
+            list.push(text(volume.path()));
+        }
+        Err(format!("{reason}{PATHS_LINE}{}", serde_json::to_string(&paths).unwrap_or_default()))
+    })
+}
+
+/// Whether the volumes of a server with peers belong to a cluster, although its node is new. Logs the next step if so.
+pub async fn warn_if_lost(config: &ServerSettings, data: &Path, address: &str) -> bool {
+    let meta = data.join("meta");
+    if config.peers.set_of(address).is_none() || !meta::is_new(&OsDisk, &meta) {
+        return false;
+    }
+    let Some(cluster) = cluster_of_volumes(config, data).await else { return false };
+    tracing::warn!(
+        "the metadata in {} is missing, but the volumes belong to cluster {cluster}, so this server \
+         joins that cluster. If the cluster does not work, `cairn cluster status` prints the next \
+         step. If every server has lost its metadata, start them all, stop this one, and run `{}`",
+        shell_quote(&meta),
+        restore_command(config, &meta, &other_servers(config, data, address))
+    );
+    true
+}
 
 /// If the metadata is missing but the volumes belong to a cluster, makes the server rejoin that cluster; fails if no
 /// other member responds. Writes nothing, so the directory stays empty for a restore.
@@ -53,6 +112,15 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
         return Ok(());
     }
     let others = other_servers(config, data, &address);
+    // Only the cluster knows a server's replica set.
+    if others.len() < MAX_VOTERS && is_any_waiting(config, data, &others, cluster).await {
+        tracing::warn!(
+            "this server's metadata is missing, and its cluster has no leader, so it waits to join: \
+             `cairn cluster status` prints the next step"
+        );
+        config.metadata.set_join(others);
+        return Ok(());
+    }
     let command = Some(restore_command(config, &meta, &others));
     let advice = RestoreAdvice { command, ..Default::default() };
     let other_volumes = match others.is_empty() {
@@ -68,6 +136,21 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
         shell_quote(&meta),
         advice.text()
     )
+}
+
+/// Whether a node responds at one of the addresses, and is empty or of this cluster.
+async fn is_any_waiting(
+    config: &ServerSettings,
+    data: &Path,
+    addresses: &[String],
+    cluster: ClusterId,
+) -> bool {
+    let file = config.secret.clone().unwrap_or_else(|| data.join("secret"));
+    let Ok(secret) = Secret::read(&file) else { return false };
+    let connector = config.tls.connector(&secret);
+    let key = secret.access_key();
+    let responses = join_all(addresses.iter().map(|it| identify(it, &connector, &key))).await;
+    responses.into_iter().flatten().any(|it| it.cluster.is_empty() || it.cluster == cluster.0)
 }
 
 /// Adds the next step to the error of a daemon whose metadata is damaged.

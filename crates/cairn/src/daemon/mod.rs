@@ -33,7 +33,7 @@ pub use copies::restore_server_files;
 pub use data_dir::DataDir;
 pub use listen::hidden_loopback;
 pub use logging::start as start_logging;
-pub use lost_metadata::advise_on_damage;
+pub use lost_metadata::{PATHS_LINE, advise_on_damage};
 pub use meta::seams;
 pub use process::SECRET_GAUGE;
 pub use server_files::replace_lost_secret;

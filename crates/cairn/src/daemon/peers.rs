@@ -52,6 +52,7 @@ pub async fn join(
     address: &str,
     meta_dir: &Path,
     keys: &Keys,
+    has_lost_metadata: bool,
 ) -> anyhow::Result<()> {
     if is_loopback(address) && !config.peers.all().iter().all(|peer| is_loopback(peer)) {
         return Err(usage!(
@@ -69,7 +70,7 @@ pub async fn join(
         ));
     }
     let others = config.peers.join_addresses(address);
-    let may_create = config.peers.first_set()[0] == address && is_new;
+    let may_create = config.peers.first_set()[0] == address && is_new && !has_lost_metadata;
     let connector = config.tls.connector(&keys.secret);
     if !may_create
         || cluster_exists(&others, &connector, &keys.daemon).await?
@@ -80,7 +81,7 @@ pub async fn join(
     Ok(())
 }
 
-async fn identify(
+pub async fn identify(
     address: &str,
     connector: &Arc<dyn Connect>,
     key: &AccessKey,

@@ -80,7 +80,8 @@ pub async fn run(
     let has_node = !has_peers || all_peers.contains(&address) || has_node(&data);
     if has_peers {
         let keys = cluster_secret(&config, &data)?.keys();
-        Box::pin(peers::join(&mut config, &address, &meta_dir, &keys)).await?;
+        let is_lost = Box::pin(lost_metadata::warn_if_lost(&config, data.path(), &address)).await;
+        Box::pin(peers::join(&mut config, &address, &meta_dir, &keys, is_lost)).await?;
     }
     Box::pin(lost_metadata::rejoin_if_lost(&mut config, data.path())).await?;
     let created = has_node && !meta_dir.exists();
@@ -140,6 +141,7 @@ pub async fn run(
         Arc::downgrade(&served_gateway),
         started.clone(),
     );
+    let health = lost_metadata::with_paths(health, &config, data.path(), &server);
     let app = match node {
         Some(node) => {
             let app = App::new(node.gate(), routes, Some(handler), health, None)

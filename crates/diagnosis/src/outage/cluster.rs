@@ -1,8 +1,9 @@
 //! A cluster whose directory has no leader. Nobody can log in then, so only the nodes' readiness checks tell why.
 
-use super::{RestoreAdvice, short_list};
+use super::{RestoreAdvice, ServerPaths, servers::Servers, short_list};
 use crate::rules::NO_VOLUMES;
 use model::MAX_VOTERS;
+use std::collections::BTreeMap;
 
 /// The reason of a node that has never held metadata of a cluster.
 pub const EMPTY_NODE: &str = "this metadata node is empty, and waits to join or form a cluster";
@@ -36,6 +37,15 @@ impl Readiness {
     pub fn is_waiting_survivor(&self) -> bool {
         matches!(self, Self::NotReady(reason) if is_for_lack_of_majority(reason))
     }
+}
+
+/// What is known for printing whole commands.
+#[derive(Debug, Clone, Default)]
+pub struct ReportedPaths {
+    /// By the address that was checked.
+    pub servers: BTreeMap<String, ServerPaths>,
+    /// The options by which the user's commands reach the cluster, each after a space.
+    pub options: String,
 }
 
 /// The addresses of the nodes, by the result of their checks.
@@ -96,9 +106,24 @@ impl NodeGroups {
         // A single server finds its copies of the metadata by itself.
         let last_step = match advice.missing.len() {
             1 => "If it does not start, its log says what to do".to_owned(),
-            _ => format!("After a failure, {}", RestoreAdvice::default().text()),
+            _ => "After a failure, start every server, also those that have lost their metadata, \
+                  and repeat this command, which then prints the next step. Erase no directory"
+                .to_owned(),
         };
         format!("no metadata node responded: {}. {first_step}. {last_step}", self.facts())
+    }
+
+    /// The steps with a whole command. `None` unless every node that runs is a server, and only waits.
+    fn steps_for_servers(&self, reported: &ReportedPaths) -> Option<String> {
+        let paths_of = |addresses: &[String]| -> Option<Vec<&ServerPaths>> {
+            addresses.iter().map(|address| reported.servers.get(address)).collect()
+        };
+        let servers = Servers {
+            survivors: paths_of(&self.survivors)?,
+            empty: paths_of(&self.empty)?,
+            absent: self.advice().missing,
+        };
+        servers.steps(&format!("cairn recovery show --wait 1h{}", reported.options))
     }
 
     /// The steps if starting the missing nodes may not be enough, because others run with empty directories.
@@ -118,7 +143,11 @@ impl NodeGroups {
 /// The state of a cluster that gives no answers, and the next step. `None` if the directory seems to have a leader.
 /// `nodes` are the addresses in the user's credentials, which may lack some nodes. `has_no_map` says that the user did not
 /// even get the cluster map.
-pub fn of_cluster(nodes: &[(String, Readiness)], has_no_map: bool) -> Option<String> {
+pub fn of_cluster(
+    nodes: &[(String, Readiness)],
+    has_no_map: bool,
+    reported: &ReportedPaths,
+) -> Option<String> {
     let groups = NodeGroups::of(nodes);
     let survivors = groups.survivors.len();
     // Most nodes can run while set 0 lacks two of its three. Those of other sets may then still count as ready.
@@ -146,7 +175,12 @@ pub fn of_cluster(nodes: &[(String, Readiness)], has_no_map: bool) -> Option<Str
              that they reach each other"
         ));
     };
-    Some(format!("{state}: {facts}. Next: {}", groups.steps()))
+    // Credentials with one address lack the other members, and the checks do not tell the replica sets.
+    let knows_members = (2..=MAX_VOTERS).contains(&nodes.len());
+    Some(match groups.steps_for_servers(reported).filter(|_| knows_members) {
+        Some(steps) => format!("{state}: {facts}.\n{steps}"),
+        None => format!("{state}: {facts}. Next: {}", groups.steps()),
+    })
 }
 
 /// The same for a cluster that rejects the user's key. Metadata nodes that all start with empty directories create a new

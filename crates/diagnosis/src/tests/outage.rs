@@ -6,7 +6,10 @@ use super::{
 };
 use crate::{
     Kind, SafetyReport, StatusResponse, Survey,
-    outage::{self, EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED, Readiness, SetNames, SetOutage},
+    outage::{
+        self, EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED, Readiness, ReportedPaths, ServerPaths,
+        SetNames, SetOutage,
+    },
     problem_lines, problems, stall_trouble,
     words::format_silent_node,
 };
@@ -99,9 +102,10 @@ fn checks(letters: &str) -> Vec<(String, Readiness)> {
 
 #[test]
 fn the_readiness_checks_tell_the_disasters_apart() {
+    let none = ReportedPaths::default();
     let table = [
         ("-", "no metadata node responded: nothing listens at a:1. Start the store", false),
-        ("???", "no response from a:1, b:1, c:1. Check the network", true),
+        ("???", "no response from a:1, b:1, c:1. Check the network", false),
         ("l-?", "nodes (b:1, c:1) if their data directories still exist", true),
         ("wee", "no majority: the metadata is empty on b:1, c:1", true),
         ("-f-", "stop the surviving nodes (b:1)", true),
@@ -115,12 +119,59 @@ fn the_readiness_checks_tell_the_disasters_apart() {
         ("h", "a:1 reports: its disk hangs", false),
     ];
     for (letters, words, advises_restore) in table {
-        let text = outage::of_cluster(&checks(letters), true).unwrap();
+        let text = outage::of_cluster(&checks(letters), true, &none).unwrap();
         assert!(text.contains(words), "{letters}: {text}");
         assert_eq!(text.contains("`cairn restore"), advises_restore, "{letters}: {text}");
     }
-    assert_eq!(outage::of_cluster(&checks("rr-"), true), None);
-    assert_eq!(outage::of_cluster(&checks("rrrr--"), false), None, "only another set is off");
+    assert_eq!(outage::of_cluster(&checks("rr-"), true, &none), None);
+    assert_eq!(
+        outage::of_cluster(&checks("rrrr--"), false, &none),
+        None,
+        "only another set is off"
+    );
     assert_eq!(outage::of_new_cluster(&checks("rrr")), None);
     assert!(outage::of_new_cluster(&checks("nnn")).unwrap().contains("`cairn restore"));
+}
+
+/// The advice if each node that runs is a server with two disks. `dead` names a server for each dead disk.
+fn for_servers(letters: &str, dead: &str) -> String {
+    let nodes = checks(letters);
+    let mut reported = ReportedPaths::default();
+    for (name, (address, _)) in ('a'..).zip(&nodes) {
+        let mut volumes = vec![format!("/{name}/1"), format!("/{name}/2")];
+        let unopened = volumes.split_off(2 - dead.matches(name).count());
+        let paths = ServerPaths {
+            address: address.clone(),
+            meta: format!("/{name}/meta"),
+            secret: "/the secret".to_owned(),
+            volumes,
+            unopened,
+            uses_tls: false,
+        };
+        assert!(paths.is_printable());
+        reported.servers.insert(address.clone(), paths);
+    }
+    outage::of_cluster(&nodes, true, &reported).unwrap()
+}
+
+#[test]
+fn servers_get_a_whole_command_with_an_order_only_for_what_is_missing() {
+    let table = [
+        ("eee", "", "/a/1 /a/2 b:1 c:1 --data /a/meta --address a:1", None),
+        ("eee", "a", "/b/1 /b/2 a:1 c:1 --data /b/meta --address b:1", None),
+        ("ewe", "c", "/b/meta /b/1 /b/2 a:1 c:1 --data /b/meta --address b:1", None),
+        ("ewe", "cc", "/b/meta /b/1 /b/2 a:1 c:1 --data /b/meta", Some("the disk /c/1 of c:1")),
+        ("-le", "", "/b/meta /b/1 /b/2 c:1 --data /b/meta", Some("a:1")),
+        ("wweee", "", "/a/meta /a/meta-copy1 /a/1 /a/2 c:1 d:1 e:1", Some("the volumes of b:1")),
+    ];
+    for (letters, dead, arguments, missing) in table {
+        let text = for_servers(letters, dead);
+        assert!(text.contains(&format!("\n     cairn restore {arguments} ")), "{text}");
+        assert!(text.contains("--secret '/the secret'"), "{text}");
+        assert_eq!(text.contains("--accept-loss"), missing.is_some(), "{text}");
+        assert!(missing.is_none_or(|it| text.contains(&format!("go on without {it}"))), "{text}");
+    }
+    assert!(for_servers("e-e", "").contains("Next: start b:1,"));
+    let paths = ServerPaths { meta: "--plan".into(), secret: "/s".into(), ..Default::default() };
+    assert!(!paths.is_printable());
 }

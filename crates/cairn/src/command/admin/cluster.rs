@@ -190,9 +190,21 @@ async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<E
     if !output.json && verdict.is_none() {
         verdict = Some(health::quick_verdict(&client).await);
     }
-    output
-        .show(&status, |status| format!("{}\n\n{}", verdict.unwrap_or_default(), status.text()))?;
+    output.show(&status, |status| {
+        let text = format!("{}\n\n{}", verdict.unwrap_or_default(), status.text());
+        with_options(&text, &session::options(&command.access))
+    })?;
     Ok(if must_be_healthy && !status.healthy { Exit::Failure } else { Exit::Ok })
+}
+
+/// Completes the commands of a recovery in a text, so that they can be pasted.
+fn with_options(text: &str, options: &str) -> String {
+    let complete = |part: &str| {
+        let is_step =
+            part.starts_with("cairn recovery ") || part.starts_with("cairn volume rebuild ");
+        format!("{part}{}", if is_step { options } else { "" })
+    };
+    Vec::from_iter(text.split('`').map(complete)).join("`")
 }
 
 async fn upgrade(

@@ -56,6 +56,20 @@ pub fn open_without_waiting(access: &ConnectionArgs) -> anyhow::Result<Client> {
     connect(access, &credentials(access)?)
 }
 
+/// The options by which this command reaches the cluster, each after a space, for the next command.
+pub fn options(access: &ConnectionArgs) -> String {
+    let credentials = access.credentials.as_ref().map(|path| path.to_string_lossy().into_owned());
+    let timeout = access.timeout.map(|timeout| timeout.to_string());
+    option("--credentials", CREDENTIALS_VARIABLE, credentials)
+        + &option("--timeout", "CAIRN_TIMEOUT", timeout)
+}
+
+/// Empty if the value comes from the environment, where the next command finds it too.
+pub fn option(flag: &str, variable: &str, value: Option<String>) -> String {
+    let given = value.filter(|value| std::env::var(variable).ok().as_ref() != Some(value));
+    given.map(|value| format!(" {flag} {}", model::text::shell_word(&value))).unwrap_or_default()
+}
+
 /// Reads the credentials file that the user named, or else the first that exists in the default locations.
 pub fn credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
     let Some(path) = &access.credentials else { return Ok(Credentials::from_env()?) };

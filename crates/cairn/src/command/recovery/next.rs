@@ -1,7 +1,6 @@
 //! The next step of a recovery, with a command that is ready to paste.
 
-use crate::arguments::UserAccess;
-use model::text::shell_word;
+use crate::{arguments::UserAccess, command::common::session};
 use recovery::steps::Step;
 use serde::Serialize;
 
@@ -28,27 +27,17 @@ impl NextStep {
     }
 }
 
-/// Adds the options by which this command has reached the cluster. Those from the environment will be there again.
+/// Adds the options by which this command has reached the cluster.
 pub fn with_connection(mut command: String, connection: &UserAccess) -> String {
     let UserAccess { access, secret_file, meta, cluster_tls } = connection;
-    let path = |path: &std::path::PathBuf| path.to_string_lossy().into_owned();
-    let mut options = vec![
-        ("--credentials", "CAIRN_CREDENTIALS", access.credentials.as_ref().map(path)),
-        ("--timeout", "CAIRN_TIMEOUT", access.timeout.map(|timeout| timeout.to_string())),
-    ];
+    command += &session::options(access);
     if command.starts_with("cairn recovery") {
-        options.extend([
-            ("--secret-file", "CAIRN_SECRET_FILE", secret_file.as_ref().map(path)),
-            ("--meta", "CAIRN_META", (!meta.is_empty()).then(|| meta.join(","))),
-            ("--cluster-tls", "CAIRN_CLUSTER_TLS", cluster_tls.map(|tls| tls.as_str().to_owned())),
-        ]);
-    }
-    for (flag, variable, value) in options {
-        if let Some(value) = value
-            && std::env::var(variable).ok().as_ref() != Some(&value)
-        {
-            command += &format!(" {flag} {}", shell_word(&value));
-        }
+        let secret_file = secret_file.as_ref().map(|path| path.to_string_lossy().into_owned());
+        let meta = (!meta.is_empty()).then(|| meta.join(","));
+        let tls = cluster_tls.map(|tls| tls.as_str().to_owned());
+        command += &session::option("--secret-file", "CAIRN_SECRET_FILE", secret_file);
+        command += &session::option("--meta", "CAIRN_META", meta);
+        command += &session::option("--cluster-tls", "CAIRN_CLUSTER_TLS", tls);
     }
     command
 }
