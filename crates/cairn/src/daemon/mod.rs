@@ -36,7 +36,7 @@ pub use logging::start as start_logging;
 pub use lost_metadata::{PATHS_LINE, advise_on_damage};
 pub use meta::seams;
 pub use process::SECRET_GAUGE;
-pub use server_files::replace_lost_secret;
+pub use server_files::{external_secret, replace_lost_secret};
 pub use stop::unless_interrupted;
 
 use crate::{

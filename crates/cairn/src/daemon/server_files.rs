@@ -14,7 +14,8 @@ use std::{
 };
 use transport::Secret;
 
-/// An empty file that says that the cluster secret is outside the data directory.
+/// A file that says that the cluster secret is outside the data directory. It has the secret's path, unless an earlier
+/// release wrote it.
 const EXTERNAL_SECRET: &str = "secret.external";
 
 /// An empty file that says that a new store's declarations could not be applied.
@@ -51,9 +52,14 @@ pub fn cluster_secret(config: &ServerSettings, data: &DataDir) -> anyhow::Result
                 own.display()
             ));
         }
-        if !own.exists() && !marker.exists() {
-            std::fs::write(&marker, "")
-                .with_context(|| format!("cannot write {}", marker.display()))?;
+        let absolute = std::path::absolute(path)?;
+        if !own.exists() && external_secret(data.path()).as_ref() != Some(&absolute) {
+            let is_marked = marker.exists();
+            let written = std::fs::write(&marker, absolute.as_os_str().as_encoded_bytes());
+            // The path is only a convenience, for which a full disk must not stop the server.
+            if !is_marked {
+                written.with_context(|| format!("cannot write {}", marker.display()))?;
+            }
         }
         return Ok(secret);
     }
@@ -69,6 +75,11 @@ pub fn cluster_secret(config: &ServerSettings, data: &DataDir) -> anyhow::Result
         return Err(missing_secret(&own));
     }
     data.secret()
+}
+
+/// Where the server with this data directory has last read its secret, if that was outside the directory.
+pub fn external_secret(data: &Path) -> Option<PathBuf> {
+    std::fs::read_to_string(data.join(EXTERNAL_SECRET)).ok().map(PathBuf::from)
 }
 
 fn secret_path(config: &ServerSettings, data: &DataDir) -> PathBuf {

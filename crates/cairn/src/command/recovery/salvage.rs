@@ -4,6 +4,7 @@ use super::next::{NextStep, with_connection};
 use crate::{
     arguments::UserAccess,
     command::common::{confirm, input, session},
+    daemon::external_secret,
     failure::usage,
     output::Output,
 };
@@ -108,5 +109,6 @@ fn find_secret(connection: &UserAccess) -> Option<PathBuf> {
     let credentials = connection.access.credentials.clone().or_else(Credentials::default_file);
     let beside = credentials.as_deref().and_then(Path::parent);
     let directories = beside.into_iter().chain(SERVICE_DIRECTORIES.iter().map(Path::new));
-    directories.map(|directory| directory.join("secret")).find(|file| file.is_file())
+    let files = |directory: &Path| [Some(directory.join("secret")), external_secret(directory)];
+    directories.flat_map(files).flatten().find(|file| file.is_file())
 }
