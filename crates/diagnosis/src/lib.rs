@@ -84,6 +84,7 @@ pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::stall::{STALL_SECONDS, StallDetector, listing_stall_trouble, stall_trouble};
+pub use rules::unserved::unopened_volumes;
 pub use rules::writable::{
     MAX_NAMED_BUCKETS, PolicyUse, reached_quota, unwritable_after_lock, unwritable_policy,
 };

@@ -2,6 +2,7 @@
 
 pub(crate) mod nodes;
 pub(crate) mod stall;
+pub(crate) mod unserved;
 pub(crate) mod writable;
 
 use crate::{
@@ -14,6 +15,7 @@ use model::{
     Administrative, ClusterMap, Liveness, NodeId, PartitionId, Policy, PolicyName, Volume,
 };
 use std::collections::BTreeSet;
+use unserved::MissingVolume;
 use writable::PolicyUse;
 
 /// A metadata node's response to a status request.
@@ -174,8 +176,19 @@ impl ProblemFinder<'_> {
     fn check_unserved_volumes(&mut self) {
         let reported = self.nodes.iter().flat_map(|n| n.left_out.iter().cloned());
         for why in reported.collect::<BTreeSet<String>>() {
-            self.report(Kind::VolumeLeftOut, why);
+            let text = match MissingVolume::of(self.map, &why) {
+                // The cluster has done with that disk, as it would have without a restart of the server.
+                Some(missing) if missing.is_out() && self.is_rebuilt(missing.volume) => continue,
+                Some(missing) => missing.text(),
+                None => why.clone(),
+            };
+            self.report(Kind::VolumeLeftOut, text);
         }
+    }
+
+    fn is_rebuilt(&self, volume: &Volume) -> bool {
+        let partitions = Vec::from_iter(self.map.partitions.iter().map(|partition| partition.id));
+        !volume.exists() || RebuildProgress::of(volume.id, &partitions, &self.leaders).is_done()
     }
 
     /// Reports an out volume that still has chunks to rebuild elsewhere.

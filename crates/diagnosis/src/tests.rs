@@ -190,6 +190,33 @@ fn a_default_policy_that_cannot_be_written_is_a_problem() {
 }
 
 #[test]
+fn a_missing_disk_is_named_by_its_volume() {
+    let mut map = map();
+    map.volumes[2].liveness = Liveness::Down;
+    let report = format!(
+        "chunk server 10.0.0.3:7000 is not serving a volume: /c held the volume {:032x}, which is \
+         not there now; mount its disk",
+        3
+    );
+    let mut nodes = nodes();
+    nodes[0].left_out = vec![report.clone()];
+    let text = |map: &ClusterMap| {
+        let mut found = problems(map, &reports(&nodes)).into_iter();
+        found.find(|problem| problem.kind == VolumeLeftOut).map(|problem| problem.text)
+    };
+    assert!(text(&map).unwrap().ends_with("`cairn volume rebuild 3 --no-wait`"));
+    let left_out = [report].into();
+    assert_eq!(unopened_volumes(&map, &left_out), [VolumeId(3)]);
+
+    // Another volume of the server may still be registering.
+    map.volumes[3] = Volume { id: VolumeId(4), identity: "4".into(), ..map.volumes[2].clone() };
+    assert_eq!(unopened_volumes(&map, &left_out), []);
+    map.volumes[2].administrative = Administrative::Out;
+    assert_eq!(unopened_volumes(&map, &left_out), []);
+    assert!(text(&map).unwrap().contains("To add a disk"));
+}
+
+#[test]
 fn down_and_unserved_volumes_are_reported_with_the_reason() {
     let (mut map, mut nodes) = (map(), nodes());
     map.volumes[2].liveness = Liveness::Down;

@@ -37,7 +37,7 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
                 "policy {policy} needs {} for full redundancy",
                 format_count(*lacking as u64, "more volume")
             ),
-            "bring back the volumes that are down, or add disks and reload their chunk \
+            "bring back the volumes that are down, or add disks and restart their chunk \
              server"
                 .to_owned(),
         ),

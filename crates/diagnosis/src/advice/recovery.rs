@@ -2,7 +2,7 @@
 //! module, so they agree.
 
 use super::{volume_arguments, volume_list};
-use crate::{Problem, Survey, Verdict, goal::goal_flags, problem, words::format_count};
+use crate::{Finding, Problem, Survey, Verdict, goal::goal_flags, problem, words::format_count};
 use model::{Losses, ReplicationStatus, VolumeId};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -51,6 +51,10 @@ pub struct RecoveryProgress {
     pub oldest_source: Option<u64>,
     /// The time of the newest.
     pub newest_source: Option<u64>,
+    /// The number of partitions that had no source, and started empty. 0 if no partition had one.
+    pub empty_partitions: u32,
+    /// Those of the silent volumes whose servers run, and cannot open them.
+    pub unopened: Vec<VolumeId>,
     /// The servers whose volumes the cluster map lacks.
     pub unregistered: Vec<UnregisteredServer>,
     /// Whether a salvage has run to its end since the last volume was searched.
@@ -83,7 +87,7 @@ impl UnregisteredServer {
         if self.unopened > 0 {
             return format!(
                 "{address} cannot open {} that the restored metadata lacks: mount the disks, or \
-                 delete the paths of dead ones from `volumes` and reload",
+                 delete the paths of dead ones from `volumes` (--volume) and restart it",
                 format_count(self.unopened.into(), "volume")
             );
         }
@@ -120,6 +124,11 @@ pub enum RecoveryStep {
         /// The volumes that do not respond; empty if no volume is known yet.
         volumes: Vec<VolumeId>,
     },
+    /// Mount disks, or mark their volumes out.
+    MarkOut {
+        /// The volumes that their running servers cannot open.
+        volumes: Vec<VolumeId>,
+    },
     /// Put back the objects that the restored metadata lacks.
     PutBack,
     /// Drop the versions whose data is gone.
@@ -145,6 +154,11 @@ pub enum RecoveryStep {
         /// The options of `cairn redundancy set`.
         flags: String,
     },
+    /// After the recovery: replace dead disks.
+    AddDisks {
+        /// How many volumes the widest policy lacks.
+        lacking: usize,
+    },
     /// Nothing is left to do.
     Done,
 }
@@ -165,6 +179,8 @@ impl RecoveryProgress {
             RecoveryStep::Register { servers: self.unregistered.clone() }
         } else if !report.searching.is_empty() {
             RecoveryStep::Search { volumes: report.searching.clone() }
+        } else if !self.unopened.is_empty() && self.unopened == report.silent {
+            RecoveryStep::MarkOut { volumes: self.unopened.clone() }
         } else if !report.silent.is_empty() || report.searched.is_empty() {
             RecoveryStep::StartVolumes { volumes: report.silent.clone() }
         } else if self.has_unsalvaged() {
@@ -205,13 +221,22 @@ impl Survey {
                 return RecoveryStep::ConfirmGoal { flags };
             }
         }
-        RecoveryStep::Done
+        let lacking = self.health().findings.into_iter().filter_map(|finding| match finding {
+            Finding::DiskNeeded { lacking, .. } => Some(lacking),
+            _ => None,
+        });
+        lacking.max().map_or(RecoveryStep::Done, |lacking| RecoveryStep::AddDisks { lacking })
     }
 }
 
 impl RecoveryStep {
     /// Whether some disk is neither searched nor marked out.
     pub fn awaits_search(&self) -> bool {
+        self.is_wait() || matches!(self, Self::MarkOut { .. })
+    }
+
+    /// Whether the step may end without an order.
+    pub fn is_wait(&self) -> bool {
         matches!(
             self,
             Self::Switch { .. }
@@ -225,10 +250,10 @@ impl RecoveryStep {
     pub fn sentence(&self) -> String {
         match self {
             Self::Switch { volumes, nodes } => format!(
-                "wait for the volumes to switch: the cluster at {} still controls {}. They switch once a \
-                 majority of those nodes has been unreachable for the restored node's --takeover-after \
-                 (ten minutes), or at once if only new nodes respond there. So stop those nodes if you are \
-                 replacing them, and move their metadata directories aside",
+                "wait for the volumes to switch: the cluster at {} still controls {}. That takes \
+                 seconds if restored or empty nodes run at those addresses, and otherwise ends once \
+                 most of them have been off for --takeover-after (ten minutes). Only a node that still \
+                 runs with its old metadata must be stopped, and its directory moved aside",
                 nodes.join(", "),
                 format_count(volumes.len() as u64, "volume")
             ),
@@ -246,6 +271,11 @@ impl RecoveryStep {
                  dead, mark them out with `cairn volume rebuild {} --no-wait`",
                 volume_list(volumes),
                 volume_arguments(volumes)
+            ),
+            Self::MarkOut { volumes } => format!(
+                "there is no working disk for {}, although the server runs. Mount each disk that \
+                 still works; if all are dead, mark them out, so that their data is rebuilt",
+                volume_list(volumes)
             ),
             Self::PutBack => "put back the objects that the restored metadata lacks".to_owned(),
             Self::DropLost { force: false } => "drop the versions whose data is gone".to_owned(),
@@ -275,6 +305,10 @@ impl RecoveryStep {
             Self::ConfirmGoal { .. } => {
                 "confirm the restored redundancy goal, which rewrites nothing until then".to_owned()
             }
+            Self::AddDisks { lacking } => format!(
+                "the recovery is finished, but full redundancy needs {}: add or replace disks, and check",
+                format_count(*lacking as u64, "more volume")
+            ),
             Self::Done => "nothing: the recovery is finished".to_owned(),
         }
     }
@@ -286,6 +320,12 @@ impl RecoveryStep {
             | Self::Register { .. }
             | Self::Search { .. }
             | Self::StartVolumes { .. } => "cairn recovery show --wait 1h",
+            Self::MarkOut { volumes } => {
+                return Some(format!(
+                    "cairn volume rebuild {} --no-wait",
+                    volume_arguments(volumes)
+                ));
+            }
             Self::PutBack => "cairn recovery put-back",
             Self::DropLost { force: false } => "cairn recovery drop-lost",
             Self::DropLost { force: true } => "cairn recovery drop-lost --force",
@@ -295,6 +335,7 @@ impl RecoveryStep {
             Self::ListLost => "cairn cluster lost",
             Self::AddMembers => "cairn token --role meta",
             Self::ConfirmGoal { flags } => return Some(format!("cairn redundancy set {flags}")),
+            Self::AddDisks { .. } => "cairn cluster status",
             Self::Done => return None,
         };
         Some(command.to_owned())
@@ -303,7 +344,7 @@ impl RecoveryStep {
     /// The sentence and the command.
     pub fn text(&self) -> String {
         match self.command() {
-            Some(command) if self.awaits_search() => {
+            Some(command) if self.is_wait() => {
                 format!("{}; `{command}` waits", self.sentence())
             }
             Some(command) => format!("{}: `{command}`", self.sentence()),

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     Finding, Health, Kind, PolicyHealth, Problem, Survey, Verdict, Warning,
     outage::{SetOutage, is_consequence},
-    rules::stall::STALLED,
+    rules::{stall::STALLED, unserved::IS_OUT},
     words::{format_count, format_metachunks, format_method, format_number, former_code},
 };
 use model::{ReplicationStatus, Worker};
@@ -482,6 +482,10 @@ fn short_step(finding: &Finding) -> Option<String> {
         Finding::DiskNeeded { lacking, .. } => {
             format!("add {}", format_count(*lacking as u64, "volume"))
         }
+        // The rebuild of a volume that is out needs no step, unless it lacks a disk.
+        Finding::Problem { problem: Kind::VolumeLeftOut, text } if text.contains(IS_OUT) => {
+            return None;
+        }
         Finding::Problem { problem, .. } => problem_step(*problem)?.to_owned(),
         Finding::WorkerLate { worker, .. } => format!("check why the {worker} worker is late"),
         Finding::GarbageHeld { volume, .. } => {
@@ -516,7 +520,7 @@ fn problem_step(kind: Kind) -> Option<&'static str> {
             "bring back the volumes that are down"
         }
         Kind::VolumeLeftOut => {
-            "check the volume that a chunk server cannot open: mount its disk, or delete its path from `volumes` and reload"
+            "check the volume that a chunk server cannot open: mount its disk, or delete its path from `volumes` (--volume) and restart that server"
         }
         Kind::BucketTrouble => "check the provider of the remote volume",
         Kind::PackingStalled => "check why small objects are not being packed",

@@ -153,7 +153,7 @@ impl Operator {
             let advice = match steps::next(&self.client).await {
                 Ok(step) if !step.awaits_search() => return Ok(step),
                 Ok(step) => {
-                    if let Step::StartVolumes { volumes } = &step {
+                    if let Step::StartVolumes { volumes } | Step::MarkOut { volumes } = &step {
                         self.mark_out_dead(volumes)
                             .await
                             .map_err(failed("marking a volume out"))?;

@@ -65,7 +65,10 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
         VolumeAction::Wipe { path } => wipe::run(&client.cluster(), &path, output).await?,
         VolumeAction::Rebuild { volumes, options } => {
             let volumes = existing_ids(&client, volumes).await?;
-            return rebuild::run(&client, &volumes, &options, output).await;
+            let exit = rebuild::run(&client, &volumes, &options, output).await?;
+            Box::pin(crate::command::recovery::show_next_step(&client, &command.access, output))
+                .await;
+            return Ok(exit);
         }
     }
     Ok(Exit::Ok)

@@ -12,7 +12,7 @@ mod sources;
 
 use super::common::{confirm, session, waiting};
 use crate::{
-    arguments::{RecoveryAction, RecoveryCommand, UserAccess},
+    arguments::{ConnectionArgs, RecoveryAction, RecoveryCommand, UserAccess},
     output::{Output, time, words::format_count},
 };
 use client::Client;
@@ -75,17 +75,39 @@ async fn show(
     output: Output,
 ) -> anyhow::Result<()> {
     let pending_reason = |progress: &Progress| {
-        progress.next_step().filter(Step::awaits_search).map(|step| step.sentence())
+        progress.next_step().filter(Step::is_wait).map(|step| step.sentence())
     };
     let request = async || steps::progress(client).await;
     let progress = waiting::poll(wait.unwrap_or_default(), output, request, pending_reason).await?;
     let pending = pending_reason(&progress);
-    let next = NextStep::new(steps::after(client, &progress).await?, connection);
+    let step = steps::after(client, &progress).await?;
+    let is_searched = !step.awaits_search();
+    let next = NextStep::new(step, connection);
     output.show(&ShowOutput { progress, next }, |it| text(&it.progress) + &it.next.text())?;
     match pending {
         Some(reason) if wait.is_some() => anyhow::bail!("timed out waiting; {reason}"),
+        None if wait.is_some() && !is_searched => {
+            anyhow::bail!("the search cannot end without the next step above")
+        }
         _ => Ok(()),
     }
+}
+
+/// Prints the next step after a command that is not one of `cairn recovery`, if a recovery is going on.
+pub async fn show_next_step(client: &Client, access: &ConnectionArgs, output: Output) {
+    if output.json {
+        return;
+    }
+    // The command has done its work, so a failure here must not change its result.
+    let Ok(Some(progress)) = client.cluster().recovery_progress().await else { return };
+    let Some(step) = progress.next_step() else { return };
+    let connection = UserAccess {
+        access: access.clone(),
+        secret_file: None,
+        meta: Vec::new(),
+        cluster_tls: None,
+    };
+    let _ = output.show(&NextStep::new(step, &connection), NextStep::text);
 }
 
 fn text(progress: &Progress) -> String {
@@ -108,6 +130,10 @@ fn text(progress: &Progress) -> String {
         format!("adopted     {} that had moved", format_count(report.adopted, "chunk")),
         format!("missing     {}", format_count(report.missing, "chunk")),
     ];
+    if progress.empty_partitions > 0 {
+        let partitions = format_count(progress.empty_partitions.into(), "partition");
+        lines.insert(1, format!("empty       {partitions}, for lack of a source"));
+    }
     let unclaimed = format_count(report.unclaimed, "chunk");
     let locked = format!("{} of them under object lock", report.locked);
     lines.push(if report.unclaimed == 0 {
