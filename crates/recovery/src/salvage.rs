@@ -73,7 +73,6 @@ pub async fn claim(
     let survey = Box::pin(survey::survey(client, note)).await?;
     let account = collector.cloned().map_or_else(|| "default".parse(), Ok)?;
     let mut destinations = Destinations::new(client, container, collector);
-    destinations.create(&account).await?;
     let encrypted = EncryptedSalvage::new(client, secret, progress.report.restored);
     let copier = Copier { client, addresses: &survey.addresses, encrypted };
     let mut names = Vec::new();
@@ -83,6 +82,13 @@ pub async fn claim(
             if is_back { Need::AtHand } else { Need::Copy }
         };
         names.push((history, history.found.iter().map(need).collect()));
+    }
+    let is_for_account = |(history, needs): &(&History, Vec<Need>)| {
+        history.path.account == account && needs.contains(&Need::Copy)
+    };
+    // A name that is taken then fails the command, and not each object.
+    if collector.is_some() || names.iter().any(is_for_account) {
+        destinations.create(&account).await?;
     }
     let mut summary = Box::pin(copy_into(container, destinations, &copier, &names, note)).await;
     summary.account = account.to_string();

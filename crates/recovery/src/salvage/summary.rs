@@ -9,7 +9,7 @@ use serde::Serialize;
 /// What a salvage has copied, and what it could not.
 #[derive(Default, Serialize)]
 pub struct SalvageSummary {
-    /// The account of `--account`, or else `default`. It always gets a bucket.
+    /// The account of `--account`, which always gets a bucket, or else `default`.
     pub account: String,
     /// The name of the buckets that hold the copies.
     pub container: String,
@@ -130,6 +130,9 @@ impl SalvageSummary {
 }
 
 fn accounts(names: &[AccountName]) -> String {
+    if names.is_empty() {
+        return "no account".to_owned();
+    }
     let noun = if names.len() == 1 { "account" } else { "accounts" };
     let names = Vec::from_iter(names.iter().map(AccountName::as_str));
     format!("{noun} {}", printable(&names.join(", ")))
