@@ -1,4 +1,4 @@
-"""After a restore, each command names the next one, and `drop-lost` drops exactly what is gone."""
+"""Status names the restore, each command names the next one, and `drop-lost` drops exactly what is gone."""
 
 import contextlib
 import json
@@ -34,77 +34,134 @@ def restore(store, backup):
     store.start()
 
 
-def test_three_servers_return_with_five_commands_of_which_each_prints_the_next(tmp_path):
-    addresses = free_addresses(3)
-    credentials = f"{tmp_path}/server0/credentials.toml"
-    root = server.Store(binary(), credentials, Http(""))
-    root.cli("secret", "new", secret := f"{tmp_path}/secret")
+class ThreeServers:
+    """Three servers, and an operator without a terminal who pastes what Cairn prints."""
 
-    def put(name, body):
-        root.cli("object", "put", "files", name, "-", data=body)
-
-    with contextlib.ExitStack() as stack:
-        servers = []
-        for number, address in enumerate(addresses):
-            data = f"{tmp_path}/server{number}"
-            Path(data).mkdir(mode=0o700)
-            shutil.copy(secret, data)
-            servers.append(Daemon(binary(), data, "server", "--data", data, "--listen", address, "--partitions", "2",
-                                  "--secret", f"{data}/secret",
-                                  "--peers", ",".join(addresses), "--swift-listen", "none", "--delete-grace", "1s",
-                                  f"--volume={tmp_path}/volume{number}=host{number}.a"))
-            stack.callback(servers[-1].kill)
-        for daemon in servers:
+    def __init__(self, directory, stack, disks):
+        self.addresses = free_addresses(3)
+        self.credentials = f"{directory}/server0/credentials.toml"
+        self.root = server.Store(binary(), self.credentials, Http(""))
+        self.root.cli("secret", "new", secret := f"{directory}/secret")
+        self.daemons = []
+        for number, address in enumerate(self.addresses):
+            data = f"{directory}/server{number}"
+            volumes = [f"--volume={directory}/disk{number}{disk}=host{number}.{disk}" for disk in disks]
+            self.daemons.append(Daemon(binary(), data, "server", "--data", data, "--listen", address,
+                                       "--secret", secret, "--peers", ",".join(self.addresses), "--partitions", "2",
+                                       "--swift-listen", "none", "--delete-grace", "1s", *volumes))
+            stack.callback(self.daemons[-1].kill)
+        for daemon in self.daemons:
             daemon.ready()
-        root.wait_until_healthy()
-        for number, name in enumerate(["overwritten", "deleted"]):
-            put(name, content(number, LARGE))
+        self.root.wait_until_healthy()
+
+    def put(self, name, seed):
+        self.root.cli("object", "put", "files", name, "-", data=content(seed, LARGE))
+
+    def lose_metadata(self, *numbers):
+        for daemon in self.daemons:
+            daemon.kill()
+        for number in numbers:
+            shutil.rmtree(f"{self.daemons[number].name}/meta")
+
+    def paste(self, line, code=0):
+        """Runs a command, and returns what it printed, with its errors first."""
+        done = subprocess.run([binary(), *shlex.split(line)[1:]], capture_output=True, text=True,
+                              stdin=subprocess.DEVNULL, env=ENVIRONMENT, timeout=TIMEOUT_SECONDS)
+        print(f"$ {line}\n{done.stderr}{done.stdout}")
+        assert done.returncode == code
+        return done.stderr + done.stdout
+
+    def status(self, code=0, options=""):
+        printed = self.paste(f"cairn cluster status --credentials {self.credentials} {options}", code)
+        # A busy machine adds lines of progress.
+        return re.sub(r"(?m)^waiting for .*\n", "", printed)
+
+    def start_and_ask(self):
+        """Returns the server to stop, and the restore that status prints."""
+        assert "start every server" in self.status(3, "--timeout 1s")
+        for daemon in self.daemons:
+            daemon.start(binary())
+        pattern = re.compile(r"Next: restore.*\n1\. Stop the server (\S+)\.\n.*\n +(cairn restore .*)")
+        steps = wait_until("all servers wait", lambda: pattern.search(self.status(3, "--timeout 1s")))
+        return self.daemons[self.addresses.index(steps[1])], steps[2]
+
+    def follow(self, daemon, command, has_dead_disk=False):
+        """Restores on a server, and follows the commands to their end. Returns them, and the restore's output."""
+        daemon.kill()
+        output = restored = self.paste(command)
+        address = self.addresses[self.daemons.index(daemon)]
+        assert f"Next: start {address}," in self.status(3, "--timeout 1s")
+        daemon.start(binary())
+        commands = [command]
+        while (printed := re.search(r"(cairn [^`]*)`?$", output.splitlines()[-1])) and len(commands) < 6:
+            command = printed[1]
+            if len(commands) == 1:
+                for each in self.daemons:
+                    each.ready()
+            else:
+                # The servers have their own credentials.
+                step = command.split(" --credentials")[0]
+                assert f"`{step} --credentials {self.credentials}`" in self.status().splitlines()[0]
+            output = self.paste(command, int(has_dead_disk and " show " in command))
+            commands.append(command)
+        self.root.cli("member", "list", "--voters", "3", "--wait", "1m")
+        self.root.wait_until_healthy()
+        return [re.match(r"cairn (?:recovery |volume )?(\S+)", line)[1] for line in commands], restored
+
+    def assert_has(self, **seeds):
+        assert [row["name"] for row in self.root.cli("object", "list", "files")] == sorted(seeds)
+        for name, seed in seeds.items():
+            assert self.root.run("object", "get", "files", name, "-").stdout == content(seed, LARGE)
+
+
+def test_three_servers_return_with_five_commands_of_which_each_prints_the_next(tmp_path):
+    with contextlib.ExitStack() as stack:
+        servers = ThreeServers(tmp_path, stack, "a")
+        root = servers.root
+        servers.put("overwritten", 0)
+        servers.put("deleted", 1)
         doomed = chunk_files(tmp_path)
-        put("unchanged", content(2, LARGE))
-        root.cli("backup", backup := f"{tmp_path}/backup")
-        put("overwritten", content(3, LARGE))
-        put("added", content(4, LARGE))
+        servers.put("unchanged", 2)
+        root.cli("worker", "run", "backup", "--wait", "1m")
+        servers.put("overwritten", 3)
+        servers.put("added", 4)
         root.cli("object", "delete", "files", "deleted")
         wait_until("the old chunks are deleted", lambda: not doomed & chunk_files(tmp_path))
-        for daemon in servers:
-            daemon.kill()
-        for daemon in servers:
-            shutil.rmtree(f"{daemon.name}/meta")
+        servers.lose_metadata(0, 1, 2)
 
-        def paste(line):
-            """Runs a command, and returns the one in the last line of its output."""
-            done = subprocess.run([binary(), *shlex.split(line)[1:]], capture_output=True, text=True,
-                                  stdin=subprocess.DEVNULL, env=ENVIRONMENT | {"CAIRN_CREDENTIALS": credentials},
-                                  timeout=TIMEOUT_SECONDS)
-            print(f"$ {line}\n{done.stderr}{done.stdout}")
-            assert done.returncode == 0
-            printed = re.search(r"(cairn [^`]*)`?$", done.stdout.splitlines()[-1])
-            return printed[1] if printed else None
-
-        commands = []
-        command = paste(f"cairn restore {backup} --data {servers[0].name}/meta --address {addresses[0]}")
-        for daemon in servers:
-            daemon.start(binary())
-        for daemon in servers:
-            daemon.ready()
-        while command and len(commands) < 4:
-            if commands:
-                assert f"`{command}`" in root.run("cluster", "status").stdout.decode().splitlines()[0]
-            commands.append(command)
-            command = paste(command)
-        assert [line.split()[2] for line in commands] == ["show", "put-back", "drop-lost", "finish"]
-        assert command is None
-
-        root.cli("member", "list", "--voters", "3", "--wait", "1m")
-        root.wait_until_healthy()
+        commands, restored = servers.follow(*servers.start_and_ask())
+        assert commands == ["restore", "show", "put-back", "drop-lost", "finish"]
+        assert "1 bucket: default/files" in restored and "restored 1 bucket " in restored
         root.cli("cluster", "health", "--require-tolerance", "2", "--wait", "1m")
         wait_until("a backup is stored", lambda: b"was backed up" in root.run("cluster", "health").stdout)
-        assert [row["name"] for row in root.cli("object", "list", "files")] == ["added", "overwritten", "unchanged"]
-        for name, seed in ("unchanged", 2), ("overwritten", 3), ("added", 4):
-            assert root.run("object", "get", "files", name, "-").stdout == content(seed, LARGE)
+        servers.assert_has(unchanged=2, overwritten=3, added=4)
 
 
-def test_drop_lost_drops_by_version_and_keeps_what_is_locked():
+def test_one_survivor_of_three_and_a_blank_disk_need_no_order_and_end_healthy(tmp_path):
+    with contextlib.ExitStack() as stack:
+        servers = ThreeServers(tmp_path, stack, "ab")
+        servers.root.cli("backup", backup := f"{tmp_path}/backup")
+        # Without the first server, the second has to acknowledge every change.
+        servers.daemons[0].stop()
+        servers.put("first", 0)
+        servers.put("second", 1)
+        servers.lose_metadata(0, 2)
+        shutil.rmtree(tmp_path / "disk2b")
+        (tmp_path / "disk2b").mkdir()
+
+        survivor, command = servers.start_and_ask()
+        assert survivor is servers.daemons[1] and "--accept-loss" not in command
+        assert "stop its server" in servers.paste(command, 1)
+        from_backup = f"cairn restore {backup} --data {tmp_path}/new --address {servers.addresses[0]}"
+        assert f"{servers.addresses[1]} runs, and still has its metadata" in servers.paste(from_backup, 1)
+
+        commands, restored = servers.follow(survivor, command, has_dead_disk=True)
+        assert commands == ["restore", "show", "rebuild", "finish"]
+        assert f"{survivor.name}/meta-old. Keep it" in restored and Path(survivor.name, "meta-old/node.json").exists()
+        servers.assert_has(first=0, second=1)
+
+
+def test_drop_lost_drops_by_version_and_keeps_what_is_locked_frozen_or_replicated():
     with at_one_address("--audit-file", "audit.jsonl", "--pack-after", "200ms") as store:
         s3 = store.user().s3
         s3.create_bucket(Bucket="files", ObjectLockEnabledForBucket=True)
@@ -120,6 +177,11 @@ def test_drop_lost_drops_by_version_and_keeps_what_is_locked():
         store.cairn("object", "link", "files", "old-lost", "files", "link", "-a", "main")
         upload = s3.create_multipart_upload(Bucket="files", Key="upload")["UploadId"]
         s3.upload_part(Bucket="files", Key="upload", UploadId=upload, PartNumber=1, Body=content(1, LARGE))
+        for bucket in "frozen", "replica":
+            s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+            s3.put_object(Bucket=bucket, Key=bucket, Body=content(2, LARGE))
+        store.cairn("bucket", "set", "frozen", "-a", "main", "--frozen")
+        store.cairn("replication", "accept", "replica", "-a", "main", "--user", "admin", "--discard")
         unpacked = chunk_files(store.data)
         put("packed", 100)
         wait_until("the pack is stored", lambda: not store.json("cluster", "health")["waiting"])
@@ -142,7 +204,8 @@ def test_drop_lost_drops_by_version_and_keeps_what_is_locked():
         plan = store.json("recovery", "drop-lost", "--plan")
         assert [(row["object"], bool(row["becomes_current"])) for row in plan["dropped"]] == [
             ("current-lost", True), ("link", False), ("old-lost", False), ("packed", False), ("upload", False)]
-        assert [(row["object"], row["reason"]) for row in plan["kept"]] == [("locked", "locked")]
+        assert [(row["object"], row["reason"]) for row in plan["kept"]] == [
+            ("locked", "locked"), ("frozen", "frozen"), ("replica", "replicated")]
 
         done = store.json("recovery", "drop-lost")
         assert (done["dropped"], done["kept"], done["next"]["step"]) == (plan["dropped"], plan["kept"], "finish")

@@ -123,6 +123,16 @@ async fn finish_keeps_segments_that_cannot_be_adopted_and_footers_describe_newer
     assert_eq!(report.unread_packs, 2);
     let error = cluster.client.cluster().finish_recovery(false).await.unwrap_err();
     assert!(error.to_string().contains("--force"), "{error}");
+    let mut kept = Vec::new();
+    let mut forced = Vec::new();
+    let admin = cluster.client.cluster();
+    for partition in &admin.map().await.unwrap().partitions {
+        let start = (model::BlobId::NONE, model::Losses::None);
+        kept.extend(admin.drop_lost(partition.id, start, false, true).await.unwrap().entries);
+        forced.extend(admin.drop_lost(partition.id, start, true, false).await.unwrap().entries);
+    }
+    assert!(!kept.is_empty() && kept.iter().all(|entry| entry.kept.is_some()), "{kept:?}");
+    assert!(!forced.is_empty() && forced.iter().all(|entry| entry.kept.is_none()), "{forced:?}");
     let blobs = unclaimed(&cluster).await;
     let footer = |name| {
         let label = &blobs.iter().find(|blob| blob.label.object == object(name)).unwrap().label;
