@@ -200,9 +200,11 @@ def test_later_objects_are_salvaged_after_a_rollback_of_the_metadata(tmp_path):
         store.start()
         store.cairn("recovery", "show", "--wait", "100s")
         store.cairn("recovery", "claim", "found", "--secret-file", f"{store.data}/secret")
+        store.cairn("recovery", "put-back", "--yes", "--secret-file", f"{store.data}/secret")
         store.cairn("recovery", "finish")
         store.cairn("cluster", "status", "--wait", "60s")
         assert store.cairn("object", "get", "found", f"main/{bucket}/later", "-", "-a", "main") == body
+        assert store.cairn("object", "get", bucket, "later", "-", "-a", "main") == body
 
 
 @pytest.mark.needs("mounts")

@@ -22,8 +22,8 @@ mod restore;
 mod schedule;
 
 pub use offline::{
-    ChosenPartition, DirectorySummary, Generation, LogPosition, OfflineSource, PartitionState,
-    Replica, SourceSummary, StateTimes, Voter, write_backup,
+    ChosenPartition, DirectorySummary, Generation, LogPosition, MAX_IDLE_TIME, OfflineSource,
+    PartitionState, Replica, SourceSummary, StateTimes, Voter, write_backup,
 };
 pub use restore::{RestoreSource, RestoredNode, check_is_empty, restore};
 pub use schedule::BackupSchedule;

@@ -16,6 +16,7 @@ mod stored;
 mod tests;
 mod volumes;
 
+pub use meta::backup::MAX_IDLE_TIME;
 pub use plan::{PartitionPlan, Plan};
 pub use refusal::Refusal;
 

@@ -165,7 +165,7 @@ Example: cairn recovery put-back --plan")]
         /// Do not ask for confirmation
         #[arg(long, short)]
         yes: bool,
-        /// Also put back uploads that may not have been completed, which includes all multipart uploads
+        /// Also put back uploads that may not have been completed, which includes all multipart uploads, and those older than the restored metadata
         #[arg(long)]
         unknown_completion: bool,
     },

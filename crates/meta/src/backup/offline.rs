@@ -21,6 +21,9 @@ use std::{collections::BTreeMap, path::Path};
 /// byte, it is not restored, so earlier releases ignore it.
 pub(super) const TIMES_KEY: &[u8] = &[0, 0x10];
 
+/// A running partition logs an entry every five minutes. So its last entry is never this old, in microseconds.
+pub const MAX_IDLE_TIME: u64 = 10 * 60 * 1_000_000;
+
 /// The age of a partition's state. Times are microseconds since 1970.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateTimes {

@@ -33,8 +33,6 @@ pub struct Plan {
     pub present: u64,
     /// The uploads that a later one replaces in a bucket without versioning.
     pub overwritten: u64,
-    /// The uploads from before the restored state, which lacks them because they were deleted or abandoned.
-    pub leftovers: u64,
     /// All other uploads.
     pub left: Vec<Listed>,
     /// How many of them are copied into a new bucket.
@@ -60,10 +58,10 @@ impl Plan {
                     count += 1;
                     self.objects += 1;
                     self.bytes += found.size();
-                    self.unknown_completion.extend(found.flaw.map(|flaw| found.listed(flaw, None)));
+                    let doubt = history.doubt_about(found);
+                    self.unknown_completion.extend(doubt.map(|doubt| found.listed(doubt, None)));
                 }
                 Verdict::Present => self.present += 1,
-                Verdict::Leftover => self.leftovers += 1,
                 Verdict::Overwritten => self.overwritten += 1,
                 Verdict::Left(Reason::Copy) => self.left.extend(found.listed_copies(None)),
                 Verdict::Left(reason) => self.left.push(found.listed(reason, None)),
@@ -89,7 +87,7 @@ impl Plan {
         if self.objects > 0 {
             text += &self.consequences();
         }
-        text += &counts_text(self.present, self.overwritten, self.leftovers);
+        text += &counts_text(self.present, self.overwritten);
         if !self.left.is_empty() {
             text += &format!("These are not put back:\n{}", list_text(&self.left, NAMES_IN_PLAN));
         }
@@ -109,8 +107,7 @@ impl Plan {
 
     fn consequences(&self) -> String {
         let mut text = String::from(
-            "Objects that were deleted after the time of the restored metadata may return, and so may \
-             an upload that failed at its very end.\n\
+            "Objects that were deleted may return, and so may an upload that failed at its very end.\n\
              They return as new versions, without their locks, tags, ACLs and user metadata; a bucket's \
              default retention begins anew.\n\
              Empty objects, and small ones that were not packed yet, have left no chunks and cannot return.\n\
@@ -133,22 +130,15 @@ impl Plan {
         }
         if !self.unknown_completion.is_empty() {
             let list = list_text(&self.unknown_completion, NAMES_IN_PLAN);
-            text += &format!("These return on request, and may be cut short:\n{list}");
+            text += &format!("These return on request, and may be cut short or unwanted:\n{list}");
         }
         text
     }
 }
 
-fn counts_text(present: u64, overwritten: u64, leftovers: u64) -> String {
-    let counts = [
-        (present, "in their buckets already"),
-        (overwritten, "overwritten by later uploads"),
-        (
-            leftovers,
-            "older than the restored metadata, so deleted or abandoned; if that metadata had been \
-             rolled back, `cairn recovery claim BUCKET` copies them",
-        ),
-    ];
+fn counts_text(present: u64, overwritten: u64) -> String {
+    let counts =
+        [(present, "in their buckets already"), (overwritten, "overwritten by later uploads")];
     let mut text = String::new();
     for (count, words) in counts.into_iter().filter(|(count, _)| *count > 0) {
         text += &format!("{} {words}\n", format_number(count));
@@ -181,7 +171,6 @@ pub struct Report {
     /// As in the [`Plan`].
     pub present: u64,
     pub overwritten: u64,
-    pub leftovers: u64,
     /// The uploads that the plan leaves, and those that could not be written.
     pub left: Vec<Listed>,
     /// The copies of those that this run has made in a new bucket.
@@ -196,7 +185,6 @@ impl Report {
             unknown_completion: plan.unknown_completion.clone(),
             present: plan.present,
             overwritten: plan.overwritten,
-            leftovers: plan.leftovers,
             left: plan.left.clone(),
             ..Self::default()
         }
@@ -240,7 +228,7 @@ impl Report {
             format_count(self.objects, "object"),
             format_bytes(self.bytes)
         );
-        text += &counts_text(self.present, self.overwritten, self.leftovers);
+        text += &counts_text(self.present, self.overwritten);
         text += &stand_in_text(&self.stand_in_keys);
         if !self.unknown_completion.is_empty() {
             let list = list_text(&self.unknown_completion, usize::MAX);

@@ -4,11 +4,7 @@
 mod tests;
 
 use super::{Options, bucket::BucketState};
-use crate::salvage::{
-    Need, Reason,
-    found::{Found, UploadKey},
-    survey::History,
-};
+use crate::salvage::{Need, Reason, found::Found, survey::History};
 use model::{Condition, EncryptionMark, ObjectEntry, Precondition, Versioning};
 
 /// What happens to an upload.
@@ -17,8 +13,6 @@ pub enum Verdict {
     Write,
     /// The metadata has it, or an earlier run has put it back.
     Present,
-    /// The restored state is newer, so the upload was deleted or abandoned.
-    Leftover,
     /// A later upload replaces it in a bucket that keeps no versions.
     Overwritten,
     Left(Reason),
@@ -29,7 +23,7 @@ impl Verdict {
     pub fn need(self, keeps_versions: bool) -> Need {
         match self {
             Self::Write | Self::Present => Need::AtHand,
-            Self::Leftover | Self::Overwritten => Need::Nothing,
+            Self::Overwritten => Need::Nothing,
             Self::Left(Reason::Unreadable | Reason::KeyLost) => Need::Nothing,
             Self::Left(Reason::Newer | Reason::Deleted) if !keeps_versions => Need::Nothing,
             Self::Left(_) => Need::Copy,
@@ -62,7 +56,7 @@ impl Situation<'_> {
         let top = verdicts.iter().rposition(is_on_top).unwrap_or(0);
         for verdict in &mut verdicts[..top] {
             match *verdict {
-                Verdict::Present | Verdict::Leftover | Verdict::Left(Reason::Copy) => {}
+                Verdict::Present | Verdict::Left(Reason::Copy) => {}
                 _ if !keeps_versions => *verdict = Verdict::Overwritten,
                 Verdict::Write => *verdict = Verdict::Left(Reason::Newer),
                 _ => {}
@@ -78,25 +72,16 @@ impl Situation<'_> {
         if !is_copy && (is_known || found.is_back_in(revisions)) {
             return Verdict::Present;
         }
-        let state = history.times.state;
-        let is_earlier = found.time > 0 && found.time <= state;
-        // A deletion leaves a tombstone for a blob, but none for an object in a pack.
-        let is_usable_blob = !matches!(found.id, UploadKey::Version(_))
-            && !found.flaw.is_some_and(Reason::is_incomplete);
-        let is_in_doubt = is_usable_blob || found.written > state;
-        if is_earlier && !is_in_doubt {
-            return Verdict::Leftover;
-        }
         if is_copy {
             return Verdict::Left(Reason::Copy);
         }
-        match self.obstacle(history, found, is_earlier) {
+        match self.obstacle(history, found) {
             Some(reason) => Verdict::Left(reason),
             None => Verdict::Write,
         }
     }
 
-    fn obstacle(&self, history: &History, found: &Found, is_earlier: bool) -> Option<Reason> {
+    fn obstacle(&self, history: &History, found: &Found) -> Option<Reason> {
         if self.is_deleted || self.bucket.obstacle == Some(Reason::Deleted) {
             return Some(Reason::Deleted);
         }
@@ -106,8 +91,8 @@ impl Situation<'_> {
         if history.revisions.iter().any(|entry| self.is_newer(entry, history, found)) {
             return Some(Reason::Newer);
         }
-        if is_earlier {
-            return Some(Reason::Earlier);
+        if found.flaw.is_some() && history.is_earlier(found) {
+            return Some(Reason::Abandoned);
         }
         if let Some(reason) = self.bucket.obstacle {
             return Some(reason);
@@ -120,7 +105,8 @@ impl Situation<'_> {
             return Some(Reason::MaybeEncrypted);
         }
         // The chunks of an interrupted run would make an older version current.
-        found.flaw.filter(|flaw| *flaw == Reason::MaybeRepeated || !self.options.unknown_completion)
+        let doubt = history.doubt_about(found);
+        doubt.filter(|doubt| *doubt == Reason::MaybeRepeated || !self.options.unknown_completion)
     }
 
     /// Whether a client has written or changed this revision after the upload.

@@ -6,13 +6,9 @@ use super::{
     plan::{bounded_list, date},
 };
 use diagnosis::words::format_count;
-use meta::backup::DirectorySummary;
+use meta::backup::{DirectorySummary, MAX_IDLE_TIME};
 use model::{Administrative, MoveStage, NodeId, PartitionId, SetId, Volume, clock::is_future};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A running partition logs an entry every five minutes. A backup that was stored this much later than the last entry,
-/// in microseconds, shows that the partition ran on.
-const MAX_IDLE_TIME: u64 = 10 * 60 * 1_000_000;
 
 /// A cluster with more volumes than this stores each backup on at least this many.
 const SPREAD_BACKUP_VOLUMES: usize = 3;

@@ -21,8 +21,6 @@ pub struct Found {
     pub id: UploadKey,
     /// When the upload ended, in microseconds of log time; 0 if that is unknown.
     pub time: u64,
-    /// When its chunks were written. Packing, re-encoding and replication come after `time`.
-    pub written: u64,
     /// Why it is not known to be a whole upload of a client.
     pub flaw: Option<Reason>,
     /// Whether its writer predates the marks that tell an upload from an append.
@@ -153,7 +151,7 @@ fn copies_in(slot: Slot, links: Vec<Remains>) -> Vec<Found> {
         let count = of_segments().map(|(count, _)| *count).max().unwrap_or(1);
         let time = of_segments().map(|(_, time)| *time).max().unwrap_or(0);
         let copies = Some(Copies { count, slot, containers: Vec::new() });
-        found.push(Found { time, written: time, copies, ..judge(segments) });
+        found.push(Found { time, copies, ..judge(segments) });
     }
     found
 }
@@ -169,12 +167,10 @@ fn judge(segments: Vec<Segment>) -> Found {
         version.map_or(UploadKey::Blob(label.origin), UploadKey::Version)
     };
     let mark = labels().map(Label::encryption).find(|mark| *mark != EncryptionMark::Unknown);
-    let written = segments.iter().filter_map(|segment| segment.blob.written_micros()).max();
     Found {
         path: ObjectPath { account, container, object },
         id,
         time: time_of(&segments),
-        written: written.unwrap_or(0),
         flaw: flaw_of(&segments),
         is_unmarked: !label.has(FooterMark::Last),
         is_open: false,

@@ -30,6 +30,7 @@ pub enum Reason {
     MaybeAppended,
     AfterRestore,
     MaybeRepeated,
+    Earlier,
     // The data is not a whole object.
     Gap,
     CutShort,
@@ -41,7 +42,7 @@ pub enum Reason {
     // The others concern only putting an object back.
     Newer,
     Deleted,
-    Earlier,
+    Abandoned,
     Shared,
     TagRules,
     ReadOnly,
@@ -61,6 +62,7 @@ impl Reason {
                 | Self::MaybeAppended
                 | Self::AfterRestore
                 | Self::MaybeRepeated
+                | Self::Earlier
         )
     }
 
@@ -112,8 +114,11 @@ impl Reason {
                 "superseded: a client has deleted the object or its bucket since the restore"
             }
             Self::Earlier => {
-                "older than the restored metadata, which lacks them: abandoned, imported, completed only \
-                 afterwards, or lost in a rollback"
+                "of unknown completion: older than the restored metadata, which lacks them, so either \
+                 abandoned or deleted, or else imported or lost in a rollback"
+            }
+            Self::Abandoned => {
+                "probably abandoned: older than the restored metadata, and not known to be complete"
             }
             Self::Shared => {
                 "in a bucket that is public, a website or shared with other accounts, which it may not \

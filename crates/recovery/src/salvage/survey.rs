@@ -38,7 +38,7 @@ const MAX_MANIFEST_BYTES: u64 = 13 << 20;
 /// The times of one partition's restore, in microseconds since 1970.
 #[derive(Clone, Copy, Default)]
 pub struct RestoreTimes {
-    /// The restored state has every change up to this time.
+    /// The restored state ends at this time; 0 if no time tells which uploads it lacks.
     pub state: u64,
     /// The log time of the restore.
     pub restored: u64,
@@ -176,9 +176,9 @@ async fn read_pack(
     Remains { label, extent }: &Remains,
     addresses: &Addresses,
 ) -> Result<Vec<Found>, model::Error> {
-    let Some(first) = extent.metachunks.first() else {
+    if extent.metachunks.is_empty() {
         return Err(model::Error::new(ErrorKind::Corrupt, model::Subject::Chunk, "too few chunks"));
-    };
+    }
     let pieces = orphan_blob::read_range(client, extent, 0..extent.length(), addresses);
     let bytes = pieces.try_collect::<Vec<Bytes>>().await?.concat();
     let pack = Arc::new(extent.clone());
@@ -203,7 +203,6 @@ async fn read_pack(
             },
             id: UploadKey::Version(entry.version),
             time: entry.version.0,
-            written: first.write.millis() * 1000,
             flaw,
             is_unmarked: false,
             is_open: false,
@@ -232,6 +231,17 @@ fn guess_mark(start: &[u8]) -> EncryptionMark {
 }
 
 impl History {
+    /// Whether an upload ended before the restored state. That state may have forgotten its deletion, or may have been
+    /// rolled back past it and have run on. So this is only a doubt, and never a reason to give the data up.
+    pub fn is_earlier(&self, found: &Found) -> bool {
+        found.time > 0 && found.time <= self.times.state
+    }
+
+    /// Why an upload may not belong into its bucket.
+    pub fn doubt_about(&self, found: &Found) -> Option<Reason> {
+        found.flaw.or(self.is_earlier(found).then_some(Reason::Earlier))
+    }
+
     /// Reads what the metadata knows of the name, and judges the uploads by that.
     async fn look_up(&mut self, client: &Client, addresses: &Addresses) -> Result<(), Error> {
         self.revisions = or_empty(revisions_of(client, &self.path).await)?;

@@ -113,12 +113,13 @@ pub async fn show_next_step(client: &Client, access: &ConnectionArgs, output: Ou
 fn text(progress: &Progress) -> String {
     let report = &progress.report;
     let format_time = |micros: u64| time::rfc3339_from_seconds(micros / 1_000_000);
-    let times =
-        progress.oldest_source.map(format_time).zip(progress.newest_source.map(format_time));
-    let source = match times {
+    let source = match progress.oldest_source.zip(progress.newest_source) {
         None => "without a backup".to_owned(),
-        Some((oldest, newest)) if oldest == newest => format!("from the metadata of {oldest}"),
+        Some((oldest, newest)) if newest - oldest <= recovery::restore::MAX_IDLE_TIME => {
+            format!("from the metadata of {}", format_time(newest))
+        }
         Some((oldest, newest)) => {
+            let [oldest, newest] = [oldest, newest].map(format_time);
             format!(
                 "from metadata that is of {oldest} in some partitions, and of up to {newest} in others"
             )

@@ -104,17 +104,33 @@ impl StateEditor {
                 self.apply_at(PartitionId::DIRECTORY, time, command)?;
             }
         }
+        let was_rolled_back = !read::newer_volumes(&*self.directory())?.is_empty();
         for id in Vec::from_iter(self.stores.keys().copied()) {
             let time = self.unreached_time(id)?;
-            // The state still lacks what an unfinished recovery has not put back.
-            let unfinished = read::recovery(&*self.view(id))?.filter(|it| it.finished.is_none());
-            let backup_time = unfinished.map_or(self.ages[&id].source, |earlier| earlier.backup);
+            let backup_time = self.state_time(id, was_rolled_back)?;
             let begin =
                 BeginRecovery { generation: self.generation, backup_time, node: node.clone() };
             self.apply_at(id, time, Command::RaiseFeatureLevel { level: level::HIGHEST })?;
             self.apply_at(id, time, Command::BeginRecovery(begin))?;
         }
         Ok(map)
+    }
+
+    /// The time that the recovery records for a partition. Objects that were uploaded after it are put back.
+    fn state_time(&self, id: PartitionId, was_rolled_back: bool) -> Result<u64, Failure> {
+        let view = self.view(id);
+        // The state still lacks what an unfinished recovery has not put back.
+        let unfinished = read::recovery(&*view)?.filter(|it| it.finished.is_none());
+        let stated = unfinished.map_or(self.ages[&id].source, |earlier| earlier.backup);
+        if id == PartitionId::DIRECTORY {
+            return Ok(stated);
+        }
+        // A state that ran on after a rollback lacks objects from long before its end.
+        if was_rolled_back {
+            return Ok(0);
+        }
+        // The offline backups of earlier releases have the date of their writing, however old their state is.
+        Ok(stated.min(read::status(&*view)?.log_time))
     }
 
     /// The accounts that the ACLs and bucket policies of a partition name.

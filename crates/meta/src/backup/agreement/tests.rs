@@ -122,6 +122,19 @@ fn the_generation_follows_that_of_every_partition() {
 }
 
 #[test]
+fn a_partition_is_dated_by_its_last_entry_if_its_source_states_a_later_time() {
+    let history = History::new(0);
+    let last_entry = history.moments[0].time;
+    let Stores { stores, now, .. } = history.live;
+    let times = stores.keys().map(|id| (*id, now)).collect();
+    let mut editor = StateEditor::new(stores, now).unwrap();
+    editor.begin_recovery(&restored_node(), &times).unwrap();
+    let recorded = |id| read::recovery(&*editor.view(id)).unwrap().unwrap().backup;
+    assert_eq!(recorded(DIRECTORY), now);
+    assert_eq!(recorded(PartitionId(1)) / 1_000_000, last_entry / 1_000_000);
+}
+
+#[test]
 fn a_bucket_that_has_missed_the_fence_of_its_site_takes_no_writes() {
     let mut history = History::new(0);
     let account: AccountName = "acme".parse().unwrap();

@@ -1,6 +1,7 @@
 use super::{Verdict::*, *};
 use crate::salvage::{
     found::{
+        UploadKey,
         tests::{marked, part, unmarked, upload},
         uploads_in,
     },
@@ -73,12 +74,25 @@ fn what_a_client_did_since_the_restore_wins() {
 }
 
 #[test]
-fn what_is_older_than_the_restored_state_never_returns() {
-    let history = history(
+fn what_is_older_than_the_restored_state_returns_on_request_and_is_never_given_up() {
+    let mut history = history(
         vec![marked(upload(1, 1..2), FooterMark::Piece), upload(2, STATE - 9..STATE - 1)],
         Vec::new(),
     );
-    assert_eq!(select(&history, Versioning::Unlimited, true), [Leftover, Left(Reason::Earlier)]);
+    // As an object in a pack is.
+    history.found[1].id = UploadKey::Version(model::Version(history.found[1].time));
+    let unasked = select(&history, Versioning::OFF, false);
+    assert_eq!(unasked, [Left(Reason::Piece), Left(Reason::Earlier)]);
+    assert!(unasked.iter().all(|verdict| verdict.need(false) == Need::Copy));
+    assert_eq!(select(&history, Versioning::Unlimited, true), [Left(Reason::Piece), Write]);
+    history.times.state = 0;
+    assert_eq!(select(&history, Versioning::Unlimited, false), [Left(Reason::Piece), Write]);
+}
+
+#[test]
+fn an_older_upload_that_may_be_cut_short_replaces_nothing() {
+    let history = history(vec![part(9, 1, STATE - 9, FooterMark::Last)], vec![version(5)]);
+    assert_eq!(select(&history, Versioning::OFF, true), [Left(Reason::Abandoned)]);
 }
 
 #[test]
