@@ -103,6 +103,8 @@ pub struct DirectorySummary {
     pub generation: Generation,
     /// Whether the recovery after the generation's restore was still unfinished.
     pub is_recovering: bool,
+    /// Whether volumes have shown that the cluster was rolled back, and has run on without some changes.
+    pub was_rolled_back: bool,
     pub layout: SetLayout,
     pub volumes: Vec<Volume>,
 }
@@ -219,6 +221,7 @@ impl DirectorySummary {
         Ok(Self {
             generation: generation.unwrap_or_default(),
             is_recovering: recovery.is_some_and(|recovery| recovery.finished.is_none()),
+            was_rolled_back: !read::newer_volumes(view)?.is_empty(),
             layout: read::set_layout(view)?,
             volumes: read::cluster_map(view)?.map(|map| map.volumes).unwrap_or_default(),
         })

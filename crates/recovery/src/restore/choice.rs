@@ -43,8 +43,14 @@ pub(super) fn select(candidates: &[Candidate], now: u64) -> Option<Selection> {
         chooser.mark_overtaken_nodes(id);
     }
     let layout = &summary.directory.layout;
-    let partitions: BTreeMap<_, _> =
+    let mut partitions: BTreeMap<_, _> =
         all.filter_map(|id| Some((id, chooser.choose(id, layout)?))).collect();
+    if summary.directory.was_rolled_back {
+        for choice in partitions.values_mut() {
+            choice.is_current = false;
+            choice.times.complete_until = 0;
+        }
+    }
     Some(Selection {
         directory: partitions.get(&PartitionId::DIRECTORY)?.source,
         partitions,

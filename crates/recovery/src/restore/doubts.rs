@@ -6,7 +6,7 @@ use super::{
     plan::{bounded_list, date},
 };
 use diagnosis::words::format_count;
-use meta::backup::{DirectorySummary, MAX_IDLE_TIME};
+use meta::backup::{DirectorySummary, MAX_IDLE_TIME, PartitionState};
 use model::{Administrative, MoveStage, NodeId, PartitionId, SetId, Volume, clock::is_future};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,6 +36,7 @@ pub(super) fn review(evidence: &Evidence, selection: &Selection, purpose: Purpos
     reviewer.review.doubts.extend(evidence.failures.iter().map(|it| it.message.clone()));
     reviewer.check_traces();
     reviewer.check_other_generations();
+    reviewer.check_rollbacks();
     reviewer.check_dates();
     reviewer.check_running_survivors();
     reviewer.check_nodes(purpose);
@@ -43,6 +44,16 @@ pub(super) fn review(evidence: &Evidence, selection: &Selection, purpose: Purpos
         reviewer.check_volumes(volumes);
     }
     reviewer.review
+}
+
+/// Whether a state has committed entries that the chosen one cannot have. Within one history, the state with the later
+/// position has them all.
+fn has_commits_beyond(other: &PartitionState, chosen: &PartitionState) -> bool {
+    let committed_until = other.times.complete_until.min(other.position.log_time);
+    // Any other source may end with uncommitted entries.
+    let is_live_backup = other.replica.is_none() && other.times.complete_until == other.times.time;
+    committed_until > chosen.position.log_time
+        || is_live_backup && other.position.index > chosen.position.index
 }
 
 struct Reviewer<'a> {
@@ -118,6 +129,29 @@ impl<'a> Reviewer<'a> {
             } else {
                 self.review.warnings.push(message);
             }
+        }
+    }
+
+    /// A cluster that runs on after a rollback has two histories, and a partition can get only one of them.
+    fn check_rollbacks(&mut self) {
+        if self.directory.was_rolled_back {
+            let name = &self.evidence.candidates[self.selection.directory].name;
+            self.review.warnings.push(format!(
+                "{name} is from after a rollback of the metadata, and lacks the changes that it \
+                 undid: `cairn recovery put-back` returns the objects that the volumes still have"
+            ));
+        }
+        for other in self.selection.usable.iter().map(|index| &self.evidence.candidates[*index]) {
+            let fork = self.selection.partitions.iter().find_map(|(id, choice)| {
+                let chosen = self.source(choice);
+                has_commits_beyond(other.state(*id)?, chosen.state(*id)?).then_some(&chosen.name)
+            });
+            let Some(chosen) = fork else { continue };
+            self.review.doubts.push(format!(
+                "{} has changes that {chosen} lacks, because the metadata was rolled back between \
+                 the two: to restore it instead, leave out the sources with the other history",
+                other.name
+            ));
         }
     }
 

@@ -36,8 +36,8 @@ pub struct PartitionPlan {
     pub time: u64,
     /// The state has every change that was acknowledged before this time. 0 if no such time is known.
     pub complete_until: u64,
-    /// Whether the state has all later changes too. That holds unless the directories of a set are all older copies,
-    /// and no source shows it.
+    /// Whether the state has all that a majority of the nodes' directories has. It then has all later changes too,
+    /// unless those directories were rolled back together.
     pub is_current: bool,
     /// The buckets that the state knows, each as `ACCOUNT/BUCKET`.
     pub buckets: Vec<String>,
@@ -92,7 +92,9 @@ impl Plan {
                  Repeat those changes, or run `cairn apply FILE`, before clients connect",
                 date(directory.complete_until)
             ),
-            None => "Users and keys do not go back.".to_owned(),
+            None => "Users and keys do not go back, unless the directories are older copies: then \
+                     deleted users and access keys work again."
+                .to_owned(),
         });
         let warnings = self.warnings.iter().chain(&self.accepted);
         lines.extend(warnings.map(|warning| format!("warning: {warning}")));
@@ -123,21 +125,23 @@ fn paragraph(group: &[&PartitionPlan], has_sets: bool) -> String {
     if group.iter().all(|partition| partition.is_current) {
         let last_change = date(group.iter().map(|partition| partition.time).max().unwrap_or(0));
         return format!(
-            "Up to date{sets}, from {sources}:\n  {buckets}\n  The last change was at \
-             {last_change}. Nothing is lost, unless these directories are older copies."
+            "As of the last change at {last_change}{sets}, from {sources}:\n  {buckets}\n  These \
+             directories have all that was acknowledged until then. If the cluster ran longer, \
+             they are older copies, such as snapshots, and lack the later changes."
         );
     }
     let time = date(group.iter().map(|partition| partition.complete_until).min().unwrap_or(0));
     let text = format!(
         "As of {time}{sets}, from {sources}:\n  {buckets}\n  Later changes of their objects, \
-         settings and policies may be lost, and buckets that were created later are unknown."
+         settings and policies may be lost, and buckets that were created later are unknown. The \
+         quotas, Swift ACLs and temporary URL keys of accounts may go back too."
     );
     // A node proves its state only until the last change of its idlest partition.
     let last_change = date(group.iter().map(|partition| partition.time).max().unwrap_or(0));
     if last_change == time {
         return text;
     }
-    format!("{text} The source also has changes until {last_change}.")
+    format!("{text} The source may have some changes until {last_change}.")
 }
 
 /// Microseconds since 1970 as `2026-01-31T12:00:00Z`.

@@ -202,7 +202,7 @@ fn a_survivor_is_dated_by_its_last_change_too() {
     let idle = |n| changed(node(n, 20), |state| state.times.complete_until = START);
     let text = ordered(&of(vec![idle(0), idle(3)])).text();
     assert!(text.contains("As of 2023-11-14T22:13:20Z (set 0)"), "{text}");
-    assert!(text.contains("also has changes until 2023-11-15T18:13:20Z"), "{text}");
+    assert!(text.contains("some changes until 2023-11-15T18:13:20Z"), "{text}");
 }
 
 #[test]
@@ -280,6 +280,34 @@ fn a_newer_backup_reveals_that_a_quorum_was_rolled_back() {
     let plan = ordered(&of(vec![node(0, 10), node(1, 10), node(2, 10), file]));
     assert!(plan.partitions.iter().all(|partition| !partition.is_current));
     assert_eq!(plan.partitions[1].source, "file");
+}
+
+#[test]
+fn no_plan_vouches_for_directories_that_may_have_been_rolled_back() {
+    let mut evidence = of((0..6).map(|n| node(n, 10)).collect());
+    let text = planned(&evidence).text();
+    assert!(text.starts_with("As of the last change at 2023-11-15T08:13:20Z"), "{text}");
+
+    evidence.candidates.iter_mut().for_each(|it| it.summary.directory.was_rolled_back = true);
+    let plan = planned(&evidence);
+    assert!(plan.partitions.iter().all(|it| !it.is_current && it.complete_until == 0));
+    assert!(plan.rights_go_back() && plan.text().contains("after a rollback"), "{plan:?}");
+}
+
+#[test]
+fn the_choice_between_two_histories_needs_an_order() {
+    let in_term = |term, index, candidate| {
+        changed(candidate, |state| {
+            state.position.term = term;
+            state.position.index = index;
+        })
+    };
+    let before = || in_term(2, 30, backup("before", 30));
+    let with_fewer_terms = of(vec![before(), in_term(1, 40, backup("after", 40))]);
+    assert!(refused(&with_fewer_terms).contains("after has changes that before lacks"));
+    let with_fewer_entries = of(vec![before(), in_term(3, 20, backup("after", 40))]);
+    assert!(refused(&with_fewer_entries).contains("before has changes that after lacks"));
+    assert_eq!(sources(&planned(&of(vec![before(), in_term(3, 31, backup("on", 40))]))), ["on"; 3]);
 }
 
 #[test]

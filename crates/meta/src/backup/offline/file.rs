@@ -1,6 +1,8 @@
 //! A backup file as a source of partitions.
 
-use super::{DirectorySummary, PartitionState, SourceSummary, StateTimes, TIMES_KEY};
+use super::{
+    DirectorySummary, MAX_IDLE_TIME, PartitionState, SourceSummary, StateTimes, TIMES_KEY,
+};
 use crate::{
     Error,
     backup::{BackupReader, damaged},
@@ -9,7 +11,7 @@ use crate::{
 use disk::{Disk, File};
 use kvstore::{Change, MemoryStore, Store};
 use model::PartitionId;
-use state::read::RecordInventory;
+use state::read::{self, RecordInventory};
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
 pub(super) struct BackupFile {
@@ -64,8 +66,7 @@ fn add_partition(
     let last = value_of(APPLIED_KEY).map(postcard::from_bytes).transpose();
     let last = last.map_err(io::Error::other)?;
     let times = value_of(TIMES_KEY).map(postcard::from_bytes).transpose();
-    let of_backup = StateTimes { time: backup_time, complete_until: backup_time };
-    let times = times.map_err(io::Error::other)?.unwrap_or(of_backup);
+    let times = times.map_err(io::Error::other)?;
 
     records.retain(|(key, _)| key.first() != Some(&state::DRIVER_PREFIX));
     let store = MemoryStore::new();
@@ -74,7 +75,27 @@ fn add_partition(
     if id == PartitionId::DIRECTORY {
         summary.directory = DirectorySummary::read(&*view).map_err(io::Error::other)?;
     }
+    let last_entry = read::status(&*view).map_err(io::Error::other)?.date;
+    let times = times.unwrap_or(times_by_header(backup_time, last_entry));
     let state = PartitionState::read(&*view, last, times).map_err(io::Error::other)?;
     summary.states.insert(id, state);
     Ok(())
+}
+
+/// An offline backup of an earlier release looks like a live one, and has the time of its writing. Only the date of a
+/// partition's last entry shows that its nodes had stopped long before.
+fn times_by_header(time: u64, last_entry: u64) -> StateTimes {
+    let was_running = time <= last_entry.saturating_add(MAX_IDLE_TIME);
+    StateTimes { time, complete_until: if was_running { time } else { last_entry } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_header_does_not_vouch_for_a_partition_that_had_stopped() {
+        assert_eq!(times_by_header(7 + MAX_IDLE_TIME, 7).complete_until, 7 + MAX_IDLE_TIME);
+        assert_eq!(times_by_header(8 + MAX_IDLE_TIME, 7).complete_until, 7);
+    }
 }

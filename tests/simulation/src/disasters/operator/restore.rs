@@ -86,7 +86,7 @@ impl Operator {
             } else if !partition.is_current {
                 partition.complete_until
             } else if has_older_copies {
-                // "The last change was at TIME. Nothing is lost, unless these directories are older copies."
+                // "As of the last change at TIME. If the cluster ran longer, they are older copies."
                 partition.time
             } else {
                 self.remains.time + 1
