@@ -78,10 +78,22 @@ impl<'a> Reviewer<'a> {
         &self.evidence.candidates[choice.source]
     }
 
+    /// Any backup is better than an empty partition.
+    fn lacks_partitions(&self) -> bool {
+        let summary = &self.evidence.candidates[self.selection.directory].summary;
+        self.selection.partitions.len() <= summary.partitions as usize
+    }
+
+    fn is_all_current(&self) -> bool {
+        !self.lacks_partitions() && self.selection.partitions.values().all(|it| it.is_current)
+    }
+
     fn check_traces(&mut self) {
         for trace in &self.evidence.traces {
             let mut choices = self.selection.partitions.iter();
-            if choices.any(|(id, choice)| self.may_be_newer(trace, *id, choice)) {
+            if self.lacks_partitions()
+                || choices.any(|(id, choice)| self.may_be_newer(trace, *id, choice))
+            {
                 let Trace { name, why, .. } = trace;
                 self.review.doubts.push(format!("{name} may be newer, but cannot be read: {why}"));
             }
@@ -172,7 +184,7 @@ impl<'a> Reviewer<'a> {
     }
 
     fn check_running_survivors(&mut self) {
-        if self.selection.partitions.values().all(|choice| choice.is_current) {
+        if self.is_all_current() {
             return;
         }
         for address in &self.evidence.running_survivors {
@@ -275,7 +287,6 @@ impl<'a> Reviewer<'a> {
         let (searched, absent): (Vec<_>, Vec<_>) = (self.directory.volumes.iter().filter(in_use))
             .partition(|volume| volumes.searched.contains(&volume.id));
         let is_searched = |address: &str| searched.iter().any(|volume| volume.address == address);
-        let is_current = self.selection.partitions.values().all(|choice| choice.is_current);
         let is_from_copy = self.evidence.candidates[self.selection.directory].kind == Kind::Copy;
         let has_stored = self.evidence.candidates.iter().any(|it| it.kind == Kind::Stored)
             || !self.evidence.traces.is_empty();
@@ -285,7 +296,7 @@ impl<'a> Reviewer<'a> {
             && matches!(absent[..], [only] if is_searched(&only.address));
         let hides_nothing =
             if is_from_copy { volumes.has_quorum_of_copies } else { hides_no_backup };
-        if absent.is_empty() || is_current || hides_nothing {
+        if absent.is_empty() || self.is_all_current() || hides_nothing {
             return;
         }
         let mut hosts = BTreeMap::<&str, u64>::new();

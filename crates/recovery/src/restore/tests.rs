@@ -213,6 +213,15 @@ fn a_set_without_any_source_starts_empty_only_on_order() {
 }
 
 #[test]
+fn a_set_without_any_source_asks_for_the_hosts_that_may_have_a_backup() {
+    let mut evidence = on_volumes(0..2, Vec::new());
+    evidence.candidates.extend([node(0, 20), node(1, 20)]);
+    evidence.traces.push(trace(10));
+    assert_eq!(refusal(&evidence, Purpose::Restore).servers, ["host1:1", "host2:1"]);
+    assert!(refused(&evidence).contains("U may be newer, but cannot be read"));
+}
+
+#[test]
 fn no_backup_is_written_without_a_set() {
     let evidence = of(vec![node(0, 20), node(1, 20)]);
     let refusal = decide(&evidence, Purpose::Backup, true, NOW).err().unwrap();
