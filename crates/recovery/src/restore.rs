@@ -224,7 +224,7 @@ async fn write(
     let mut chosen = BTreeMap::new();
     for (id, choice) in &selection.partitions {
         let source = &sources.opened[choice.source].source;
-        chosen.insert(*id, ChosenPartition { source, times: choice.times });
+        chosen.insert(*id, ChosenPartition { source, times: selection.aligned_times(*id, choice) });
     }
     let out = environment.seams.disk.open(path, mode).map_err(cannot_write(path))?;
     Ok(backup::write_backup(&chosen, &*out, path).await?)

@@ -26,6 +26,24 @@ pub(super) struct Choice {
     pub is_from_future: bool,
     /// Whether the directories of so many voters are here that the state has every acknowledged change.
     pub is_current: bool,
+    /// Whether the source is a node's replica that was in service.
+    pub is_survivor: bool,
+}
+
+impl Selection {
+    /// The times by which a partition is compared with the others. An idle partition's last entry is minutes old,
+    /// although it has missed nothing. So the replicas of one node have one age, as the partitions of a backup have,
+    /// and a current directory is as new as any survivor.
+    pub fn aligned_times(&self, id: PartitionId, choice: &Choice) -> StateTimes {
+        let reaches_all = id == PartitionId::DIRECTORY && choice.is_current;
+        let is_peer = |other: &&Choice| {
+            choice.is_survivor
+                && other.is_survivor
+                && (reaches_all || other.source == choice.source)
+        };
+        let latest = self.partitions.values().filter(is_peer).map(|other| other.times.time).max();
+        StateTimes { time: latest.unwrap_or(choice.times.time), ..choice.times }
+    }
 }
 
 /// `None` if there is no candidate.
@@ -92,7 +110,8 @@ impl Chooser<'_> {
             // To a recovery, 0 means that there was no backup.
             false => StateTimes { time: stated.time.max(1), ..stated },
         };
-        Some(Choice { source, times, is_from_future, is_current: current.is_some() })
+        let is_survivor = self.replica(source, id).is_some_and(|it| is_in_service(it, id, layout));
+        Some(Choice { source, times, is_from_future, is_current: current.is_some(), is_survivor })
     }
 
     /// Among equal states, prefers one with a credible date, and then the source that is newest as a whole.

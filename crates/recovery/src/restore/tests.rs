@@ -167,6 +167,19 @@ fn a_file_with_sets_of_different_ages_states_each_age() {
 }
 
 #[test]
+fn an_idle_partition_is_not_older_than_the_others_of_its_node() {
+    let mut busy = node(0, 20);
+    busy.summary.states.get_mut(&PartitionId(1)).unwrap().times.time += 7;
+    let evidence = of(vec![busy, backup("old", 10)]);
+    let (selection, _) = decide(&evidence, Purpose::Restore, true, NOW).unwrap();
+    let ages = selection.partitions.iter().map(|(id, it)| selection.aligned_times(*id, it).time);
+    assert_eq!(
+        Vec::from_iter(ages.map(|time| time - START)),
+        [20 * HOUR + 7, 20 * HOUR + 7, 10 * HOUR]
+    );
+}
+
+#[test]
 fn a_lone_survivor_is_not_current() {
     let evidence = of(vec![node(0, 20), node(1, 19), node(4, 20)]);
     assert!(refused(&evidence).contains("set 1 may have later changes on node3:1, node5:1:"));
