@@ -43,10 +43,11 @@ impl StateEditor {
         let buckets = self.buckets(map)?;
         self.refresh_lists(map, &buckets)?;
 
-        let mut by_account = BTreeMap::<&AccountName, Vec<&Bucket>>::new();
-        for bucket in buckets.iter().filter(|bucket| bucket.account.as_str() != SYSTEM_ACCOUNT) {
+        let mut by_account = BTreeMap::from_iter(records.keys().map(|name| (name, Vec::new())));
+        for bucket in &buckets {
             by_account.entry(&bucket.account).or_default().push(bucket);
         }
+        by_account.retain(|account, _| account.as_str() != SYSTEM_ACCOUNT);
         for (account, own) in &by_account {
             self.mend_account(map, account, records.get(*account).copied(), own)?;
         }
@@ -228,6 +229,20 @@ impl StateEditor {
                 self.notes.add(Topic::SuspendedAccounts, sentence);
                 return Ok(());
             }
+        }
+        // The record's Swift ACL and keys would open the buckets of the later tenant.
+        if created.is_some()
+            && self.has_later_tenant(map, account, created, first_identity, home)?
+        {
+            self.suspend(SuspensionTarget::Account(account.clone()))?;
+            let sentence = format!(
+                "account {account} is suspended, because it was deleted and created again, and its \
+                 properties are from before that: check them with `cairn account show {word}`, \
+                 remove the earlier tenant's Swift ACL and temporary URL keys, then run \
+                 `cairn account set {word} --enable`"
+            );
+            self.notes.add(Topic::SuspendedAccounts, sentence);
+            return Ok(());
         }
         // Usually an account only got its first bucket after its users, so this is no reason for a suspension.
         if has_newer_bucket && created.is_some_and(|date| !self.reaches(directory, date)) {

@@ -155,7 +155,7 @@ pub fn partition_of(slot: Slot) -> PartitionId {
 /// The cluster after one operation.
 pub struct Moment {
     pub time: u64,
-    views: BTreeMap<PartitionId, Box<dyn Read>>,
+    pub views: BTreeMap<PartitionId, Box<dyn Read>>,
     /// The account whose bucket has each S3 name.
     pub holders: BTreeMap<ContainerName, AccountName>,
 }

@@ -12,6 +12,7 @@ pub enum Rule {
     ListsMatch,
     NameFollowsItsBucket,
     NoBucketOfEarlierTenant,
+    NoRecordOfEarlierTenant,
     NoGrantOfEarlierTenant,
     NoGrantToFreeName,
     PoliciesExist,
@@ -122,6 +123,13 @@ impl<'a> Restored<'a> {
             let owner = self.history.owners[&container.incarnation];
             let user = self.active_tenant(&container.account);
             self.require(Rule::NoBucketOfEarlierTenant, user.is_none_or(|user| user <= owner));
+        }
+        for account in accounts() {
+            let home = partition_of(account.slot());
+            let source = &self.history.moments[self.moments[&home]].views[&home];
+            let Ok(record) = read::show_account(&**source, &account) else { continue };
+            let is_own = self.active_tenant(&account).is_none_or(|user| user <= record.created);
+            self.require(Rule::NoRecordOfEarlierTenant, is_own);
         }
         let directory = self.stores.view(DIRECTORY);
         for (account, tenant) in self.versions().into_iter().flat_map(|written| &written.grantee) {
