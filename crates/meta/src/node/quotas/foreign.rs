@@ -43,13 +43,14 @@ pub(super) struct QuotaCache {
 }
 
 impl QuotaCache {
-    fn look_up(&self, account: &AccountName, now: Instant) -> CacheLookup {
+    /// `is_absent` says that the account's set is known to be down, so that no write should wait for it.
+    fn look_up(&self, account: &AccountName, is_absent: bool, now: Instant) -> CacheLookup {
         let mut quotas = self.by_account.lock();
         let Some(cached) = quotas.get_mut(account) else { return CacheLookup::MustRead };
         let age = now.saturating_duration_since(cached.asked_at);
         if age < MAX_AGE {
             CacheLookup::Usable(cached.quota)
-        } else if cached.has_failed && age < SILENCE {
+        } else if is_absent || (cached.has_failed && age < SILENCE) {
             cached.asked_at = now;
             CacheLookup::LastKnown(cached.quota)
         } else {
@@ -63,6 +64,14 @@ impl QuotaCache {
             quotas.pop_first();
         }
         quotas.insert(account.clone(), CachedQuota { quota, asked_at, has_failed: false });
+    }
+
+    /// Records that the account had no mark `age` ago, unless its quota was read since.
+    fn note_no_mark(&self, account: &AccountName, age: Duration, now: Instant) {
+        let asked_at = self.by_account.lock().get(account).map(|cached| cached.asked_at);
+        if asked_at.is_none_or(|asked_at| now.saturating_duration_since(asked_at) > age) {
+            self.insert(account, None, now.checked_sub(MAX_AGE).unwrap_or(now));
+        }
     }
 
     /// Records a failed read. Returns the last known value, or else the error.
@@ -94,7 +103,7 @@ impl Node {
         drop(view);
         if is_marked {
             // An older value may be from before the quota.
-            return match self.ledgers.foreign_quotas.look_up(account, Instant::now()) {
+            return match self.ledgers.foreign_quotas.look_up(account, false, Instant::now()) {
                 CacheLookup::Usable(Some(quota)) => Ok(Some(quota)),
                 _ => self.read_quota_in_time(account).await,
             };
@@ -102,17 +111,20 @@ impl Node {
         if !are_all_marked {
             return self.last_known_quota(account).await;
         }
-        let has_recent_marks = directory.is_leader() || directory.leader_silence() < MAX_AGE;
-        if has_recent_marks {
+        let silence = directory.leader_silence();
+        if directory.is_leader() || silence < MAX_AGE {
             return Ok(None);
         }
-        Ok(self.read_quota_in_time(account).await.unwrap_or(None))
+        // A newer mark may exist, so the record decides while it can be read.
+        self.ledgers.foreign_quotas.note_no_mark(account, silence, Instant::now());
+        self.last_known_quota(account).await
     }
 
     /// While the account's set is silent the last value holds, as in a replica without a leader.
     async fn last_known_quota(&self, account: &AccountName) -> Result<Option<Quota>, Error> {
         let cache = &self.ledgers.foreign_quotas;
-        match cache.look_up(account, Instant::now()) {
+        let is_absent = self.absent_set(self.partition_id(account.slot())?).is_some();
+        match cache.look_up(account, is_absent, Instant::now()) {
             CacheLookup::Usable(quota) => Ok(quota),
             CacheLookup::LastKnown(quota) => {
                 let node = self.clone();
@@ -170,16 +182,36 @@ mod tests {
         let account: AccountName = "acme".parse().unwrap();
         let start = Instant::now();
         let second = |count| start + Duration::from_secs(count);
-        assert_eq!(cache.look_up(&account, start), CacheLookup::MustRead);
+        assert_eq!(cache.look_up(&account, false, start), CacheLookup::MustRead);
         assert!(cache.fall_back(&account, Error::unavailable("silent"), start).is_err());
 
         cache.insert(&account, None, start);
-        assert_eq!(cache.look_up(&account, start), CacheLookup::Usable(None));
-        assert_eq!(cache.look_up(&account, second(1)), CacheLookup::MustRead);
+        assert_eq!(cache.look_up(&account, false, start), CacheLookup::Usable(None));
+        assert_eq!(cache.look_up(&account, false, second(1)), CacheLookup::MustRead);
 
         assert!(cache.fall_back(&account, Error::unavailable("silent"), second(2)).is_ok());
-        assert_eq!(cache.look_up(&account, second(3)), CacheLookup::LastKnown(None));
-        assert_eq!(cache.look_up(&account, second(3)), CacheLookup::Usable(None));
-        assert_eq!(cache.look_up(&account, second(3) + SILENCE), CacheLookup::MustRead);
+        assert_eq!(cache.look_up(&account, false, second(3)), CacheLookup::LastKnown(None));
+        assert_eq!(cache.look_up(&account, false, second(3)), CacheLookup::Usable(None));
+        assert_eq!(cache.look_up(&account, false, second(3) + SILENCE), CacheLookup::MustRead);
+    }
+
+    #[test]
+    fn an_account_without_a_mark_does_not_wait_for_an_absent_set() {
+        let cache = QuotaCache::default();
+        let account: AccountName = "acme".parse().unwrap();
+        let quota = Some(Quota(model::Usage::default()));
+        let start = Instant::now();
+        let look_up = |second, is_absent| {
+            let now = start + Duration::from_secs(second);
+            // The directory has been silent since the first second.
+            cache.note_no_mark(&account, Duration::from_secs(second - 1), now);
+            cache.look_up(&account, is_absent, now)
+        };
+        cache.insert(&account, quota, start);
+        assert_eq!(look_up(3, false), CacheLookup::MustRead);
+        assert_eq!(look_up(60, true), CacheLookup::LastKnown(None));
+
+        cache.insert(&account, quota, start + Duration::from_secs(61));
+        assert_eq!(look_up(90, true), CacheLookup::LastKnown(quota));
     }
 }
