@@ -12,6 +12,9 @@ use std::collections::BTreeMap;
 /// The number of entries between two notes about the progress.
 const NOTE_INTERVAL: usize = 10_000;
 
+/// A report holds about this many entries. A longer list goes into the notes, in portions of this size.
+const MAX_ENTRIES: usize = 100_000;
+
 /// What an order drops and keeps, or would.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct DropReport {
@@ -20,6 +23,15 @@ pub struct DropReport {
     pub dropped: Vec<Lost>,
     /// What cannot be read, and stays.
     pub kept: Vec<Kept>,
+    /// The further entries of a very long list, which only the notes have named.
+    pub noted: Noted,
+}
+
+/// Numbers of entries. A version with several lost blobs may count more than once.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub struct Noted {
+    pub dropped: u64,
+    pub kept: u64,
 }
 
 /// A version or an open upload that cannot be read.
@@ -53,7 +65,7 @@ pub async fn plan(client: &Client, force: bool, note: Notes<'_>) -> Result<DropR
     walk(client, force, false, note).await
 }
 
-/// Drops what is lost at this moment. Can be repeated, also after a failure.
+/// Drops what is lost at this moment. Can be repeated, also after a failure. The notes then name what was dropped.
 #[boxed]
 pub async fn run(client: &Client, force: bool, note: Notes<'_>) -> Result<DropReport, Error> {
     walk(client, force, true, note).await
@@ -68,20 +80,64 @@ async fn walk(
     // Each leader knows of other servers, so all are asked before the first one drops anything.
     steps::require_search(&steps::progress(client).await?)?;
     let cluster = client.cluster();
-    let mut entries = Vec::new();
+    let mut list = List { entries: Vec::new(), noted: Noted::default(), applies, note };
     for partition in &cluster.map().await?.partitions {
         let mut next = Some((BlobId::NONE, model::Losses::None));
         while let Some(from) = next {
-            let page = cluster.drop_lost(partition.id, from, force, applies).await?;
-            let notes_before = entries.len() / NOTE_INTERVAL;
-            entries.extend(page.entries);
-            if entries.len() / NOTE_INTERVAL > notes_before {
-                note(&format!("found {} unreadable versions so far", entries.len()));
+            let page = cluster.drop_lost(partition.id, from, force, applies).await;
+            // A repeated order cannot list what this one has dropped.
+            if page.is_err() && applies {
+                list.move_to_notes();
             }
+            let page = page?;
+            list.add(page.entries);
             next = page.next;
         }
     }
-    Ok(DropReport::new(entries, applies))
+    Ok(list.into_report())
+}
+
+/// Collects the entries in bounded memory.
+struct List<'a> {
+    entries: Vec<LostEntry>,
+    noted: Noted,
+    applies: bool,
+    note: Notes<'a>,
+}
+
+impl List<'_> {
+    fn add(&mut self, entries: Vec<LostEntry>) {
+        let notes_before = self.entries.len() / NOTE_INTERVAL;
+        self.entries.extend(entries);
+        if self.entries.len() > MAX_ENTRIES {
+            self.move_to_notes();
+        } else if self.entries.len() / NOTE_INTERVAL > notes_before {
+            let found = self.noted.dropped + self.noted.kept + self.entries.len() as u64;
+            (self.note)(&format!("found {found} unreadable versions so far"));
+        }
+    }
+
+    fn move_to_notes(&mut self) {
+        let portion = self.take_portion();
+        self.noted.dropped += portion.dropped.len() as u64;
+        self.noted.kept += portion.kept.len() as u64;
+        portion.lines().for_each(|line| (self.note)(&line));
+    }
+
+    /// Names no version that becomes current, because another portion may drop it.
+    fn take_portion(&mut self) -> DropReport {
+        let mut portion = DropReport::new(std::mem::take(&mut self.entries), self.applies);
+        portion.dropped.iter_mut().for_each(|lost| lost.becomes_current = None);
+        portion
+    }
+
+    fn into_report(mut self) -> DropReport {
+        if self.noted == Noted::default() {
+            return DropReport::new(self.entries, self.applies);
+        }
+        let last = self.take_portion();
+        DropReport { noted: self.noted, ..last }
+    }
 }
 
 impl DropReport {
@@ -111,23 +167,28 @@ impl DropReport {
             applied,
             dropped: dropped.collect(),
             kept: kept.into_iter().map(|(lost, reason)| Kept { lost, reason }).collect(),
+            noted: Noted::default(),
         }
+    }
+
+    /// Whether the order removes nothing.
+    pub fn drops_nothing(&self) -> bool {
+        self.dropped.is_empty() && self.noted.dropped == 0
     }
 
     /// Every entry, and the sums, for people.
     pub fn text(&self) -> String {
-        let mut text = String::new();
-        for lost in &self.dropped {
-            text += &format!("drop  {}", lost.label());
-            if let Some(version) = lost.becomes_current {
-                text += &format!("; version {version} becomes current");
-            }
-            text.push('\n');
-        }
-        for Kept { lost, reason } in &self.kept {
-            text += &format!("keep  {}: {}\n", lost.label(), reason_text(*reason));
-        }
-        text + &self.summary()
+        String::from_iter(self.lines().map(|line| line + "\n")) + &self.summary()
+    }
+
+    fn lines(&self) -> impl Iterator<Item = String> {
+        let dropped = self.dropped.iter().map(|lost| match lost.becomes_current {
+            Some(version) => format!("drop  {}; version {version} becomes current", lost.label()),
+            None => format!("drop  {}", lost.label()),
+        });
+        let kept = self.kept.iter();
+        dropped
+            .chain(kept.map(|it| format!("keep  {}: {}", it.lost.label(), reason_text(it.reason))))
     }
 
     /// The sums, for people.
@@ -148,6 +209,13 @@ impl DropReport {
         if uncovered > 0 {
             let objects = format_count(uncovered as u64, "object");
             text += &format!("; in {objects}, another version becomes current");
+        }
+        if self.noted != Noted::default() {
+            let Noted { dropped, kept } = self.noted;
+            text += &format!(
+                "; so too the {dropped} to drop and the {kept} to keep that were listed before. Other \
+                 versions of these objects may become current"
+            );
         }
         text + "\n"
     }
@@ -188,6 +256,7 @@ fn reason_text(reason: KeepReason) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
     fn entry(version: u64, is_current: bool, older: Option<u64>) -> LostEntry {
         LostEntry {
@@ -216,6 +285,21 @@ mod tests {
         assert_eq!(becoming_current(vec![entry(2, false, Some(1))]), []);
         let made_current = LostEntry { successor: Some(Version(3)), ..entry(2, true, Some(1)) };
         assert_eq!(becoming_current(vec![made_current, entry(3, false, Some(2))]), [Version(1)]);
+    }
+
+    #[test]
+    fn a_long_list_is_named_in_full_but_not_kept() {
+        let lines = AtomicU64::new(0);
+        let note = |line: &str| _ = lines.fetch_add(u64::from(line.starts_with("drop")), Relaxed);
+        let mut list =
+            List { entries: Vec::new(), noted: Noted::default(), applies: true, note: &note };
+        let count = MAX_ENTRIES as u64 + 1;
+        list.add((0..count).map(|version| entry(version, false, None)).collect());
+        assert!(list.entries.is_empty());
+        list.add(vec![entry(count, true, Some(0))]);
+        let report = list.into_report();
+        assert_eq!([lines.load(Relaxed), report.noted.dropped], [count; 2]);
+        assert_eq!(Vec::from_iter(report.dropped.iter().map(|it| it.becomes_current)), [None]);
     }
 
     #[test]

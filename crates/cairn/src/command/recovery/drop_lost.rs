@@ -30,11 +30,12 @@ pub async fn run(
     connection: &UserAccess,
     output: Output,
 ) -> anyhow::Result<()> {
-    let note = |line: &str| output.note(line);
+    // The notes may be the only list of what was dropped, so --json prints them too.
+    let note = |line: &str| if output.json { output.warning(line) } else { output.note(line) };
     let mut shown = None;
     if !options.plan && confirm::will_ask(options.yes, output) {
         let plan = drop_lost::plan(client, options.force, &note).await?;
-        if !plan.dropped.is_empty() {
+        if !plan.drops_nothing() {
             output.show(&plan, DropReport::text)?;
             confirm::require("This cannot be undone.".to_owned(), options.yes, output).await?;
             shown = Some(plan);
