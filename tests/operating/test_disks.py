@@ -152,26 +152,48 @@ def test_disks_that_return_are_served_and_uploads_do_not_wait_for_them(tmp_path)
 
 
 @contextlib.contextmanager
-def rolled_back_store(disks):
-    """A store whose metadata lacks the object `later`, with its bucket and that object's bytes."""
+def rolled_back_store(disks, is_restarted=True):
+    """A store whose metadata lacks the object `later`, with its bucket and that object's bytes. It has no copies."""
     with new_store(disks, "--upload-limit", "2s") as store:
         bucket = store.user().bucket()
-        store.stop()
+        if is_restarted:
+            store.stop()
+        else:
+            store.process.send_signal(signal.SIGSTOP)
         snapshot = shutil.copytree(store.data, f"{store.directory}/snapshot", ignore=shutil.ignore_patterns("ballast"))
-        store.start()
-        assert "metadata_rolled_back" not in store.json("cluster", "status")["problem_kinds"]
+        if is_restarted:
+            store.start()
+        else:
+            store.process.send_signal(signal.SIGCONT)
+        assert not is_rolled_back(store)
         body = put_objects(store, bucket, ["later"])["later"]
+        if not is_restarted:
+            # The second of two more saves comes seconds after the upload.
+            for _ in range(2):
+                before = remembered(disks)
+                put_objects(store, bucket, ["more"])
+                wait_until("a volume remembers the log", lambda before=before: remembered(disks) != before)
         store.daemon.kill()
         shutil.rmtree(store.data)
         shutil.move(snapshot, store.data)
         store.start()
-        assert "metadata_rolled_back" in store.json("cluster", "status")["problem_kinds"]
+        assert is_rolled_back(store) or not is_restarted
+        wait_until("status names the rollback", lambda: is_rolled_back(store))
         yield store, bucket, body
 
 
-def test_orphans_are_kept_after_a_rollback_of_the_metadata_until_they_are_given_up(tmp_path):
+def is_rolled_back(store):
+    return "metadata_rolled_back" in store.json("cluster", "status")["problem_kinds"]
+
+
+def remembered(disks):
+    return [json.loads((disk / "standing.json").read_text()).get("committed") for disk in disks]
+
+
+@pytest.mark.parametrize("is_restarted", [True, False])
+def test_orphans_are_kept_after_a_rollback_of_the_metadata_until_they_are_given_up(tmp_path, is_restarted):
     disks = [tmp_path / name for name in "abc"]
-    with rolled_back_store(disks) as (store, _, _):
+    with rolled_back_store(disks, is_restarted) as (store, _, _):
         written = chunk_files(disks)
 
         def assert_held():
@@ -187,6 +209,12 @@ def test_orphans_are_kept_after_a_rollback_of_the_metadata_until_they_are_given_
         store.cairn(*advised_command(store, "garbage allow"))
         store.cairn("cluster", "status", "--wait", "60s")
         wait_until("the orphans are collected", lambda: not set(written) & set(chunk_files(disks)))
+        # Neither the rollback nor a crash raises the alarm again.
+        store.daemon.kill()
+        store.start()
+        store.cairn("cluster", "status", "--wait", "60s")
+        store.cairn("worker", "run", "comparison", "--wait", "60s")
+        assert not is_rolled_back(store)
 
 
 def test_later_objects_are_salvaged_after_a_rollback_of_the_metadata(tmp_path):

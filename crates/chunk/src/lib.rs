@@ -44,4 +44,5 @@ pub use jobs::{
     rebuild,
 };
 pub use server::ChunkServer;
+pub use state_file::CommittedEntry;
 pub use volume::{set::VolumeSet, wipe::OfflineVolume};

@@ -32,6 +32,17 @@ pub(crate) struct VolumeStateFile {
     /// The volume's generation (stored as `era`), and the addresses of that generation's metadata nodes.
     pub(crate) era: u64,
     pub(crate) nodes: Vec<String>,
+    /// A recent entry of each partition's log in that generation.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) committed: Vec<CommittedEntry>,
+}
+
+/// An entry of a partition's log that was committed. Metadata that lacks it has been rolled back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct CommittedEntry {
+    pub partition: u32,
+    pub term: u64,
+    pub index: u64,
 }
 
 /// A pass of the scrub.
@@ -73,6 +84,28 @@ impl VolumeStateFile {
                 before
             }
         }
+    }
+
+    /// Replaces what is remembered of the entries' partitions. The index 0 replaces it with nothing.
+    pub(crate) fn remember(&mut self, entries: &[CommittedEntry]) {
+        for entry in entries {
+            self.committed.retain(|known| known.partition != entry.partition);
+            if entry.index > 0 {
+                self.committed.push(*entry);
+            }
+        }
+        self.committed.sort_unstable();
+    }
+
+    /// Records that the metadata lacks a remembered entry. The volume counts a start that the metadata has never seen,
+    /// so its next registration shows the rollback in the same way as a forgotten start does.
+    pub(crate) fn note_rollback(&mut self, random: u64) {
+        self.committed.clear();
+        let Some(&present) = self.starts.last() else { return };
+        let unseen = volume_start::next(present, true, random);
+        self.starts.push(volume_start::next(unseen, true, random));
+        self.starts.drain(..self.starts.len().saturating_sub(MAX_STARTS));
+        self.unregistered = true;
     }
 
     pub(crate) fn write(&self, disk: &dyn Disk, path: &Path) -> io::Result<()> {

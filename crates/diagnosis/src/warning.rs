@@ -23,7 +23,7 @@ pub enum Warning {
         /// Whether these are all of the cluster's volumes.
         all: bool,
     },
-    /// Volumes remember starts that the metadata does not. Garbage collection keeps all orphan chunks.
+    /// Volumes remember starts or changes that the metadata does not. Garbage collection keeps all orphan chunks.
     #[non_exhaustive]
     MetadataRolledBack {
         /// The volumes.

@@ -4572,6 +4572,9 @@ pub struct HeartbeatRequest {
     /// The delay that the server's busy processors may add to its next heartbeat.
     #[prost(uint32, tag = "5")]
     pub lag_millis: u32,
+    /// What these volumes remember of the partitions' logs.
+    #[prost(message, repeated, tag = "6")]
+    pub remembered: ::prost::alloc::vec::Vec<CommittedEntry>,
 }
 /// Nested message and enum types in `HeartbeatRequest`.
 pub mod heartbeat_request {
@@ -4609,6 +4612,16 @@ pub mod heartbeat_request {
         pub unresponsive: bool,
     }
 }
+/// An entry of a partition's log that was committed. Metadata that lacks it has been rolled back.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CommittedEntry {
+    #[prost(uint32, tag = "1")]
+    pub partition: u32,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    #[prost(uint64, tag = "3")]
+    pub index: u64,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HeartbeatResponse {
     #[prost(uint64, tag = "1")]
@@ -4637,6 +4650,13 @@ pub struct HeartbeatResponse {
     /// Whether every metadata node wakes disks for its proofs. Otherwise no disk may sleep.
     #[prost(bool, tag = "9")]
     pub wakes_disks: bool,
+    /// What the volumes are to remember from now on, for the partitions that this node leads and has checked. The index 0
+    /// means nothing.
+    #[prost(message, repeated, tag = "10")]
+    pub to_remember: ::prost::alloc::vec::Vec<CommittedEntry>,
+    /// Whether a log lacks an entry that the volumes remember.
+    #[prost(bool, tag = "11")]
+    pub rolled_back: bool,
 }
 /// Nested message and enum types in `HeartbeatResponse`.
 pub mod heartbeat_response {

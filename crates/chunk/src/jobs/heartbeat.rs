@@ -1,17 +1,19 @@
 //! Volume registration and heartbeats, sent to the directory (partition 0, which holds the cluster map).
 
+mod committed;
 mod grpc;
 
 pub use grpc::DirectoryConnection;
 
 use crate::{
-    ChunkDependencies, VolumeError, VolumeOpenError,
+    ChunkDependencies, CommittedEntry, VolumeError, VolumeOpenError,
     engine::health::{ScoreInputs, ScoreTracker},
     identity::VolumeIdentity,
     jobs::scrub::ScrubSettings,
     volume::{Volume, set::VolumeSet},
 };
 use async_trait::async_trait;
+use committed::CommittedSaver;
 use disk::DiskSpace;
 use futures::future::join_all;
 use model::{
@@ -57,6 +59,10 @@ pub struct HeartbeatReply {
     pub wake: Vec<VolumeId>,
     /// Whether every metadata node wakes disks for its proofs.
     pub wakes_disks: bool,
+    /// What the volumes are to remember of the partitions' logs from now on.
+    pub to_remember: Vec<CommittedEntry>,
+    /// Whether a log lacks an entry that the volumes remember.
+    pub is_rolled_back: bool,
 }
 
 /// A request to register a volume.
@@ -108,6 +114,8 @@ pub struct VolumeHeartbeat {
     pub asleep: bool,
     /// Whether work has waited for the disk for seconds, while the disk may still be only busy.
     pub unresponsive: bool,
+    /// What the volume remembers of the partitions' logs.
+    pub remembered: Vec<CommittedEntry>,
 }
 
 /// Maximum damaged chunks per volume in one heartbeat. The list rotates, so that all get reported.
@@ -135,6 +143,7 @@ pub(crate) struct HeartbeatSender {
     context: HeartbeatContext,
     states: Vec<(Arc<Volume>, RegistrationState)>,
     round: u32,
+    saver: CommittedSaver,
 }
 
 /// The server's address and dependencies, and the directory that it calls.
@@ -174,7 +183,7 @@ struct RegistrationState {
 
 impl HeartbeatSender {
     pub(crate) fn new(volumes: Arc<VolumeSet>, context: HeartbeatContext) -> Self {
-        Self { volumes, context, states: Vec::new(), round: 0 }
+        Self { volumes, context, states: Vec::new(), round: 0, saver: CommittedSaver::default() }
     }
 
     /// Sends heartbeats until the directory rejects every volume.
@@ -210,6 +219,7 @@ impl HeartbeatSender {
                     pause = (pause * 2).min(MAX_HEARTBEAT_BACKOFF);
                 }
             }
+            self.saver.save_if_due();
             tokio::time::sleep(pause).await;
         }
     }
@@ -224,6 +234,7 @@ impl HeartbeatSender {
         {
             return;
         }
+        self.saver.watch(&volumes);
         let sharers = count_volumes_per_file_system(&volumes).await;
         let mut before = std::mem::take(&mut self.states);
         for (volume, sharers) in volumes.into_iter().zip(sharers) {
@@ -259,6 +270,7 @@ impl HeartbeatSender {
         if let Err(error) = self.send_heartbeat(scores, Some(SERVER_STOPPED)).await {
             tracing::info!(%error, "cannot report the shutdown to the metadata nodes");
         }
+        self.saver.save_at_shutdown().await;
     }
 
     fn all_rejected(&self) -> Option<Error> {
@@ -321,6 +333,7 @@ impl HeartbeatSender {
     ) -> Result<(), Error> {
         let HeartbeatContext { directory, address, time, dependencies, scrub_settings, .. } =
             &self.context;
+        let generation = self.volumes.generation.current().number;
         let mut heartbeats = Vec::new();
         for ((volume, state), score) in self.states.iter().zip(scores) {
             let (true, Some(id)) = (state.registered, volume.id()) else { continue };
@@ -338,9 +351,12 @@ impl HeartbeatSender {
                 failed.is_some() || vitals.trouble.is_some() || vitals.shortage.is_some();
             let score = if has_reason { score } else { score.max(1) };
             let report = VolumeReport { id, capacity: total, free, score, failed, vitals };
-            let findings = &mut volume.state.lock().damaged;
-            let damaged: Vec<_> = findings.iter().take(MAX_REPORTED_CHUNKS).copied().collect();
-            findings.rotate_left(damaged.len());
+            let mut stored = volume.state.lock();
+            let damaged = Vec::from_iter(stored.damaged.iter().take(MAX_REPORTED_CHUNKS).copied());
+            stored.damaged.rotate_left(damaged.len());
+            // A failed volume cannot switch to a restored cluster, whose logs begin anew.
+            let remembered =
+                if stored.era == generation { stored.committed.clone() } else { Vec::new() };
             let (identity, clock) = (volume.identity().identity, (dependencies.now)() * 1000);
             heartbeats.push(VolumeHeartbeat {
                 identity,
@@ -350,6 +366,7 @@ impl HeartbeatSender {
                 may_sleep: volume.activity.may_sleep(),
                 asleep: volume.activity.is_asleep(),
                 unresponsive: volume.health().calls().is_unresponsive(),
+                remembered,
             });
         }
         if heartbeats.is_empty() && self.volumes.unserved().is_empty() {
@@ -372,8 +389,30 @@ impl HeartbeatSender {
                 tracing::info!(path = %volume.path().display(), "the metadata nodes do not know the volume; registering it again");
                 state.registered = false;
             }
+            // The entries of a volume that sent no heartbeat were not checked.
+            if state.registered && !reply.is_rolled_back {
+                volume.state.lock().remember(&reply.to_remember);
+            }
+        }
+        if reply.is_rolled_back {
+            self.note_rollback().await;
         }
         Ok(())
+    }
+
+    /// Makes the volumes register again, and show the directory that they are newer than the metadata.
+    async fn note_rollback(&mut self) {
+        tracing::error!(
+            "the metadata lacks changes that it had acknowledged; see `cairn cluster status`"
+        );
+        let mut saves = Vec::new();
+        for (volume, state) in self.states.iter_mut().filter(|(_, state)| state.registered) {
+            state.registered = false;
+            let random = u128::from_le_bytes((self.context.dependencies.random)()) as u64;
+            volume.state.lock().note_rollback(random);
+            saves.push(tokio::time::timeout(HEARTBEAT_INTERVAL, volume.save_state()));
+        }
+        join_all(saves).await;
     }
 }
 

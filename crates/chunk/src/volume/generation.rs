@@ -181,6 +181,9 @@ async fn save(volume: &Volume, generation: &v1::Era) -> bool {
             return false;
         }
         stored.nodes.clone_from(&generation.nodes);
+        if stored.era != generation.number {
+            stored.committed.clear();
+        }
         std::mem::replace(&mut stored.era, generation.number)
     };
     let is_saved = timeout(SAVE_TIMEOUT, volume.save_state()).await == Ok(true);

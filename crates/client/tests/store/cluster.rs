@@ -459,6 +459,7 @@ impl DirectoryApi for DirectoryStub {
             left_out: Vec::new(),
             era: 0,
             lag_millis: 0,
+            remembered: Vec::new(),
         };
         let response = self.0.clone().heartbeat(request).await;
         let response = response.map_err(|status| proto::from_status(&status))?.into_inner();

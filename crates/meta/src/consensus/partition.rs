@@ -254,6 +254,13 @@ impl Partition {
         self.inner.replica.raft.metrics().borrow_watched().clone()
     }
 
+    /// The last entry that this replica has applied.
+    pub fn last_applied(&self) -> Option<proto::v1::CommittedEntry> {
+        let applied = self.inner.replica.raft.metrics().borrow_watched().last_applied?;
+        let term = applied.leader_id.term;
+        Some(proto::v1::CommittedEntry { partition: self.id().0, term, index: applied.index })
+    }
+
     /// Whether this replica believes that it leads, and is not yielding leadership.
     pub fn is_leader(&self) -> bool {
         self.inner.replica.raft.metrics().borrow_watched().state == ServerState::Leader

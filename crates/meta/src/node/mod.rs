@@ -26,6 +26,7 @@ pub(crate) mod registry;
 mod remotes;
 mod replica;
 pub(crate) mod replicas;
+mod rollback;
 mod time;
 mod usage;
 mod vaults;

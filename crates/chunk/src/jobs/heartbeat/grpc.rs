@@ -1,7 +1,10 @@
 //! The gRPC client through which a chunk server reaches the metadata nodes.
 
 use super::{DirectoryApi, HeartbeatReply, RegistrationReply, VolumeHeartbeat, VolumeRegistration};
-use crate::volume::{generation::GenerationFence, set::VolumeSet};
+use crate::{
+    CommittedEntry,
+    volume::{generation::GenerationFence, set::VolumeSet},
+};
 use async_trait::async_trait;
 use futures::{StreamExt, future::join, stream::FuturesUnordered};
 use model::{ChunkName, ClusterId, ClusterMap, Error, VolumeId};
@@ -313,7 +316,9 @@ impl DirectoryApi for DirectoryConnection {
         address: &str,
         heartbeats: Vec<VolumeHeartbeat>,
     ) -> Result<HeartbeatReply, Error> {
+        let remembered = BTreeSet::from_iter(heartbeats.iter().flat_map(|it| &it.remembered));
         let request = v1::HeartbeatRequest {
+            remembered: remembered.into_iter().map(entry_to_message).collect(),
             address: address.to_owned(),
             volumes: heartbeats.into_iter().map(report).collect(),
             left_out: (self.unserved_reasons)(),
@@ -338,6 +343,8 @@ impl DirectoryApi for DirectoryConnection {
         // Each node acknowledges damage for the partitions that it leads.
         let mut acknowledged = Vec::new();
         let mut wake = Vec::new();
+        let mut to_remember = Vec::new();
+        let mut is_rolled_back = false;
         let mut newer = BTreeMap::new();
         let mut last_error = Error::unavailable("no metadata node responded in time");
         while let Ok(Some(response)) = timeout_at(deadline, responses.next()).await {
@@ -354,6 +361,8 @@ impl DirectoryApi for DirectoryConnection {
                     deadline = deadline.min(Instant::now() + STRAGGLER_TIMEOUT);
                     time = response.1.time.max(time);
                     wake.extend(response.1.wake.iter().copied().map(VolumeId));
+                    to_remember.extend(response.1.to_remember.iter().map(entry_from_message));
+                    is_rolled_back |= response.1.rolled_back;
                     let noted_damage = response.1.noted.iter();
                     acknowledged.extend(noted_damage.filter_map(|damage| {
                         Some((VolumeId(damage.volume), damage.chunk.parse().ok()?))
@@ -381,8 +390,18 @@ impl DirectoryApi for DirectoryConnection {
             scrub,
             wake,
             wakes_disks: newest.wakes_disks,
+            to_remember,
+            is_rolled_back,
         })
     }
+}
+
+fn entry_to_message(entry: &CommittedEntry) -> v1::CommittedEntry {
+    v1::CommittedEntry { partition: entry.partition, term: entry.term, index: entry.index }
+}
+
+fn entry_from_message(entry: &v1::CommittedEntry) -> CommittedEntry {
+    CommittedEntry { partition: entry.partition, term: entry.term, index: entry.index }
 }
 
 fn report(heartbeat: VolumeHeartbeat) -> v1::heartbeat_request::Report {

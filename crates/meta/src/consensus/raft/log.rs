@@ -132,6 +132,12 @@ impl LogStore {
         Ok(entries.first().is_some_and(|entry| entry.log_id == id))
     }
 
+    /// The term of the entry at an index, if the log has one.
+    pub async fn term_at(&self, index: u64) -> Result<Option<u64>, io::Error> {
+        let entries = self.read(index..=index, usize::MAX).await?;
+        Ok(entries.first().map(|entry| entry.log_id.leader_id.term))
+    }
+
     /// Waits until an entry of the log is on this node's disk. The other replicas can commit it before that.
     pub async fn wait_until_synced(&self, index: u64) -> Result<(), io::Error> {
         let mut unsynced = self.unsynced.subscribe();

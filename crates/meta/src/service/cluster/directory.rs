@@ -149,6 +149,7 @@ impl Services {
         let has_shortage = vitals.any(|vitals| vitals.shortage.is_some());
         let mut wake = Vec::new();
         let lag = transport::load::reported_lag(message.lag_millis);
+        let mut has_own_volume = false;
         for report in message.volumes {
             let id = VolumeId(report.id);
             let is_known = map.volume(id).is_some_and(|v| {
@@ -158,6 +159,7 @@ impl Services {
                 unknown.push(report.id);
                 continue;
             }
+            has_own_volume = true;
             // A volume that registered before the cluster's upgrade has no recorded starts or drive. Reporting it as
             // unknown makes it register again.
             let lacks_drive_record = |volume: &model::Volume| volume.standing.drive.is_none();
@@ -199,6 +201,11 @@ impl Services {
         if has_shortage && self.node.registry.map().is_ok_and(|map| map.is_full()) {
             self.node.space.note_rejection();
         }
+        // The volumes of another cluster remember other logs.
+        let rollback = match has_own_volume {
+            true => self.node.check_remembered(&message.remembered).await,
+            false => Default::default(),
+        };
         let scrub = self.node.registry.settings().of(Worker::Scrub);
         let scrub = Some(proto::convert::setting_to(Worker::Scrub, scrub));
         Ok(v1::HeartbeatResponse {
@@ -210,6 +217,8 @@ impl Services {
             wakes_disks: self.node.directory().feature_level() >= level::DISK_SLEEP,
             scrub,
             era: Some(generation),
+            to_remember: rollback.to_remember,
+            rolled_back: rollback.is_rolled_back,
             minority: !self.node.is_in_majority(),
         })
     }

@@ -121,6 +121,11 @@ impl CopyGate {
         self.progress.borrow().status.clone()
     }
 
+    /// Whether a quorum of copies follows the log.
+    pub fn is_copying(&self) -> bool {
+        self.mode() == Mode::Copying
+    }
+
     fn mode(&self) -> Mode {
         self.progress.borrow().mode
     }

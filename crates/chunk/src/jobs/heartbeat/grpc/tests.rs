@@ -131,6 +131,7 @@ async fn a_hung_metadata_node_does_not_delay_the_next_heartbeat() {
         vitals: Default::default(),
     };
     let heartbeat = VolumeHeartbeat {
+        remembered: Vec::new(),
         identity: "one".into(),
         report,
         clock: 0,
