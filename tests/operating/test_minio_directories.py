@@ -9,10 +9,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from botocore.config import Config
 
 from support.as_minio import KEY, SETTINGS, client, link_names, run, serve
 from support.daemon import ANY_PORT, Daemon
 from support.http import Http
+from support.store import raises_s3_error
 from support.temporary import tmpfs
 from support.waiting import eventually_true
 
@@ -169,13 +171,37 @@ def test_the_newest_metadata_wins_whatever_the_times_of_its_files(home: Path) ->
 
 def test_disks_that_have_each_served_alone_stop_the_start(home: Path) -> None:
     buckets_after_start(home, "early")
-    for disk, bucket in ("disk1", "second"), ("disk2", "first"):
-        with away(home / disk):
-            buckets_after_start(home, bucket)
+    with away(home / "disk1"):
+        buckets_after_start(home, "second")
+    with away(home / "disk2"):
+        assert buckets_after_start(home) == ["early"]
     refused = run(home, "minio server disk{1...2}", SETTINGS | KEY)
     assert refused.returncode and "disk1/_cairn/meta each have changes" in refused.stderr, refused.stderr
     (home / "disk1/_cairn/meta").rename(home / "given-up")
     assert buckets_after_start(home) == ["early", "second"]
+
+
+def test_half_of_the_disks_is_read_only_if_the_other_half_could_start(home: Path) -> None:
+    def cairn(command: str) -> str:
+        return run(home, f"cairn {command}", {"CAIRN_DATA": "disk1", "CAIRN_TIMEOUT": "50s"}).stdout
+
+    variables = KEY | {"MINIO_DEFAULT_BUCKETS": "files"}
+    with serve(home, DISKS, variables) as server:
+        client(server).put_object(Bucket="files", Key="plain", Body=BODY)
+        eventually_true(lambda: '"current":3' in cairn("cluster health --json"))
+    for number in (3, 4):
+        (home / f"disk{number}").rename(home / f"away{number}")
+    with serve(home, DISKS, variables) as server:
+        s3 = client(server, config=Config(retries={"total_max_attempts": 1}))
+        assert s3.get_object(Bucket="files", Key="plain")["Body"].read() == BODY
+        assert "read-only" in cairn("cluster status")
+        with raises_s3_error(503):
+            s3.delete_object(Bucket="files", Key="plain")
+
+        eventually_true(lambda: cairn("volume list").count("down") == 2)
+        cairn("volume rebuild 3 4")
+        eventually_true(lambda: "read-only" not in cairn("cluster status"))
+        s3.delete_object(Bucket="files", Key="plain")
 
 
 def test_a_named_secret_stays_off_the_disks(home: Path) -> None:

@@ -32,6 +32,6 @@ def run(home: Path, command: str, variables: dict[str, str]) -> subprocess.Compl
                           timeout=120)
 
 
-def client(server: Daemon) -> Any:
+def client(server: Daemon, **options: Any) -> Any:
     return boto3.client("s3", endpoint_url=server.ready()["s3"], region_name="us-east-1", aws_access_key_id="app",
-                        aws_secret_access_key=SECRET)
+                        aws_secret_access_key=SECRET, **options)

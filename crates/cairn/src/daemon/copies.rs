@@ -47,6 +47,7 @@ pub fn settings(config: &ServerSettings, server: &ChunkServer) -> CopySettings {
         lag: config.metadata_lag,
         targets: Arc::new(move || volumes.all().into_iter().filter_map(&target).collect()),
         server_files: &SERVER_FILES,
+        is_on_data_disk: has_declared_disks,
     }
 }
 

@@ -76,6 +76,9 @@ pub struct CopySettings {
     pub targets: Arc<dyn Fn() -> Vec<CopyTarget> + Send + Sync>,
     /// The names of the server's small files beside the node's directory, which a takeover must bring back too.
     pub server_files: &'static [&'static str],
+    /// Whether the node's directory is on one of the data disks, so that a start without that disk takes a copy over
+    /// and needs no operator. Buckets and objects then change only while the absent copies are too few for that.
+    pub is_on_data_disk: bool,
 }
 
 /// Runs blocking work on a volume's disk, but not in its queue: a reply may wait for this work, and must not wait for

@@ -41,6 +41,10 @@ impl Partition {
         let copies = &self.inner.replica.copies;
         let urgency = self.urgency_of_copy(&command);
         copies.note_proposal(urgency);
+        // An operator must be able to give disks up, and to revoke a key.
+        if urgency == Urgency::WithinLag && !is_startup_command(&command) {
+            copies.check_majority()?;
+        }
         let waiting = self.inner.progress.commands.clone();
         let appending = self.append(clock, lifetime, writer, request, command);
         let response = self.await_unless_disk_hangs(true, appending).await?;
@@ -77,14 +81,7 @@ impl Partition {
         command: state::Command,
     ) -> Result<state::CommandResponse, RequestError> {
         self.inner.admission.check_clock()?;
-        // A node proposes these commands once at startup, and must be able to start and serve reads on a full disk.
-        let is_startup_command = matches!(
-            command,
-            state::Command::RaiseFeatureLevel { .. }
-                | state::Command::SuspendUnusedGrants(_)
-                | state::Command::UpdateNode { .. }
-        );
-        if !is_startup_command {
+        if !is_startup_command(&command) {
             self.inner.space.check().await?;
         }
         let applied_state = &self.inner.replica.applied_state;
@@ -115,6 +112,16 @@ impl Partition {
         };
         submit(&self.inner.proposals, pending, receiver, |kind| self.timeout_error(kind)).await
     }
+}
+
+/// A node proposes these commands once at startup, and must be able to start and serve reads while it refuses changes.
+fn is_startup_command(command: &state::Command) -> bool {
+    matches!(
+        command,
+        state::Command::RaiseFeatureLevel { .. }
+            | state::Command::SuspendUnusedGrants(_)
+            | state::Command::UpdateNode { .. }
+    )
 }
 
 /// Queues a command and waits for its result, both within one [`DEADLINE`]. A command that is still queued at the

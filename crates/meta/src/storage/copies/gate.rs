@@ -2,7 +2,7 @@
 
 use super::CopyFault;
 use diagnosis::CopyStatus;
-use model::{Error, PartitionId};
+use model::{Error, PartitionId, error_condition::volumes_stay_down};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -58,6 +58,8 @@ pub struct Progress {
     pub snapshots: Option<BTreeMap<u32, u64>>,
     /// Whether the copier has honoured a [`CopyPause`].
     pub is_paused: bool,
+    /// Whether the disks that are away could start the store without these, and would lack what is changed here.
+    pub is_minority: bool,
     pub status: Option<CopyStatus>,
 }
 
@@ -142,6 +144,14 @@ impl CopyGate {
     fn request_review(&self) {
         self.demand.lock().needs_review = true;
         self.wake_copier.notify_one();
+    }
+
+    /// Refuses a change that the disks which are away would lose, if they were started alone.
+    pub fn check_majority(&self) -> Result<(), Error> {
+        if !self.progress.borrow().is_minority {
+            return Ok(());
+        }
+        Err(volumes_stay_down("the store is read-only while half of its disks are away"))
     }
 
     /// Call before a command is proposed.

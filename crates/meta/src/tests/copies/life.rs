@@ -96,7 +96,12 @@ impl Life {
             opened.map_err(|error| format!("the node does not start: {error:?}"))?;
         let disks = self.disks.clone();
         let targets = Arc::new(move || disks.lock().iter().filter_map(DataDisk::target).collect());
-        let settings = CopySettings { lag: Lag::Fixed(self.lag), targets, server_files: &[] };
+        let settings = CopySettings {
+            lag: Lag::Fixed(self.lag),
+            targets,
+            server_files: &[],
+            is_on_data_disk: false,
+        };
         let _copies = node.start_copies(settings).unwrap();
         node.bootstrap().await.unwrap();
         while !node.partitions.values().all(|partition| partition.is_leader()) {

@@ -46,10 +46,16 @@ impl Copier {
                     .max(copied.filter(|_| mode != Mode::NoMembers).unwrap_or(0)),
                 snapshots: self.oldest_snapshots(),
                 is_paused: self.is_off,
+                is_minority: self.is_minority(),
                 status,
             };
             std::mem::replace(progress, next) != *progress
         });
+    }
+
+    fn is_minority(&self) -> bool {
+        let is_present = |id: &str| self.slots.get(id).is_some_and(|slot| slot.target.is_working);
+        self.settings.is_on_data_disk && !self.is_off && !self.record.members.has_quorum(is_present)
     }
 
     fn is_on_own_disk(&self, slot: &Slot) -> bool {
@@ -89,6 +95,9 @@ impl Copier {
             Mode::Unused | Mode::Copying => false,
         };
         let trouble = match errors.is_empty() {
+            _ if self.is_minority() => {
+                "half of the disks are away, so the store is read-only".to_owned()
+            }
             true => format!(
                 "too few of the {} disks with copies are up to date",
                 members.current().len()
