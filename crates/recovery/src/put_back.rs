@@ -60,7 +60,7 @@ struct NamePlan {
 pub async fn plan(client: &Client, options: Options, note: Notes<'_>) -> Result<Plan, Error> {
     let progress = steps::progress(client).await?;
     check_stage(&progress)?;
-    let survey = Box::pin(survey::survey(client, note)).await?;
+    let survey = Box::pin(survey::survey(client, &progress, note)).await?;
     let mut plan = Plan { left: survey.unread.clone(), ..Plan::default() };
     let mut buckets = Buckets::new(client);
     let mut names = Vec::new();

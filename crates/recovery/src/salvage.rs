@@ -22,7 +22,9 @@ use destination::Destinations;
 use encrypted::EncryptedSalvage;
 use found::Found;
 use logging::printable;
-use model::{AccountName, ContainerName, DocumentKind, EncryptionMark, ErrorKind, ObjectName};
+use model::{
+    AccountName, ContainerName, DocumentKind, EncryptionMark, ErrorKind, ObjectEntry, ObjectName,
+};
 use std::collections::BTreeSet;
 use survey::{History, NAMES_PER_NOTE};
 
@@ -70,7 +72,7 @@ pub async fn claim(
     note: Notes<'_>,
 ) -> Result<SalvageSummary, Error> {
     let progress = steps::progress(client).await?;
-    let survey = Box::pin(survey::survey(client, note)).await?;
+    let survey = Box::pin(survey::survey(client, &progress, note)).await?;
     let account = collector.cloned().map_or_else(|| "default".parse(), Ok)?;
     let mut destinations = Destinations::new(client, container, collector);
     let encrypted = EncryptedSalvage::new(client, secret, progress.report.restored);
@@ -160,16 +162,22 @@ impl Claim<'_> {
         for (found, need) in history.found.iter().zip(needs) {
             let is_whole = found.copies.is_none() && !found.flaw.is_some_and(Reason::is_incomplete);
             if is_whole && *need != Need::Nothing {
-                saved.insert(found.id);
+                saved.insert((found.id, found.size()));
             }
         }
         // An upload that is put back may replace the version whose bytes a copy shares.
         let may_replace_source = history.found.iter().any(|found| found.copies.is_none());
         for (found, _) in history.found.iter().zip(needs).filter(|(_, need)| **need == Need::Copy) {
             if found.copies.is_some() {
-                let has_source = history.revisions.iter().any(|entry| found.is_committed_as(entry));
-                let is_needed = (!has_source || may_replace_source) && saved.insert(found.id);
+                // A rename has deleted the chunks of its source, and an edit may have truncated them.
+                let is_source = |entry: &ObjectEntry| {
+                    found.is_committed_as(entry) && entry.modified == entry.created
+                };
+                let has_source = history.readable().any(is_source) && !may_replace_source;
+                let data = (found.id, found.size());
+                let is_needed = !has_source && !saved.contains(&data);
                 let name = if is_needed { self.salvage(found).await } else { None };
+                saved.extend(name.is_some().then_some(data));
                 let entries = found.listed_copies(name.as_ref().map(ObjectName::as_str));
                 entries.into_iter().for_each(|entry| self.summary.list(entry));
             } else {

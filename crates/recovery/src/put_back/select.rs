@@ -68,9 +68,12 @@ impl Situation<'_> {
     fn verdict_alone(&self, history: &History, found: &Found) -> Verdict {
         let revisions = &history.revisions;
         let is_copy = found.copies.is_some();
-        let is_known = revisions.iter().any(|entry| found.is_committed_as(entry));
-        if !is_copy && (is_known || found.is_back_in(revisions)) {
+        let is_readable = history.readable().any(|entry| found.is_committed_as(entry));
+        if !is_copy && (is_readable || found.is_back_in(revisions)) {
             return Verdict::Present;
+        }
+        if !is_copy && revisions.iter().any(|entry| found.is_committed_as(entry)) {
+            return Verdict::Left(Reason::NotAdopted);
         }
         if is_copy {
             return Verdict::Left(Reason::Copy);

@@ -43,6 +43,7 @@ pub enum Reason {
     Newer,
     Deleted,
     Abandoned,
+    NotAdopted,
     Shared,
     TagRules,
     ReadOnly,
@@ -119,6 +120,10 @@ impl Reason {
             }
             Self::Abandoned => {
                 "probably abandoned: older than the restored metadata, and not known to be complete"
+            }
+            Self::NotAdopted => {
+                "in the metadata as unreadable versions, which could not be joined to this copy of \
+                 their data"
             }
             Self::Shared => {
                 "in a bucket that is public, a website or shared with other accounts, which it may not \

@@ -9,14 +9,15 @@ use super::{
 use crate::{
     Notes,
     orphan_blob::{self, Addresses},
+    steps::Progress,
 };
 use bytes::Bytes;
-use client::{Client, Error};
+use client::{Client, Error, LostEntry};
 use diagnosis::words::format_count;
 use futures::{TryStreamExt, future::try_join_all};
 use model::{
-    BlobId, ClusterMap, ContainerId, EncryptionMark, ErrorKind, ListedName, ObjectEntry,
-    PartitionId, Remains, Slot, Upload, UploadsQuery,
+    BlobId, ClusterMap, ContainerId, EncryptionMark, ErrorKind, ListedName, Losses, ObjectEntry,
+    PartitionId, Remains, Slot, Upload, UploadsQuery, Version, level,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -52,6 +53,8 @@ pub struct History {
     pub found: Vec<Found>,
     /// The versions and delete markers that the metadata has, the newest first.
     pub revisions: Vec<ObjectEntry>,
+    /// Those of the versions that cannot be read.
+    pub unreadable: BTreeSet<Version>,
 }
 
 /// All that can be salvaged.
@@ -63,7 +66,11 @@ pub struct Survey {
     pub addresses: Addresses,
 }
 
-pub async fn survey(client: &Client, note: Notes<'_>) -> Result<Survey, Error> {
+pub async fn survey(
+    client: &Client,
+    progress: &Progress,
+    note: Notes<'_>,
+) -> Result<Survey, Error> {
     let cluster = client.cluster();
     let map = cluster.map().await?;
     let addresses: Addresses =
@@ -102,6 +109,7 @@ pub async fn survey(client: &Client, note: Notes<'_>) -> Result<Survey, Error> {
         }
     }
     let mut histories = by_name(found, &map, &times);
+    note_unreadable(client, progress, &map, &mut histories).await?;
     let total = histories.len();
     for (index, batch) in histories.chunks_mut(CONCURRENT_NAMES).enumerate() {
         let done = index * CONCURRENT_NAMES;
@@ -116,6 +124,35 @@ pub async fn survey(client: &Client, note: Notes<'_>) -> Result<Survey, Error> {
     }
     histories.retain(|history| !history.found.is_empty());
     Ok(Survey { histories, unread, addresses })
+}
+
+/// Notes the versions in the plan of `drop-lost`. They cannot be read, so they make no other data needless.
+async fn note_unreadable(
+    client: &Client,
+    progress: &Progress,
+    map: &ClusterMap,
+    histories: &mut [History],
+) -> Result<(), Error> {
+    let can_ask = client.cluster().cached_features().level >= level::RECOVERY_STEPS
+        && progress.next_step().is_some_and(|step| !step.awaits_search());
+    if !can_ask || histories.is_empty() {
+        return Ok(());
+    }
+    let cluster = client.cluster();
+    for partition in &map.partitions {
+        let mut next = Some((BlobId::NONE, Losses::None));
+        while let Some(from) = next {
+            let page = cluster.drop_lost(partition.id, from, true, false).await?;
+            for LostEntry { account, container, object, version, .. } in page.entries {
+                let path = ObjectPath { account, container, object };
+                if let Ok(index) = histories.binary_search_by(|history| history.path.cmp(&path)) {
+                    histories[index].unreadable.extend(version);
+                }
+            }
+            next = page.next;
+        }
+    }
+    Ok(())
 }
 
 fn by_name(
@@ -139,7 +176,13 @@ fn by_name(
         });
         let slot = ContainerId::of(&path.account, &path.container).slot();
         let times = times.get(&map.slots.partition_of(slot)).copied().unwrap_or_default();
-        histories.push(History { path, times, found, revisions: Vec::new() });
+        histories.push(History {
+            path,
+            times,
+            found,
+            revisions: Vec::new(),
+            unreadable: BTreeSet::new(),
+        });
     }
     histories
 }
@@ -242,6 +285,13 @@ impl History {
         found.flaw.or(self.is_earlier(found).then_some(Reason::Earlier))
     }
 
+    /// The versions that can be read, the newest first.
+    pub fn readable(&self) -> impl Iterator<Item = &ObjectEntry> {
+        let is_readable =
+            |entry: &&ObjectEntry| !entry.marker && !self.unreadable.contains(&entry.version);
+        self.revisions.iter().filter(is_readable)
+    }
+
     /// Reads what the metadata knows of the name, and judges the uploads by that.
     async fn look_up(&mut self, client: &Client, addresses: &Addresses) -> Result<(), Error> {
         self.revisions = or_empty(revisions_of(client, &self.path).await)?;
@@ -272,15 +322,15 @@ impl History {
 
     /// Drops what is no loss, and adds the doubts that depend on the other uploads of the name.
     pub fn judge_by_revisions(&mut self) {
-        let Self { found, revisions, times, .. } = self;
+        let Self { found, revisions, times, unreadable, .. } = self;
         found.retain(|upload| {
             if upload.copies.is_some() {
                 return true;
             }
-            let is_known = revisions.iter().any(|entry| upload.is_committed_as(entry));
-            if is_known {
-                // A whole blob that the search could not adopt may be all that is left of its version.
-                return upload.flaw.is_none() && matches!(upload.data, Data::Segments(_));
+            if let Some(entry) = revisions.iter().find(|entry| upload.is_committed_as(entry)) {
+                // Whole data that the search could not adopt may be all that is left of its version.
+                let is_blob = matches!(upload.data, Data::Segments(_));
+                return upload.flaw.is_none() && (is_blob || unreadable.contains(&entry.version));
             }
             if upload.time < times.restored || matches!(upload.id, UploadKey::Version(_)) {
                 return true;

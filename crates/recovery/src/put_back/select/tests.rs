@@ -7,7 +7,8 @@ use crate::salvage::{
     },
     survey::RestoreTimes,
 };
-use model::{FooterMark, Remains};
+use model::{ContentId, FooterMark, Remains};
+use std::collections::BTreeSet;
 
 /// The times of the restored state and of the restore, in milliseconds.
 const STATE: u64 = 1_000_000;
@@ -34,7 +35,13 @@ fn version(millis: u64) -> ObjectEntry {
 fn history(blobs: Vec<Remains>, revisions: Vec<ObjectEntry>) -> History {
     let found = uploads_in(blobs);
     let times = RestoreTimes { state: STATE * 1000, restored: RESTORED * 1000 };
-    let mut history = History { path: found[0].path.clone(), times, found, revisions };
+    let mut history = History {
+        path: found[0].path.clone(),
+        times,
+        found,
+        revisions,
+        unreadable: BTreeSet::new(),
+    };
     history.judge_by_revisions();
     history
 }
@@ -105,6 +112,16 @@ fn a_repeated_run_continues_and_never_inserts_below_a_later_version() {
     let verdicts = |asked| select(&history, Versioning::Unlimited, asked);
     assert_eq!(verdicts(false), [Left(Reason::Multipart), Present, Write]);
     assert_eq!(verdicts(true), [Left(Reason::Newer), Present, Write]);
+}
+
+#[test]
+fn an_unreadable_version_does_not_stand_for_its_data() {
+    let blob = later(1);
+    let entry = ObjectEntry { content: ContentId(blob.extent.blob.0), ..version(5) };
+    let mut history = history(vec![blob], vec![entry]);
+    assert_eq!(select(&history, Versioning::OFF, false), [Present]);
+    history.unreadable.insert(history.revisions[0].version);
+    assert_eq!(select(&history, Versioning::OFF, false), [Left(Reason::NotAdopted)]);
 }
 
 #[test]
