@@ -31,8 +31,6 @@ pub struct Plan {
     pub new_buckets: Vec<String>,
     /// The uploads that are in their buckets already.
     pub present: u64,
-    /// The uploads that a later one replaces in a bucket without versioning.
-    pub overwritten: u64,
     /// All other uploads.
     pub left: Vec<Listed>,
     /// How many of them are copied into a new bucket.
@@ -62,7 +60,6 @@ impl Plan {
                     self.unknown_completion.extend(doubt.map(|doubt| found.listed(doubt, None)));
                 }
                 Verdict::Present => self.present += 1,
-                Verdict::Overwritten => self.overwritten += 1,
                 Verdict::Left(Reason::Copy) => self.left.extend(found.listed_copies(None)),
                 Verdict::Left(reason) => self.left.push(found.listed(reason, None)),
             }
@@ -87,7 +84,7 @@ impl Plan {
         if self.objects > 0 {
             text += &self.consequences();
         }
-        text += &counts_text(self.present, self.overwritten);
+        text += &present_text(self.present);
         if !self.left.is_empty() {
             text += &format!("These are not put back:\n{}", list_text(&self.left, NAMES_IN_PLAN));
         }
@@ -136,14 +133,11 @@ impl Plan {
     }
 }
 
-fn counts_text(present: u64, overwritten: u64) -> String {
-    let counts =
-        [(present, "in their buckets already"), (overwritten, "overwritten by later uploads")];
-    let mut text = String::new();
-    for (count, words) in counts.into_iter().filter(|(count, _)| *count > 0) {
-        text += &format!("{} {words}\n", format_number(count));
+fn present_text(present: u64) -> String {
+    if present == 0 {
+        return String::new();
     }
-    text
+    format!("{} in their buckets already\n", format_number(present))
 }
 
 fn names(names: impl ExactSizeIterator<Item = String>) -> String {
@@ -169,8 +163,8 @@ pub struct Report {
     /// The uploads of unknown completion that the plan had on request.
     pub unknown_completion: Vec<Listed>,
     /// As in the [`Plan`].
+    pub replaced: Vec<Replacement>,
     pub present: u64,
-    pub overwritten: u64,
     /// The uploads that the plan leaves, and those that could not be written.
     pub left: Vec<Listed>,
     /// The copies of those that this run has made in a new bucket.
@@ -183,8 +177,8 @@ impl Report {
     pub(super) fn new(plan: &Plan) -> Self {
         Self {
             unknown_completion: plan.unknown_completion.clone(),
+            replaced: plan.replaced.clone(),
             present: plan.present,
-            overwritten: plan.overwritten,
             left: plan.left.clone(),
             ..Self::default()
         }
@@ -214,8 +208,7 @@ impl Report {
                 format_count(self.failed(), "object")
             ));
         }
-        let is_missed = |entry: &&Listed| !matches!(entry.reason, Reason::Newer | Reason::Deleted);
-        let missed = self.left.iter().filter(is_missed).count() as u64;
+        let missed = self.left.iter().filter(|entry| !entry.reason.is_superseded()).count() as u64;
         let missed = missed.max(self.set_aside.as_ref().map_or(0, |copies| copies.objects));
         (missed > 0)
             .then(|| format!("{} did not return: see the list", format_count(missed, "object")))
@@ -228,7 +221,7 @@ impl Report {
             format_count(self.objects, "object"),
             format_bytes(self.bytes)
         );
-        text += &counts_text(self.present, self.overwritten);
+        text += &present_text(self.present);
         text += &stand_in_text(&self.stand_in_keys);
         if !self.unknown_completion.is_empty() {
             let list = list_text(&self.unknown_completion, usize::MAX);

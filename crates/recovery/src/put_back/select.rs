@@ -13,8 +13,6 @@ pub enum Verdict {
     Write,
     /// The metadata has it, or an earlier run has put it back.
     Present,
-    /// A later upload replaces it in a bucket that keeps no versions.
-    Overwritten,
     Left(Reason),
 }
 
@@ -23,8 +21,7 @@ impl Verdict {
     pub fn need(self, keeps_versions: bool) -> Need {
         match self {
             Self::Write | Self::Present => Need::AtHand,
-            Self::Overwritten => Need::Nothing,
-            Self::Left(Reason::Unreadable | Reason::KeyLost) => Need::Nothing,
+            Self::Left(Reason::Unreadable | Reason::KeyLost | Reason::Overwritten) => Need::Nothing,
             Self::Left(Reason::Newer | Reason::Deleted) if !keeps_versions => Need::Nothing,
             Self::Left(_) => Need::Copy,
         }
@@ -47,20 +44,14 @@ impl Situation<'_> {
         let mut verdicts: Vec<_> =
             history.found.iter().map(|found| self.verdict_alone(history, found)).collect();
         let keeps_versions = self.bucket.versioning.is_some_and(Versioning::keeps_versions);
-        // A new version can only be added on top.
-        let is_on_top = |verdict: &Verdict| match verdict {
-            Verdict::Present => true,
-            Verdict::Write => !keeps_versions,
-            _ => false,
-        };
-        let top = verdicts.iter().rposition(is_on_top).unwrap_or(0);
-        for verdict in &mut verdicts[..top] {
-            match *verdict {
-                Verdict::Present | Verdict::Left(Reason::Copy) => {}
-                _ if !keeps_versions => *verdict = Verdict::Overwritten,
-                Verdict::Write => *verdict = Verdict::Left(Reason::Newer),
-                _ => {}
+        if keeps_versions {
+            // A new version can only be added on top.
+            let top = verdicts.iter().rposition(|it| *it == Verdict::Present).unwrap_or(0);
+            for verdict in verdicts[..top].iter_mut().filter(|it| **it == Verdict::Write) {
+                *verdict = Verdict::Left(Reason::Newer);
             }
+        } else {
+            choose_one(history, &mut verdicts);
         }
         verdicts
     }
@@ -91,8 +82,11 @@ impl Situation<'_> {
         if let Some(flaw) = found.flaw.filter(|flaw| flaw.is_incomplete()) {
             return Some(flaw);
         }
-        if history.revisions.iter().any(|entry| self.is_newer(entry, history, found)) {
+        if history.revisions.iter().any(|entry| is_later(entry, history, found)) {
             return Some(Reason::Newer);
+        }
+        if history.revisions.iter().any(|entry| self.is_edited(entry)) {
+            return Some(Reason::Edited);
         }
         if found.flaw.is_some() && history.is_earlier(found) {
             return Some(Reason::Abandoned);
@@ -112,12 +106,34 @@ impl Situation<'_> {
         doubt.filter(|doubt| *doubt == Reason::MaybeRepeated || !self.options.unknown_completion)
     }
 
-    /// Whether a client has written or changed this revision after the upload.
-    fn is_newer(&self, entry: &ObjectEntry, history: &History, found: &Found) -> bool {
-        let is_edited = entry.modified > entry.created && entry.modified >= self.restored;
-        let is_chosen = entry.current_since.is_some_and(|since| since >= self.restored);
-        let is_later = entry.version.0 > found.time.min(history.times.restored);
-        is_edited || is_chosen || (is_later && !entry.content.is_of_put_back())
+    /// Whether a client has changed this revision since the restore, or has made it current.
+    fn is_edited(&self, entry: &ObjectEntry) -> bool {
+        let is_changed = entry.modified > entry.created && entry.modified >= self.restored;
+        is_changed || entry.current_since.is_some_and(|since| since >= self.restored)
+    }
+}
+
+/// Whether a client has written this revision after the upload.
+fn is_later(entry: &ObjectEntry, history: &History, found: &Found) -> bool {
+    entry.version.0 > found.time.min(history.times.restored) && !entry.content.is_of_put_back()
+}
+
+/// Leaves at most one write, for a bucket that keeps no versions. An upload of unknown completion may never have
+/// replaced anything, so it takes only a free place, and makes no other data needless.
+fn choose_one(history: &History, verdicts: &mut [Verdict]) {
+    let is_placed = |verdict: Verdict| matches!(verdict, Verdict::Write | Verdict::Present);
+    let is_whole = |at: &usize| is_placed(verdicts[*at]) && history.found[*at].flaw.is_none();
+    let last_whole = (0..verdicts.len()).rfind(is_whole);
+    let is_free = last_whole.is_none() && !history.readable().any(|entry| entry.latest);
+    let last = verdicts.iter().rposition(|verdict| is_placed(*verdict));
+    let chosen = if is_free { last } else { last_whole };
+    for (index, verdict) in verdicts.iter_mut().enumerate() {
+        match *verdict {
+            Verdict::Present | Verdict::Left(Reason::Copy) => {}
+            _ if Some(index) < last_whole => *verdict = Verdict::Left(Reason::Overwritten),
+            Verdict::Write if Some(index) != chosen => *verdict = Verdict::Left(Reason::Occupied),
+            _ => {}
+        }
     }
 }
 

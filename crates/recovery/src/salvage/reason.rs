@@ -42,6 +42,9 @@ pub enum Reason {
     // The others concern only putting an object back.
     Newer,
     Deleted,
+    Overwritten,
+    Edited,
+    Occupied,
     Abandoned,
     NotAdopted,
     Shared,
@@ -65,6 +68,11 @@ impl Reason {
                 | Self::MaybeRepeated
                 | Self::Earlier
         )
+    }
+
+    /// Whether a client has replaced or deleted the object.
+    pub fn is_superseded(self) -> bool {
+        matches!(self, Self::Newer | Self::Deleted | Self::Overwritten)
     }
 
     /// Whether the data is known to be less than an object.
@@ -110,9 +118,19 @@ impl Reason {
                 "without a name: chunks of copies, links, renamed objects and snapshots record only \
                  their source, which is listed"
             }
-            Self::Newer => "superseded: the object has a newer version or change",
+            Self::Newer => "superseded: the object has a newer version",
             Self::Deleted => {
                 "superseded: a client has deleted the object or its bucket since the restore"
+            }
+            Self::Overwritten => {
+                "superseded by later uploads, because their restored bucket keeps no versions. If it \
+                 kept versions later, turn that on before put-back, or copy them with `cairn recovery \
+                 claim BUCKET`"
+            }
+            Self::Edited => "newer than a version that a client has changed since the restore",
+            Self::Occupied => {
+                "of unknown completion, so they replace no other data in a bucket that keeps no \
+                 versions; turn versioning on before put-back to get both"
             }
             Self::Earlier => {
                 "of unknown completion: older than the restored metadata, which lacks them, so either \

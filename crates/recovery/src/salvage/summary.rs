@@ -6,6 +6,8 @@ use logging::printable;
 use model::{AccountName, ObjectName};
 use serde::Serialize;
 
+const KEY_LOST: &str = "encrypted, and lost without their keys";
+
 /// What a salvage has copied, and what it could not.
 #[derive(Default, Serialize)]
 pub struct SalvageSummary {
@@ -79,10 +81,12 @@ impl SalvageSummary {
     pub(crate) fn place_text(&self) -> String {
         format!(
             "Their readable data is in the new private bucket {} of {}, under the names \
-             ACCOUNT/BUCKET/OBJECT. That of a copy ends in .copy, or is only in its source.\n{}",
+             ACCOUNT/BUCKET/OBJECT. That of a copy ends in .copy, or is only in its source. \
+             What is superseded in a bucket without versioning is not copied.\n{}{}",
             printable(&self.container),
             accounts(&self.accounts),
-            self.restriction_text()
+            self.restriction_text(),
+            names_text(&self.encrypted, KEY_LOST)
         )
     }
 
@@ -114,19 +118,25 @@ impl SalvageSummary {
         text += &stand_in_text(&self.stand_in_keys);
         text += &list_text(&self.listed, usize::MAX);
         let lists = [
-            (encrypted, "encrypted, and lost without their keys"),
+            (encrypted, KEY_LOST),
             (sealed, "copied unverified, and readable through S3 with the SSE-C or Vault key"),
             (
                 unverified,
                 "copied, but possibly encrypted: an older release did not record encryption",
             ),
         ];
-        for (names, heading) in lists.into_iter().filter(|(names, _)| !names.is_empty()) {
-            text += &format!("{} {heading}:\n", names.len());
-            text.extend(names.iter().map(|name| format!("  {}\n", printable(name.as_str()))));
-        }
+        text.extend(lists.map(|(names, heading)| names_text(names, heading)));
         text
     }
+}
+
+fn names_text(names: &[ObjectName], heading: &str) -> String {
+    if names.is_empty() {
+        return String::new();
+    }
+    let mut text = format!("{} {heading}:\n", names.len());
+    text.extend(names.iter().map(|name| format!("  {}\n", printable(name.as_str()))));
+    text
 }
 
 fn accounts(names: &[AccountName]) -> String {

@@ -226,7 +226,8 @@ impl Operator {
         printed
             .unknown_completion
             .extend(report.unknown_completion.iter().map(|it| path(&it.path)));
-        printed.overwritten += report.overwritten as usize;
+        printed.overwritten +=
+            report.left.iter().filter(|it| it.reason == Reason::Overwritten).count();
         for entry in &report.left {
             self.count(&format!("not put back: {:?}", entry.reason));
             if entry.reason == Reason::Copy {

@@ -62,7 +62,7 @@ fn select(history: &History, versioning: Versioning, unknown_completion: bool) -
 fn a_bucket_without_versions_gets_only_the_last_upload() {
     let history = history(vec![later(2), later(1)], vec![version(5)]);
     assert_eq!(select(&history, Versioning::Unlimited, false), [Write, Write]);
-    assert_eq!(select(&history, Versioning::OFF, false), [Overwritten, Write]);
+    assert_eq!(select(&history, Versioning::OFF, false), [Left(Reason::Overwritten), Write]);
     assert_eq!(select(&history, Versioning::Disabled, false), [Left(Reason::NoOverwrite); 2]);
     let replaced =
         |count, versioning| replaced_by(count, &history.revisions, Some(versioning)).len();
@@ -74,10 +74,29 @@ fn a_bucket_without_versions_gets_only_the_last_upload() {
 #[test]
 fn what_a_client_did_since_the_restore_wins() {
     let edited = ObjectEntry { modified: (RESTORED + 1) * 1000, ..version(5) };
-    for entry in [version(RESTORED + 1), edited] {
+    for (entry, reason) in [(version(RESTORED + 1), Reason::Newer), (edited, Reason::Edited)] {
         let history = history(vec![later(1)], vec![entry]);
-        assert_eq!(select(&history, Versioning::Unlimited, true), [Left(Reason::Newer)]);
+        assert_eq!(select(&history, Versioning::Unlimited, true), [Left(reason)]);
     }
+    // The edit of an older version has not replaced the upload.
+    assert_eq!(Left(Reason::Edited).need(false), Need::Copy);
+}
+
+#[test]
+fn an_upload_of_unknown_completion_destroys_no_other_data() {
+    let parts = |upload, millis| {
+        let mut part = part(upload, 1, STATE + millis, FooterMark::Last);
+        part.label.content.0[2] = upload;
+        part
+    };
+    let verdicts = |history: &History| select(history, Versioning::OFF, true);
+    let occupied = Left(Reason::Occupied);
+    assert_eq!(verdicts(&history(vec![later(1), parts(9, 5)], Vec::new())), [Write, occupied]);
+    assert_eq!(verdicts(&history(vec![parts(8, 1), parts(9, 5)], Vec::new())), [occupied, Write]);
+    let mut history = history(vec![parts(9, 5)], vec![version(5)]);
+    assert_eq!(verdicts(&history), [occupied]);
+    history.unreadable.insert(history.revisions[0].version);
+    assert_eq!(verdicts(&history), [Write]);
 }
 
 #[test]
