@@ -3,6 +3,7 @@
 
 pub mod admin;
 pub mod coverage;
+pub mod data;
 pub mod inventory;
 pub mod operator;
 pub mod record;

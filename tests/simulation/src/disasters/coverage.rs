@@ -1,9 +1,10 @@
 //! Counts what a seed has really tried, so that a pass without a loss or without a salvage shows.
 
 use super::{
+    data::Data,
     operator::Outcome,
     record::{MissingChange, Record, Resource, Write},
-    remains::{Data, Remains},
+    remains::Remains,
 };
 use crate::observer::Observer;
 
@@ -23,7 +24,7 @@ pub fn count(record: &Record, remains: &Remains, outcome: &Outcome, observer: &O
         observer.count("restores of current and older partitions together");
     }
     for write in &record.writes {
-        count_write(write, remains, outcome, observer);
+        count_write(write, record, remains, outcome, observer);
     }
     for (resource, lifetimes) in &record.resources {
         if let (Resource::OpenUpload(path, _), [lifetime]) = (resource, &lifetimes[..]) {
@@ -45,6 +46,7 @@ pub fn count(record: &Record, remains: &Remains, outcome: &Outcome, observer: &O
         });
     }
     let printed = &outcome.printed;
+    printed.earlier.iter().for_each(|_| observer.count("put back: older than the state"));
     printed.dropped.iter().for_each(|_| observer.count("versions dropped"));
     printed.dropped_uploads.iter().for_each(|_| observer.count("uploads dropped"));
     printed.replaced.iter().for_each(|_| observer.count("versions replaced by putting back"));
@@ -54,17 +56,26 @@ pub fn count(record: &Record, remains: &Remains, outcome: &Outcome, observer: &O
         .for_each(|_| observer.count("put back: of unknown completion"));
 }
 
-fn count_write(write: &Write, remains: &Remains, outcome: &Outcome, observer: &Observer) {
+fn count_write(
+    write: &Write,
+    record: &Record,
+    remains: &Remains,
+    outcome: &Outcome,
+    observer: &Observer,
+) {
     let is_late = write.lifetime.created.is_some_and(|created| created > remains.time);
     if is_late {
         return;
     }
-    let data = remains.data_of(&write.path, write.version);
+    let data = remains.data.of(&write.path, write.version);
     if write.lifetime.is_live() && data == Data::Gone {
         observer.count("versions whose data is gone");
     }
     if outcome.set_aside(&write.path).any(|found| found.is(write)) {
         observer.count(&format!("set aside: {:?}", write.way));
+    }
+    if write.lifetime.is_live() && outcome.leaves_open(record, write) {
+        observer.count("completed uploads that stay open");
     }
     if outcome.finished.find(write).is_none() {
         return;

@@ -7,7 +7,7 @@ mod restore;
 use super::{
     DisasterPlan, Mistake,
     inventory::{Found, Inventory},
-    record::{BucketPath, ObjectPath, Recorder, StateTimes, Way},
+    record::{BucketPath, ObjectPath, Record, Recorder, Resource, StateTimes, Way, Write},
     remains::Remains,
     writer::unique_data,
 };
@@ -18,7 +18,7 @@ use recovery::{
     salvage::{self, Reason},
     steps::{self, Step},
 };
-use std::{collections::BTreeSet, rc::Rc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// The pause between two looks at the next step.
@@ -35,16 +35,21 @@ const MAX_ORDERS: u32 = 4;
 pub struct Printed {
     /// The times after which changes may be lost.
     pub state_times: StateTimes,
+    /// The times of the restored states.
+    pub source_times: StateTimes,
+    /// Whether the restore has said that objects are unreadable for lack of the master key.
+    pub lacks_master_key: bool,
+    /// Whether put-back was advised.
+    pub has_put_back: bool,
     /// An entry for each version of unknown completion that was put back.
     pub unknown_completion: Vec<ObjectPath>,
+    /// The objects that got an upload on request, although it is older than their partition's state and may have been
+    /// deleted.
+    pub earlier: BTreeSet<ObjectPath>,
     /// The versions that putting back removes.
     pub replaced: BTreeSet<(ObjectPath, Version)>,
-    /// An entry for each upload that was not put back, except for copies.
-    pub left: Vec<ObjectPath>,
-    /// The number of copies that were not put back. They are listed under the name of their source.
-    pub copies: usize,
-    /// The number of uploads that were not put back because later ones overwrite them.
-    pub overwritten: usize,
+    /// An entry for each upload that was not put back. A copy is listed under the name of its source.
+    pub left: Vec<(ObjectPath, Reason)>,
     /// The objects with an upload whose key is lost.
     pub keys_lost: BTreeSet<ObjectPath>,
     /// The new buckets with copies of what was not put back.
@@ -59,14 +64,6 @@ pub struct Printed {
     pub kept: BTreeSet<(ObjectPath, Version)>,
     /// The versions that `cairn cluster lost` lists, if it was advised.
     pub still_lost: BTreeSet<(ObjectPath, Version)>,
-}
-
-impl Printed {
-    /// Whether the plan listed a version as replaced, by an upload of unknown completion that the operator asked for.
-    pub fn is_replaced_on_request(&self, path: &ObjectPath, version: Option<Version>) -> bool {
-        self.unknown_completion.contains(path)
-            && version.is_some_and(|version| self.replaced.contains(&(path.clone(), version)))
-    }
 }
 
 /// The end of a recovery.
@@ -84,6 +81,19 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Whether only the completion of a multipart upload is lost, and no put-back was advised because all chunks have
+    /// an owner. The upload is open again, and keeps its parts.
+    pub fn leaves_open(&self, record: &Record, write: &Write) -> bool {
+        let Some(bytes) = write.bytes.as_ref().filter(|_| !self.printed.has_put_back) else {
+            return false;
+        };
+        record.parts.iter().any(|((path, id), parts)| {
+            *path == write.path
+                && parts.last().is_some_and(|(_, last)| bytes.ends_with(last))
+                && self.finished.resources.contains(&Resource::OpenUpload(path.clone(), *id))
+        })
+    }
+
     /// The copies of an object's uploads that were set aside as whole objects.
     pub fn set_aside(&self, path: &ObjectPath) -> impl Iterator<Item = &Found> {
         let name = path.full_name();
@@ -102,7 +112,7 @@ pub struct Operator {
     /// Records what clients write during the recovery.
     pub recorder: Recorder,
     /// What has survived.
-    pub remains: Rc<Remains>,
+    pub remains: Remains,
     /// The choices of the seed.
     pub plan: DisasterPlan,
     /// The operator's own choices.
@@ -129,6 +139,9 @@ impl Operator {
                 Step::PutBack => self.put_back(&mut printed).await,
                 Step::DropLost { force } => self.drop_lost(force, &mut printed).await,
                 Step::Finish { unread, locked } => {
+                    if unread > 0 {
+                        self.count("finished with unread blobs");
+                    }
                     steps::finish(&self.client, unread + locked > 0).await
                 }
                 Step::ListLost => {
@@ -222,19 +235,16 @@ impl Operator {
         note(&report.text(&str::to_owned));
 
         let path = |it: &salvage::ObjectPath| object_path(&it.account, &it.container, &it.object);
-        printed.replaced.extend(plan.replaced.iter().map(|it| (path(&it.path), it.version)));
+        printed.has_put_back = true;
+        printed.replaced.extend(report.replaced.iter().map(|it| (path(&it.path), it.version)));
         printed
             .unknown_completion
             .extend(report.unknown_completion.iter().map(|it| path(&it.path)));
-        printed.overwritten +=
-            report.left.iter().filter(|it| it.reason == Reason::Overwritten).count();
+        let earlier = report.unknown_completion.iter().filter(|it| it.reason == Reason::Earlier);
+        printed.earlier.extend(earlier.map(|it| path(&it.path)));
         for entry in &report.left {
             self.count(&format!("not put back: {:?}", entry.reason));
-            if entry.reason == Reason::Copy {
-                printed.copies += 1;
-            } else {
-                printed.left.push(path(&entry.path));
-            }
+            printed.left.push((path(&entry.path), entry.reason));
             printed.keys_lost.extend((entry.reason == Reason::KeyLost).then(|| path(&entry.path)));
         }
         let Some(aside) = report.set_aside else { return Ok(()) };
@@ -245,7 +255,8 @@ impl Operator {
         printed.unknown_aside.extend(unknown.map(|entry| path(&entry.path)));
         let is_keyless =
             |path: &ObjectPath| aside.encrypted.iter().any(|it| it.as_str() == path.full_name());
-        printed.keys_lost.extend(printed.left.iter().filter(|path| is_keyless(path)).cloned());
+        let left = printed.left.iter().map(|(path, _)| path);
+        printed.keys_lost.extend(left.filter(|path| is_keyless(path)).cloned());
         Ok(())
     }
 

@@ -121,6 +121,10 @@ pub struct Write {
     pub is_locked: bool,
     /// Whether a client has requested another policy for it.
     pub is_reencoded: bool,
+    /// Whether its data is that of an append or a truncation, which several blobs may hold.
+    pub is_in_pieces: bool,
+    /// When it began.
+    pub began: u64,
     /// How many writes the record had when this one began. A multipart upload overlaps later ones.
     pub predecessors: usize,
     /// Its creation and removal.
@@ -188,6 +192,8 @@ pub struct Record {
     pub writes: Vec<Write>,
     /// The lifetimes of each resource, in order.
     pub resources: BTreeMap<Resource, Vec<Lifetime>>,
+    /// The parts that were sent for each multipart upload, with their numbers.
+    pub parts: BTreeMap<(ObjectPath, UploadId), Vec<(u32, Bytes)>>,
 }
 
 impl Record {
@@ -211,6 +217,21 @@ impl Record {
     pub fn find(&self, path: &ObjectPath, bytes: &Bytes) -> Option<usize> {
         let has_bytes = |write: &Write| write.path == *path && write.bytes.as_ref() == Some(bytes);
         self.writes.iter().position(has_bytes)
+    }
+
+    /// The objects whose name the chunks of a write may have: its own, and those of a link's sources.
+    pub fn names_of<'a>(&'a self, write: &'a Write) -> impl Iterator<Item = &'a ObjectPath> {
+        let is_source = |other: &&Write| write.way == Way::Link && other.bytes == write.bytes;
+        self.writes.iter().filter(is_source).chain([write]).map(|it| &it.path)
+    }
+
+    /// Whether a directory from `time` must have the master key, which its first use creates.
+    pub fn has_master_key(&self, time: u64) -> bool {
+        let uses_key = |(resource, lifetimes): (&Resource, &Vec<Lifetime>)| {
+            matches!(resource, Resource::AccessKey(_)) && lifetimes[0].was_created_before(time)
+        };
+        self.resources.iter().any(uses_key)
+            || self.writes.iter().any(|it| it.is_encrypted && it.lifetime.was_created_before(time))
     }
 
     /// The changes from before `times` that `found` lacks.
@@ -277,6 +298,8 @@ impl Recorder {
             is_encrypted: false,
             is_locked: false,
             is_reencoded: false,
+            is_in_pieces: matches!(way, Way::Append | Way::Truncation),
+            began: self.now(),
             predecessors: self.record().writes.len(),
             lifetime: Lifetime::default(),
         }

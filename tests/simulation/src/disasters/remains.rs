@@ -3,39 +3,27 @@
 use super::{
     DisasterPlan, Fate, PARTITIONS,
     admin::{Achieved, Backup, BackupCopy},
-    record::{BucketPath, ObjectPath, Recorder, StateTimes},
+    data::{Data, SurvivingData},
+    record::{Recorder, StateTimes},
 };
 use crate::{
     cluster::Cluster,
     invariant::convergence::partition_id,
-    layouts::Layout,
     machine::{EPOCH_SECONDS, Machine, MachineCopy},
     observer::Observer,
     raft_group::{Group, GroupMember},
     random::Rng,
-    small::blobs,
-    version_records::ContainerRecords,
 };
-use bytes::Bytes;
 use kvstore::{Read, Store};
-use model::{ChunkName, PartitionId, Version};
+use model::PartitionId;
 use state::Failure;
 use std::{collections::BTreeMap, path::Path};
 
-/// What is left of a version's data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Data {
-    /// Only the metadata had it: the version is empty, or waited for its pack.
-    Inline,
-    /// Enough chunks of its own.
-    Chunks,
-    /// Enough chunks of its pack.
-    Pack,
-    /// Too few chunks.
-    Gone,
-}
+/// A state of each partition.
+pub type Views = BTreeMap<PartitionId, Box<dyn Read>>;
 
 /// What a disaster has left.
+#[derive(Clone)]
 pub struct Remains {
     /// When the disaster came, in microseconds since 1970.
     pub time: u64,
@@ -47,10 +35,8 @@ pub struct Remains {
     pub backups: Vec<Backup>,
     /// How new the newest of these sources is.
     pub newest: StateTimes,
-    /// Whether any chunk was lost.
-    pub has_lost_chunks: bool,
-    /// The data of each version that existed.
-    pub data: BTreeMap<(ObjectPath, Version), Data>,
+    /// The data of the versions and the open uploads.
+    pub data: SurvivingData,
 }
 
 impl Remains {
@@ -68,18 +54,14 @@ impl Remains {
             BackupCopy::Stored(path, _) => Some(path.bucket.clone()),
             _ => None,
         }));
-        let mut layouts = BTreeMap::new();
-        for bucket in buckets {
-            layouts.extend(read_layouts(&cluster.metas(), &bucket)?);
-        }
+        let data = SurvivingData::read(&newest_views(&cluster.metas()), buckets)?;
         let mut remains = Self {
             time: recorder.now(),
             nodes: Vec::new(),
             servers: Vec::new(),
             backups: achieved.backups,
             newest: StateTimes::new(),
-            has_lost_chunks: plan.dead_disks > 0 || plan.first_server != Fate::Intact,
-            data: BTreeMap::new(),
+            data,
         };
         for (node, fate) in cluster.metas().into_iter().zip(&plan.nodes) {
             remains.strike_node(cluster, node, *fate, images, rng);
@@ -99,8 +81,7 @@ impl Remains {
                 cluster.start(server.name());
             }
         }
-        let classify = |(version, layout)| (version, find_data(&layout, observer));
-        remains.data = layouts.into_iter().map(classify).collect();
+        remains.data.decode(observer);
         remains.add_backups();
         Ok(remains)
     }
@@ -108,12 +89,6 @@ impl Remains {
     /// Whether a partition's newest source lacks nothing that a client was told.
     pub fn is_current(&self, partition: PartitionId) -> bool {
         self.newest.get(&partition).is_some_and(|time| *time >= self.time)
-    }
-
-    /// What is left of a version's data. A delete marker has none to lose.
-    pub fn data_of(&self, path: &ObjectPath, version: Option<Version>) -> Data {
-        let data = version.and_then(|version| self.data.get(&(path.clone(), version)));
-        data.copied().unwrap_or(Data::Inline)
     }
 
     fn strike_node(
@@ -162,7 +137,7 @@ impl Remains {
         let is_whole = |backup: &&Backup| match &backup.copy {
             BackupCopy::File(_) => true,
             BackupCopy::DamagedFile(_) => false,
-            BackupCopy::Stored(path, version) => self.data_of(path, Some(*version)) == Data::Chunks,
+            BackupCopy::Stored(path, version) => self.data.of(path, Some(*version)) == Data::Chunks,
         };
         let newest = self.backups.iter().filter(is_whole).map(|backup| backup.began).max();
         for partition in (0..=PARTITIONS).map(PartitionId) {
@@ -223,39 +198,14 @@ fn replace_disk(cluster: &mut Cluster<'_>, server: &Machine, root: &Path) {
 }
 
 /// The state of each partition on a node.
-pub fn views_of(node: &Machine) -> BTreeMap<PartitionId, Box<dyn Read>> {
+pub fn views_of(node: &Machine) -> Views {
     let stores = node.stores().map(|stores| stores.all()).unwrap_or_default();
     stores.into_iter().map(|(name, store)| (partition_id(&name), store.snapshot())).collect()
 }
 
-/// The layouts of a bucket's versions, in the replica that has applied the most.
-fn read_layouts(
-    nodes: &[Machine],
-    bucket: &BucketPath,
-) -> Result<BTreeMap<(ObjectPath, Version), Layout>, Failure> {
-    let views = nodes.iter().filter_map(|node| views_of(node).remove(&bucket.partition()));
-    let newest = views.max_by_key(|view| Group::of(&**view).map(|group| group.last.index));
-    let mut layouts = BTreeMap::new();
-    let Some(view) = newest else { return Ok(layouts) };
-    let Some(records) = ContainerRecords::read(&*view, &bucket.id())? else { return Ok(layouts) };
-    for entry in records.revisions.iter().filter(|entry| !entry.marker) {
-        let path = ObjectPath { bucket: bucket.clone(), name: entry.name.clone() };
-        layouts.insert((path, entry.version), Layout::read(&*view, &bucket.id(), entry)?);
-    }
-    Ok(layouts)
-}
-
-/// Decodes a version's blobs from the files that are on the disks.
-fn find_data(layout: &Layout, observer: &Observer) -> Data {
-    let mut file =
-        |volume, chunk: &ChunkName| observer.read_chunk(volume, chunk).ok().map(Bytes::from);
-    if layout.extents().any(|extent| blobs::read(extent, &mut file).is_none()) {
-        Data::Gone
-    } else if layout.pack.is_some() {
-        Data::Pack
-    } else if layout.extents().next().is_some() {
-        Data::Chunks
-    } else {
-        Data::Inline
-    }
+/// For each partition, the replica that has applied the most.
+fn newest_views(nodes: &[Machine]) -> Views {
+    let mut views = Vec::from_iter(nodes.iter().flat_map(views_of));
+    views.sort_by_key(|(_, view)| Group::of(&**view).map(|group| group.last.index));
+    views.into_iter().collect()
 }

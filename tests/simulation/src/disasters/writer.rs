@@ -181,6 +181,7 @@ impl Writer {
         }
         let write = Write {
             is_encrypted: source.is_encrypted,
+            is_in_pieces: source.is_in_pieces,
             ..self.recorder.draft(path, source.bytes.clone(), Way::Link)
         };
         let from = &source.path.bucket;

@@ -3,15 +3,13 @@
 //! All partitions have one generation. The directory has every volume, policy and KMS key that a version names, and each
 //! account lists exactly its containers. The restore reads raw records; this checker uses only the queries of clients.
 
+use crate::disasters::remains::Views;
 use kvstore::Read;
 use model::{
     AccountName, AccountNumber, ClusterMap, Container, ContainerId, Encryption, KmsKeyRef,
     ListQuery, ListedName, PartitionId,
 };
 use state::{Failure, read};
-use std::collections::BTreeMap;
-
-type Views = BTreeMap<PartitionId, Box<dyn Read>>;
 
 /// Checks one view of every partition, the directory included. Holds right after a restore, before any node has started,
 /// and later whenever no client changes a container.

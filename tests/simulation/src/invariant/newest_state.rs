@@ -2,24 +2,29 @@
 //!
 //! So a partition with a current survivor loses nothing, and nothing that was deleted returns there. Any other
 //! partition is as new as its newest source. A version keeps its number and its lock. A later upload whose chunks
-//! are there is put back, or set aside.
+//! are there is put back. It is set aside only for a reason that the record confirms, and the bytes of a link are kept.
 
 use crate::disasters::{
+    data::Data,
+    inventory::Content,
     operator::Outcome,
     record::{MissingChange, Record, Resource, Way, Write},
-    remains::{Data, Remains},
+    remains::Remains,
+    writer::METACHUNK,
 };
 use model::PartitionId;
+use recovery::salvage::Reason;
 
 /// Describes a change that the recovered cluster lacks, although a source had it.
 pub fn check(record: &Record, remains: &Remains, outcome: &Outcome) -> Option<String> {
     let found = &outcome.finished;
+    let checker = Checker { record, remains, outcome };
     let mut missing = record.missing_changes(found, &remains.newest).into_iter();
-    if let Some(change) = missing.find(|change| !is_excused(change, remains, outcome)) {
+    if let Some(change) = missing.find(|change| !checker.is_excused(change)) {
         return Some(format!("{change}, although the sources reach {:?}", remains.newest));
     }
-    if let Some(write) = record.writes.iter().find(|write| is_given_up(write, remains, outcome)) {
-        return Some(format!("{write} has its chunks, but is neither put back nor set aside"));
+    if let Some(fault) = record.writes.iter().find_map(|write| checker.check_salvage(write)) {
+        return Some(fault);
     }
     record.writes.iter().find_map(|write| {
         let newest = remains.newest[&write.path.bucket.partition()];
@@ -30,33 +35,80 @@ pub fn check(record: &Record, remains: &Remains, outcome: &Outcome) -> Option<St
     })
 }
 
-/// Chunks record neither the name of a link nor the place of an appended or truncated piece.
-fn is_given_up(write: &Write, remains: &Remains, outcome: &Outcome) -> bool {
-    let is_upload = matches!(write.way, Way::Plain | Way::Small | Way::Multipart);
-    let has_chunks =
-        matches!(remains.data_of(&write.path, write.version), Data::Chunks | Data::Pack);
-    let is_kept = outcome.finished.find(write).is_some()
-        || outcome.set_aside(&write.path).any(|found| found.is(write));
-    let lacks_key = write.is_encrypted
-        && !remains.is_current(PartitionId::DIRECTORY)
-        && outcome.printed.keys_lost.contains(&write.path);
-    let is_replaced = outcome.printed.is_replaced_on_request(&write.path, write.version);
-    write.lifetime.is_live() && is_upload && has_chunks && !(is_kept || lacks_key || is_replaced)
+struct Checker<'a> {
+    record: &'a Record,
+    remains: &'a Remains,
+    outcome: &'a Outcome,
 }
 
-fn is_excused(change: &MissingChange<'_>, remains: &Remains, outcome: &Outcome) -> bool {
-    match change {
-        MissingChange::LostWrite(write) => {
-            let is_current = remains.is_current(write.path.bucket.partition());
-            remains.data_of(&write.path, write.version) == Data::Gone
-                || !is_current && outcome.printed.is_replaced_on_request(&write.path, write.version)
+impl Checker<'_> {
+    fn is_excused(&self, change: &MissingChange<'_>) -> bool {
+        match change {
+            MissingChange::LostWrite(write) => {
+                self.remains.data.of(&write.path, write.version) == Data::Gone
+                    || self.lacks_key(write)
+            }
+            MissingChange::LostResource(Resource::OpenUpload(_, id)) => {
+                self.remains.data.broken_uploads.contains(id)
+            }
+            MissingChange::ReturnedWrite(write) => {
+                self.outcome.printed.earlier.contains(&write.path)
+            }
+            _ => false,
         }
-        // A part is on a lost disk, or was uploaded again after the time of the source.
-        MissingChange::LostResource(Resource::OpenUpload(path, id)) => {
-            let may_lack_parts =
-                remains.has_lost_chunks || !remains.is_current(path.bucket.partition());
-            may_lack_parts && outcome.printed.dropped_uploads.contains(id)
+    }
+
+    /// Whether a write needs the master key, and no source of the directory is known to have that.
+    fn lacks_key(&self, write: &Write) -> bool {
+        write.is_encrypted
+            && !self.record.has_master_key(self.remains.newest[&PartitionId::DIRECTORY])
+    }
+
+    /// Chunks do not record the place of an appended or truncated piece, so nothing can join those.
+    fn check_salvage(&self, write: &Write) -> Option<String> {
+        let Outcome { printed, finished, aside, .. } = self.outcome;
+        let is_listed_as_keyless = printed.lacks_master_key
+            || self.record.names_of(write).any(|name| printed.keys_lost.contains(name));
+        let data = self.remains.data.of(&write.path, write.version);
+        let can_return = write.lifetime.is_live()
+            && matches!(data, Data::Chunks | Data::Pack)
+            && !write.is_in_pieces
+            && !(self.lacks_key(write) && is_listed_as_keyless);
+        let is_kept =
+            finished.find(write).is_some() || self.outcome.leaves_open(self.record, write);
+        if !can_return || is_kept || self.passes_for_overwritten(write) {
+            return None;
         }
-        _ => false,
+        if write.way == Way::Link {
+            let content = Content::Bytes(write.bytes.clone()?);
+            let is_kept = finished.all().chain(aside.all()).any(|(_, it)| it.content == content);
+            return (!is_kept)
+                .then(|| format!("{write} has its chunks, but its bytes are nowhere"));
+        }
+        if !self.outcome.set_aside(&write.path).any(|found| found.is(write)) {
+            return Some(format!("{write} has its chunks, but is neither put back nor set aside"));
+        }
+        (!self.may_stay_aside(write)).then(|| format!("{write} is set aside without a reason"))
+    }
+
+    /// The sources have an earlier bucket of that name, which kept no versions. The operator is warned of that case.
+    fn passes_for_overwritten(&self, write: &Write) -> bool {
+        let bucket = &write.path.bucket;
+        let newest = self.remains.newest[&bucket.partition()];
+        let is_unknown = match &self.record.resources[&Resource::Bucket(bucket.clone())][..] {
+            [_, .., last] => !last.was_created_before(newest),
+            _ => false,
+        };
+        is_unknown && self.outcome.printed.left.contains(&(write.path.clone(), Reason::Overwritten))
+    }
+
+    fn may_stay_aside(&self, write: &Write) -> bool {
+        let is_long = write.bytes.as_ref().is_some_and(|bytes| bytes.len() as u64 > METACHUNK);
+        let has_unknown_end = write.way == Way::Multipart || is_long && write.is_reencoded;
+        let source = self.outcome.printed.source_times.get(&write.path.bucket.partition());
+        let overlaps_source = source.is_some_and(|time| write.began <= *time);
+        let mut others = self.record.writes.iter().filter(|other| other.path == write.path);
+        let is_superseded = others.any(|other| other.began > self.remains.time);
+        has_unknown_end || overlaps_source || is_superseded
     }
 }

@@ -47,7 +47,14 @@ impl Operator {
         let restored = restored.map_err(|error| format!("the restore failed: {error:?}"))?;
         let Some(plan) = restored.plan else { return Ok(Printed::default()) };
         note(&plan.text());
-        Ok(Printed { state_times: self.read_plan(&plan), ..Printed::default() })
+        let disagreements = restored.node.disagreements;
+        disagreements.iter().for_each(|sentence| note(sentence));
+        Ok(Printed {
+            state_times: self.read_plan(&plan),
+            source_times: plan.partitions.iter().map(|it| (it.partition, it.time)).collect(),
+            lacks_master_key: disagreements.iter().any(|it| it.contains("master key is missing")),
+            ..Printed::default()
+        })
     }
 
     /// Empties `node`, and returns the directories and the backup files in any order.

@@ -61,6 +61,8 @@ impl Writer {
         let bytes = self.data(size);
         let BucketPath { account, name: bucket } = &open.write.path.bucket;
         let number = open.parts.len() as u32 + 1;
+        let upload = (open.write.path.clone(), open.upload.id);
+        self.recorder.record().parts.entry(upload).or_default().push((number, bytes.clone()));
         let part = self.client.put_part(account, bucket, &open.upload, number, bytes.clone());
         open.parts.push((part.await?, bytes));
         Ok(())

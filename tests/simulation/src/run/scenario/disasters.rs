@@ -59,7 +59,8 @@ impl ScenarioRunner<'_, '_> {
         let Past { images, achieved } = self.write_history(plan, &recorder)?;
         let rng = &mut self.rng.fork("losses");
         let remains = Remains::of_disaster(self.cluster, plan, &images, achieved, &recorder, rng);
-        let remains = Rc::new(remains.map_err(|error| format!("cannot read a store: {error}"))?);
+        let unreadable = |error| format!("cannot read a store: {error}");
+        let mut remains = remains.map_err(unreadable)?;
         observer.note(format_args!("at {}, the sources reach {:?}", remains.time, remains.newest));
 
         // The chunk servers know only the addresses of the first set.
@@ -77,6 +78,7 @@ impl ScenarioRunner<'_, '_> {
         };
         let printed = self.run_task("restore", operator.clone().restore(node.clone()))?;
         let mut views = views_of(&node);
+        remains.data.add_restored(&views, &observer).map_err(unreadable)?;
         views.extend(early_state.filter(|_| plan.mistake == Some(Mistake::MixAges)));
         observer.report(Invariant::PartitionsAgree, agreement::check(&views));
         node.crash(true);
@@ -87,7 +89,7 @@ impl ScenarioRunner<'_, '_> {
 
         let record = recorder.record();
         observer.report(Invariant::NewestState, newest_state::check(&record, &remains, &outcome));
-        observer.report(Invariant::WholeObjects, whole_objects::check(&record, &remains, &outcome));
+        observer.report(Invariant::WholeObjects, whole_objects::check(&record, &outcome));
         let fault = reported_losses::check(&record, &remains, &outcome);
         observer.report(Invariant::ReportedLosses, fault);
         coverage::count(&record, &remains, &outcome, &observer);
