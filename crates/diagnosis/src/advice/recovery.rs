@@ -204,7 +204,10 @@ impl Survey {
         if sources.iter().any(|source| source.paused.is_some()) {
             return RecoveryStep::CheckReplication;
         }
-        if self.is_exact() && matches!(self.health().verdict, Verdict::Lost { .. }) {
+        // The end of the recovery outdates a census, so a failed repair may be the only sign.
+        let has_failed_repair =
+            self.problems.iter().any(|it| it.kind == problem::Kind::ObjectsLost);
+        if has_failed_repair || matches!(self.health().verdict, Verdict::Lost { .. }) {
             return RecoveryStep::ListLost;
         }
         let local = self.volumes().filter(|volume| !volume.is_remote());
