@@ -116,7 +116,9 @@ pub async fn run(
     };
     let node = node.as_ref();
     // Other members need this metadata node, even if all disks of its volumes are dead.
-    let needs_volume = node.is_none_or(Node::is_single);
+    // A restored node is single until they have joined.
+    let awaits_members = !created && (has_peers || !config.metadata.join().is_empty());
+    let needs_volume = node.is_none_or(|node| node.is_single() && !awaits_members);
     let server = volumes::open(data.path(), &address, &config.chunk, needs_volume).await?;
     if let Some(node) = node {
         let volumes = server.volumes();

@@ -140,10 +140,11 @@ impl Services {
         if message.era != generation.number || !message.left_out.is_empty() {
             self.node.note_unsettled_server(&message.address);
         }
+        // A server without a working disk remembers no generation, and a recovery must still learn of its disks.
+        self.node.registry.record_unserved(&message.address, message.left_out);
         if message.era != generation.number {
             return Ok(v1::HeartbeatResponse { era: Some(generation), ..Default::default() });
         }
-        self.node.registry.record_unserved(&message.address, message.left_out);
         let (mut unknown, mut noted, time) = (Vec::new(), Vec::new(), self.node.cluster_time());
         let mut vitals = message.volumes.iter().filter_map(|report| report.vitals.as_ref());
         let has_shortage = vitals.any(|vitals| vitals.shortage.is_some());
