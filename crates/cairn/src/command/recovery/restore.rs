@@ -57,7 +57,9 @@ pub async fn run(
     }
     let data = order.options.data.canonicalize()?;
     let address = &order.options.address;
-    Ok(output.show(&restored, |restored| report(restored, &data, former.as_deref(), address))?)
+    let access = order.access_without_users();
+    let text = report(&restored, &data, former.as_deref(), address, access);
+    Ok(output.show(&restored, |_| text)?)
 }
 
 struct RestoreOrder {
@@ -197,6 +199,19 @@ impl RestoreOrder {
         let Ok(target) = self.options.data.canonicalize() else { return false };
         let is_same = |path: &Path| path.canonicalize().is_ok_and(|path| path == target);
         is_same(source) || is_same(&source.join("meta"))
+    }
+
+    /// The options by which the next commands reach a cluster that starts without users.
+    fn access_without_users(&self) -> Option<String> {
+        let options = &self.options;
+        let secret = options.secret.clone().or_else(|| self.secret_of_server());
+        let secret = secret.filter(|_| options.without_backup)?;
+        let address = shell_words(&[&options.address]);
+        let mut text = format!(" --secret-file {} --meta {address}", shell_quote(&secret));
+        if let Some(tls) = options.cluster_tls.and_then(ClusterTls::option) {
+            text += &format!(" {tls}");
+        }
+        Some(text)
     }
 
     /// What to do if the volumes have no trace of a backup.

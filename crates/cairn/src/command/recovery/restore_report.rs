@@ -7,8 +7,15 @@ use disk::OsDisk;
 use recovery::restore::Restored;
 use std::{os::unix::fs::MetadataExt, path::Path};
 
-/// `former` is the directory that was at `data` before.
-pub fn report(restored: &Restored, data: &Path, former: Option<&Path>, address: &str) -> String {
+/// `former` is the directory that was at `data` before. `access` has the options of the next command, if credentials
+/// will not do.
+pub fn report(
+    restored: &Restored,
+    data: &Path,
+    former: Option<&Path>,
+    address: &str,
+    access: Option<String>,
+) -> String {
     let node = &restored.node;
     let mut lines = vec![result(restored)];
     if !node.disagreements.is_empty() {
@@ -45,7 +52,7 @@ pub fn report(restored: &Restored, data: &Path, former: Option<&Path>, address: 
     );
     lines.push(format!(
         "Next: start {address} and the other servers as usual, and run `cairn recovery show --wait 1h{}`",
-        server.as_deref().and_then(credentials_option).unwrap_or_default()
+        access.or_else(|| credentials_option(server.as_deref()?)).unwrap_or_default()
     ));
     lines.join("\n")
 }
