@@ -118,13 +118,13 @@ impl Cluster {
         let mut sources = BTreeSet::from_iter(backup);
         let mut servers = directory.unregistered;
         let mut losses = Losses::None;
-        let mut empty_partitions = 0;
+        let mut undated_partitions = 0;
         for response in responses {
             losses = losses.max(response.losses().into());
             servers.extend(response.unregistered);
             let recovery: Recovery = response.recovery.unwrap_or_default().into();
             sources.extend(Some(recovery.backup).filter(|time| *time > 0));
-            empty_partitions += u32::from(recovery.backup == 0 && backup.is_some());
+            undated_partitions += u32::from(recovery.backup == 0 && backup.is_some());
             let pass = recovery.pass.unwrap_or_default();
             report.searched.retain(|id| pass.volumes.contains(id));
             report.adopted += recovery.adopted;
@@ -155,7 +155,7 @@ impl Cluster {
         Ok(Some(RecoveryProgress {
             oldest_source: sources.first().copied(),
             newest_source: sources.last().copied(),
-            empty_partitions,
+            undated_partitions,
             unopened: self.unopened_among(&map, &report.silent).await,
             unregistered,
             salvaged: directory.salvaged && report.searched.iter().all(is_covered),

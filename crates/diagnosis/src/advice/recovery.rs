@@ -51,8 +51,8 @@ pub struct RecoveryProgress {
     pub oldest_source: Option<u64>,
     /// The time of the newest.
     pub newest_source: Option<u64>,
-    /// The number of partitions that had no source, and started empty. 0 if no partition had one.
-    pub empty_partitions: u32,
+    /// The number of partitions that had no source, or one that was rolled back. 0 if no partition has a date.
+    pub undated_partitions: u32,
     /// Those of the silent volumes whose servers run, and cannot open them.
     pub unopened: Vec<VolumeId>,
     /// The servers whose volumes the cluster map lacks.

@@ -131,9 +131,9 @@ fn text(progress: &Progress) -> String {
         format!("adopted     {} that had moved", format_count(report.adopted, "chunk")),
         format!("missing     {}", format_count(report.missing, "chunk")),
     ];
-    if progress.empty_partitions > 0 {
-        let partitions = format_count(progress.empty_partitions.into(), "partition");
-        lines.insert(1, format!("empty       {partitions}, for lack of a source"));
+    if progress.undated_partitions > 0 {
+        let partitions = format_count(progress.undated_partitions.into(), "partition");
+        lines.insert(1, format!("undated     {partitions}, which may lack objects of any age"));
     }
     let unclaimed = format_count(report.unclaimed, "chunk");
     let locked = format!("{} of them under object lock", report.locked);
