@@ -58,8 +58,10 @@ impl Warning {
                     volume_list(volumes)
                 ),
                 format!(
-                    "salvage the later objects, as \"Roll back the metadata\" in operate/disks.md of \
-                     the manual describes, or give them up with `cairn garbage allow {}`",
+                    "get the later objects back: run `cairn backup FILE`, stop all servers, move their \
+                     `meta` directories aside, and start them. The status, or the log of a single \
+                     server, then prints the restore: add FILE to its sources. Or delete those objects \
+                     for good with `cairn garbage allow {}`",
                     volume_arguments(volumes)
                 ),
             ),
