@@ -1,6 +1,8 @@
 """Salvage after a restore: `cairn recovery put-back`, and `claim` for the rest."""
 
 import json
+import os
+import pty
 import shutil
 import subprocess
 
@@ -23,6 +25,16 @@ def recovery(store, *arguments):
                           env=store.environment | {"CAIRN_CREDENTIALS": store.ready["credentials"]})
     assert done.stdout, done.stderr
     return done.returncode, json.loads(done.stdout)
+
+
+def put_back_on_terminal(store, answers):
+    """What the command prints to an operator who types these lines."""
+    keyboard, terminal = pty.openpty()
+    with open(keyboard, "rb"), open(terminal, "rb"):
+        os.write(keyboard, answers.encode())
+        return subprocess.run([store.binary, "recovery", "put-back"], stdin=terminal, stderr=terminal, text=True,
+                              stdout=subprocess.PIPE, timeout=TIMEOUT_SECONDS,
+                              env=store.environment | {"CAIRN_CREDENTIALS": store.ready["credentials"]}).stdout
 
 
 def reasons(entries):
@@ -120,7 +132,9 @@ def test_objects_return_where_that_is_safe_and_the_rest_is_listed(store):
     assert copies == ["gone/key", "plain/deleted", "plain/gap.partial", "plain/log.partial", "plain/newer",
                       "plain/parts", "plain/replaced.copy", "public/key"]
 
-    assert recovery(store, "put-back", "--unknown-completion")[1]["objects"] == 1
+    assert recovery(store, "put-back", "--plan", "--unknown-completion")[1]["objects"] == 1
+    assert "put back 0 objects" in put_back_on_terminal(store, "n\ny\n")
+    assert "put back 1 object," in put_back_on_terminal(store, "y\ny\n")
     assert Key(s3, "plain", "parts").read() == b"".join(PARTS)
     Key(s3, "plain", "source").delete_object()
     assert recovery(store, "put-back", "--plan")[1]["objects"] == 0

@@ -280,7 +280,8 @@ impl RecoveryStep {
                  still works; if all are dead, mark them out, so that their data is rebuilt",
                 volume_list(volumes)
             ),
-            Self::PutBack => "put back the objects that the restored metadata lacks".to_owned(),
+            Self::PutBack => "put back the objects that the restored metadata lacks. Multipart uploads return only \
+                 if you agree when asked, or add --unknown-completion".to_owned(),
             Self::DropLost { force: false } => "drop the versions whose data is gone".to_owned(),
             Self::DropLost { force: true } => {
                 "bring back the disks of the unread blobs, which the nodes' logs name, or give up the \

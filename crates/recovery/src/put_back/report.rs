@@ -74,6 +74,11 @@ impl Plan {
         self.objects == 0 && self.set_aside == 0
     }
 
+    /// Whether the plan leaves uploads that return on request.
+    pub fn leaves_unknown_completion(&self) -> bool {
+        has_unknown_completion(&self.left)
+    }
+
     /// The plan for people.
     pub fn text(&self) -> String {
         let mut text = format!(
@@ -95,7 +100,7 @@ impl Plan {
                 format_number(self.set_aside)
             );
         }
-        if has_unknown_completion(&self.left) {
+        if self.leaves_unknown_completion() {
             text += "--unknown-completion puts those of unknown completion back too. Decide now: they \
                      cannot be inserted below a later version.\n";
         }
@@ -105,7 +110,7 @@ impl Plan {
     fn consequences(&self) -> String {
         let mut text = String::from(
             "Objects that were deleted may return, and so may an upload that failed at its very end.\n\
-             They return as new versions, without their locks, tags, ACLs and user metadata; a bucket's \
+             They return with new version IDs, without their locks, tags, ACLs and user metadata; a bucket's \
              default retention begins anew.\n\
              Empty objects, and small ones that were not packed yet, have left no chunks and cannot return.\n\
              The restored policies decide who reads them: first set again any Deny that was newer.\n",

@@ -46,9 +46,17 @@ pub async fn put_back(
     let PutBackOptions { unknown_completion, .. } = options;
     let (client, secret) = open(connection)?;
     let note = |line: &str| output.note(line);
-    let plan = put_back::plan(&client, Options { unknown_completion }, &note).await?;
+    let mut plan = put_back::plan(&client, Options { unknown_completion }, &note).await?;
     if options.plan {
         return show_with_next(&client, &plan, plan.text(), connection, output).await;
+    }
+    let may_ask = !unknown_completion && confirm::will_ask(options.yes, output);
+    if may_ask && plan.leaves_unknown_completion() {
+        output.show(&plan, Plan::text)?;
+        let question = "Put back those of unknown completion too?".to_owned();
+        if confirm::ask(question, options.yes, output).await? == Some(true) {
+            plan = put_back::plan(&client, Options { unknown_completion: true }, &note).await?;
+        }
     }
     if !output.json && !plan.is_empty() {
         output.show(&plan, Plan::text)?;
