@@ -207,7 +207,9 @@ impl ProblemFinder<'_> {
             ));
         }
         let left = rebuild.left_text();
-        text.push_str(&format!("{left} chunks found so far remain to be rebuilt elsewhere"));
+        let remain =
+            if left == "1" { "chunk found so far remains" } else { "chunks found so far remain" };
+        text.push_str(&format!("{left} {remain} to be rebuilt elsewhere"));
         self.report(Kind::VolumeNotEmpty, text);
     }
 

@@ -288,7 +288,7 @@ impl RecoveryStep {
                  versions that may be in them"
                     .to_owned()
             }
-            Self::Finish { unread: 0, locked: 0 } => "finish the recovery".to_owned(),
+            Self::Finish { unread: 0, locked: 0 } => "finish the recovery, which deletes the chunks that no object uses".to_owned(),
             Self::Finish { unread: 0, .. } => {
                 "check that the salvaged objects of buckets with object lock are complete, and finish \
                  the recovery, which deletes their originals"

@@ -140,7 +140,7 @@ fn text(progress: &Progress) -> String {
     lines.push(if report.unclaimed == 0 {
         format!("unclaimed   {unclaimed}")
     } else if progress.salvaged {
-        format!("unclaimed   {unclaimed} that a salvage has looked at, {locked}")
+        format!("unclaimed   {unclaimed} that put-back or claim has dealt with, {locked}")
     } else if report.finished.is_some() {
         format!(
             "given up    {unclaimed} of objects that were neither put back nor claimed, {locked}"

@@ -206,8 +206,8 @@ impl StateEditor {
             // Policies and sealed keys contain the number, so no other name may take it.
             self.edit_directory(restore::reserve_account_number(&*self.directory(), account)?)?;
             let sentence = format!(
-                "account {account} is newer than the restored users, and has none: create its \
-                 users and access keys again"
+                "account {account} has no users in the restored state, which is older than its \
+                 buckets: if it had any, create them and their access keys again"
             );
             self.notes.add(Topic::NewerAccounts, sentence);
         }
