@@ -283,6 +283,8 @@ pub(super) fn verdict(
     if rollback(warnings).is_some() {
         let known = state.replace("All objects", "All known objects");
         state = format!("The metadata was rolled back, so later objects are missing. {known}");
+    } else if has_problem(health, Kind::Recovering) {
+        state = state.replace("All objects", "All known objects");
     }
     if health.waiting > 0
         && matches!(health.verdict, Verdict::Whole { .. } | Verdict::Reduced { .. })
