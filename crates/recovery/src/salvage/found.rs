@@ -113,6 +113,10 @@ impl Found {
             [] => "copied into an unknown bucket".to_owned(),
             containers => format!("copied into {}", containers.join(" or ")),
         };
+        // A copy of a multipart object may lack its last parts.
+        if self.flaw.is_some_and(Reason::is_unknown_completion) {
+            detail += ", of unknown completion";
+        }
         detail.extend(salvaged_as.map(|name| format!(", salvaged as {name}")));
         vec![self.listed(Reason::Copy, Some(detail)); copies.count]
     }

@@ -251,7 +251,10 @@ impl Operator {
         for account in aside.accounts {
             printed.aside_buckets.insert(BucketPath { account, name: aside.container.parse()? });
         }
-        let unknown = aside.listed.iter().filter(|entry| entry.reason.is_unknown_completion());
+        let unknown = aside.listed.iter().filter(|entry| {
+            let detail = entry.detail.as_deref().unwrap_or_default();
+            entry.reason.is_unknown_completion() || detail.contains("of unknown completion")
+        });
         printed.unknown_aside.extend(unknown.map(|entry| path(&entry.path)));
         let is_keyless =
             |path: &ObjectPath| aside.encrypted.iter().any(|it| it.as_str() == path.full_name());

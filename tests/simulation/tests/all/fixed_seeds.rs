@@ -24,7 +24,7 @@ macro_rules! seeds {
     };
 }
 
-// Two of each scenario, one of the two scenarios that take a minute for a seed, and four different disasters.
+// Two of each scenario, one of the two scenarios that take a minute for a seed, and five different disasters.
 seeds! {
     default_1: 1 "",
     default_2: 2 "",
@@ -54,4 +54,6 @@ seeds! {
     disasters_18: 18 "--disasters",
     // One set has neither a survivor nor a backup.
     disasters_254: 254 "--disasters",
+    // A copy of a multipart object lacks its last part.
+    disasters_858: 858 "--disasters",
 }
