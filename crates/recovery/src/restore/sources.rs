@@ -74,6 +74,9 @@ impl OpenSources {
         for place in &sorted.metadata {
             self.read_metadata(place, environment).await?;
         }
+        for place in &sorted.joining {
+            self.read_joining(place, environment).await;
+        }
         let mut cluster = None;
         if !sorted.volumes.is_empty() || !sorted.servers.is_empty() {
             let evidence = &mut self.evidence;
@@ -116,6 +119,16 @@ impl OpenSources {
             }
         }
         Ok(())
+    }
+
+    /// Most nodes that were joining have received nothing yet, which is no failure.
+    async fn read_joining(&mut self, place: &MetadataPlace<'_>, environment: &Environment) {
+        let seams = place.other_disk.unwrap_or(&environment.seams);
+        let name = place.path.display().to_string();
+        match OfflineSource::open_node(&place.path, seams).await {
+            Ok(source) => self.add(name, Kind::Node, Opened { source, file: None, copy: None }),
+            Err(error) => self.evidence.skipped.push(describe(&error)),
+        }
     }
 
     fn check_one_cluster(&self, of_volumes: Option<ClusterId>) -> Result<(), Error> {
@@ -178,6 +191,8 @@ struct MetadataPlace<'a> {
 #[derive(Default)]
 struct SortedSources<'a> {
     metadata: Vec<MetadataPlace<'a>>,
+    /// The nodes that had not finished joining.
+    joining: Vec<MetadataPlace<'a>>,
     volumes: Vec<PathBuf>,
     servers: Vec<String>,
 }
@@ -221,7 +236,8 @@ impl<'a> SortedSources<'a> {
         // Collecting the components drops the slash that an empty name leaves.
         let places = NODE_DIRS.map(|dir| PathBuf::from_iter(path.join(dir).components()));
         // A node that only waited to join has no metadata, but its server may have volumes.
-        let node = places.into_iter().find(|dir| meta::may_have_metadata(disk, dir));
+        let node = places.iter().find(|dir| meta::may_have_metadata(disk, dir)).cloned();
+        let joining = places.into_iter().find(|dir| node.is_none() && meta::has_peers(disk, dir));
         let mut volumes = Vec::from_iter(has(path, "volume.json").then(|| path.to_owned()));
         if node.is_none() && volumes.is_empty() {
             volumes.extend(KnownVolumes::read(disk, path).unwrap_or_default().volumes.into_keys());
@@ -230,7 +246,9 @@ impl<'a> SortedSources<'a> {
         if other_disk.is_some() {
             volumes.clear();
         }
-        if node.is_none() && volumes.is_empty() {
+        if let Some(path) = joining {
+            self.joining.push(MetadataPlace { path, kind: Kind::Node, other_disk });
+        } else if node.is_none() && volumes.is_empty() {
             let message = format!("{} has neither a node's metadata nor a volume", path.display());
             match entries.iter().all(|entry| entry.name == "lock" || disk::is_foreign(&entry.name))
             {

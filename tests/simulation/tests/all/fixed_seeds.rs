@@ -24,7 +24,7 @@ macro_rules! seeds {
     };
 }
 
-// Two of each scenario, one of the two scenarios that take a minute for a seed, and five different disasters.
+// Two of each scenario, one of the two scenarios that take a minute for a seed, and six different disasters.
 seeds! {
     default_1: 1 "",
     default_2: 2 "",
@@ -54,6 +54,8 @@ seeds! {
     disasters_18: 18 "--disasters",
     // One set has neither a survivor nor a backup.
     disasters_254: 254 "--disasters",
+    // The only survivor had not finished joining.
+    disasters_812: 812 "--disasters",
     // A copy of a multipart object lacks its last part.
     disasters_858: 858 "--disasters",
 }

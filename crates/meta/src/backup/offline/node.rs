@@ -28,7 +28,6 @@ use wal::Wal;
 
 pub(super) struct StoppedNode {
     pub dir: PathBuf,
-    cluster: ClusterId,
     identity: NodeIdentity,
     wal: Wal,
     stores: Arc<dyn PartitionStores>,
@@ -45,9 +44,8 @@ pub(super) struct OpenReplica {
 impl StoppedNode {
     pub async fn open(dir: &Path, seams: &Seams) -> Result<Self, Error> {
         let rejected = |why: &str| Error::Backup { path: dir.into(), why: why.to_owned() };
-        let membership = NodeIdentity::read(&*seams.disk, dir)?
-            .and_then(|identity| Some((identity.cluster?, identity)));
-        let Some((cluster, identity)) = membership else {
+        let identity = NodeIdentity::read(&*seams.disk, dir)?;
+        let Some(identity) = identity.filter(|it| it.cluster.is_some() || it.joining) else {
             return Err(rejected("its node has never been a member of a cluster"));
         };
         // Only the directory of this configuration is used.
@@ -58,7 +56,7 @@ impl StoppedNode {
             Ok(stores) => stores,
             Err(error) => return close_log(&wal, dir).await.and(Err(error)),
         };
-        Ok(Self { dir: dir.into(), cluster, identity, wal, stores, replicas: BTreeMap::new() })
+        Ok(Self { dir: dir.into(), identity, wal, stores, replicas: BTreeMap::new() })
     }
 
     pub async fn close(&self) -> Result<(), Error> {
@@ -71,7 +69,8 @@ impl StoppedNode {
         seams: &Seams,
     ) -> Result<(SourceSummary, Vec<String>), Error> {
         let mut summary = SourceSummary {
-            cluster: self.cluster,
+            // A node that was still joining learns its cluster from the directory.
+            cluster: self.identity.cluster.unwrap_or(ClusterId([0; 16])),
             partitions: self.identity.partitions,
             node: Some(self.identity.id),
             directory: DirectorySummary::default(),
@@ -156,6 +155,11 @@ impl StoppedNode {
             voters: voters(&end.last_membership),
         });
         if id == PartitionId::DIRECTORY {
+            if self.identity.cluster.is_none() {
+                let map = read::cluster_map(&view).map_err(io::Error::other)?;
+                let Some(map) = map else { return Ok(()) };
+                summary.cluster = map.cluster;
+            }
             summary.directory = DirectorySummary::read(&view).map_err(io::Error::other)?;
         }
         summary.states.insert(id, state);
