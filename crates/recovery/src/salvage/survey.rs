@@ -172,6 +172,8 @@ fn by_name(
         found.retain(|upload| match upload.flaw {
             _ if upload.copies.is_some() => true,
             None => whole.insert(upload.id),
+            // Appended data that was re-encoded has the version of the data that it extends.
+            Some(Reason::Piece) => true,
             Some(_) => !whole.contains(&upload.id),
         });
         let slot = ContainerId::of(&path.account, &path.container).slot();

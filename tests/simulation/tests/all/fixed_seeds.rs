@@ -24,7 +24,7 @@ macro_rules! seeds {
     };
 }
 
-// Two of each scenario, one of the two scenarios that take a minute for a seed, and six different disasters.
+// Two of each scenario, one of the two scenarios that take a minute for a seed, and seven different disasters.
 seeds! {
     default_1: 1 "",
     default_2: 2 "",
@@ -58,4 +58,6 @@ seeds! {
     disasters_812: 812 "--disasters",
     // A copy of a multipart object lacks its last part.
     disasters_858: 858 "--disasters",
+    // An object and the data that was appended to it are both re-encoded.
+    disasters_1897: 1897 "--disasters",
 }
