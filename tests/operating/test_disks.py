@@ -168,11 +168,7 @@ def rolled_back_store(disks, is_restarted=True):
         assert not is_rolled_back(store)
         body = put_objects(store, bucket, ["later"])["later"]
         if not is_restarted:
-            # The second of two more saves comes seconds after the upload.
-            for _ in range(2):
-                before = remembered(disks)
-                put_objects(store, bucket, ["more"])
-                wait_until("a volume remembers the log", lambda before=before: remembered(disks) != before)
+            await_remembered(disks, lambda: put_objects(store, bucket, ["more"]))
         store.daemon.kill()
         shutil.rmtree(store.data)
         shutil.move(snapshot, store.data)
@@ -188,6 +184,35 @@ def is_rolled_back(store):
 
 def remembered(disks):
     return [json.loads((disk / "standing.json").read_text()).get("committed") for disk in disks]
+
+
+def await_remembered(disks, change):
+    """The first save may be of an earlier change, but the second comes seconds after the first."""
+    for _ in range(2):
+        before = remembered(disks)
+        change()
+        wait_until("a volume remembers the log", lambda before=before: remembered(disks) != before)
+
+
+@pytest.mark.parametrize("kind", ["user", "small object"])
+def test_a_rollback_shows_also_if_no_chunk_was_written(tmp_path, kind):
+    disks = [tmp_path / name for name in "abc"]
+    with new_store(disks, "--pack-after", "5m") as store:
+        bucket = store.user().bucket()
+        store.process.send_signal(signal.SIGSTOP)
+        snapshot = shutil.copytree(store.data, f"{store.directory}/snapshot", ignore=shutil.ignore_patterns("ballast"))
+        store.process.send_signal(signal.SIGCONT)
+        names = (f"name{number}" for number in itertools.count())
+        if kind == "user":
+            await_remembered(disks, lambda: store.cairn("user", "create", f"main:{next(names)}", "--role", "reader"))
+        else:
+            await_remembered(disks, lambda: put_objects(store, bucket, [next(names)], size=10))
+        assert not chunk_files(disks)
+        store.daemon.kill()
+        shutil.rmtree(store.data)
+        shutil.move(snapshot, store.data)
+        store.start()
+        wait_until("status names the rollback", lambda: is_rolled_back(store))
 
 
 @pytest.mark.parametrize("is_restarted", [True, False])

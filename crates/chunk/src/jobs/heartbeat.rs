@@ -219,9 +219,14 @@ impl HeartbeatSender {
                     pause = (pause * 2).min(MAX_HEARTBEAT_BACKOFF);
                 }
             }
-            self.saver.save_if_due();
+            self.saver.save_if_due(&self.registered_volumes());
             tokio::time::sleep(pause).await;
         }
+    }
+
+    fn registered_volumes(&self) -> Vec<Arc<Volume>> {
+        let registered = self.states.iter().filter(|(_, state)| state.registered);
+        registered.map(|(volume, _)| volume.clone()).collect()
     }
 
     /// Updates `states` to match the volumes that are served now.
@@ -234,7 +239,6 @@ impl HeartbeatSender {
         {
             return;
         }
-        self.saver.watch(&volumes);
         let sharers = count_volumes_per_file_system(&volumes).await;
         let mut before = std::mem::take(&mut self.states);
         for (volume, sharers) in volumes.into_iter().zip(sharers) {
@@ -270,7 +274,7 @@ impl HeartbeatSender {
         if let Err(error) = self.send_heartbeat(scores, Some(SERVER_STOPPED)).await {
             tracing::info!(%error, "cannot report the shutdown to the metadata nodes");
         }
-        self.saver.save_at_shutdown().await;
+        self.saver.save_at_shutdown(&self.registered_volumes()).await;
     }
 
     fn all_rejected(&self) -> Option<Error> {

@@ -23,11 +23,12 @@ use crate::{
 use kvstore::Store;
 use model::{Error, ErrorKind, PartitionId, Recovery, Subject, error_condition::overloaded};
 use openraft::{RaftMetrics, ServerState, async_runtime::WatchReceiver};
+use proto::v1::CommittedEntry;
 use std::{
     future::Future,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -143,6 +144,10 @@ struct PartitionInner {
     timers: parking_lot::Mutex<Option<Timers>>,
     is_closed: Arc<AtomicBool>,
     received_bytes: AtomicU64,
+    /// The applied index when this replica last acknowledged a change. The commands of an idle store do not count.
+    last_change: AtomicU64,
+    /// The last result of [`Partition::entry_to_remember`].
+    remembered: parking_lot::Mutex<Option<CommittedEntry>>,
     progress: progress::ReplicaProgress,
     /// The tasks behind `proposals` and `readers`.
     tasks: [tokio::task::JoinHandle<()>; 2],
@@ -199,6 +204,8 @@ impl Partition {
                 timers: Default::default(),
                 is_closed: Arc::default(),
                 received_bytes: AtomicU64::new(0),
+                last_change: AtomicU64::new(0),
+                remembered: Default::default(),
                 progress: Default::default(),
                 tasks: [proposing, confirming],
             }),
@@ -255,10 +262,22 @@ impl Partition {
     }
 
     /// The last entry that this replica has applied.
-    pub fn last_applied(&self) -> Option<proto::v1::CommittedEntry> {
+    pub fn last_applied(&self) -> Option<CommittedEntry> {
         let applied = self.inner.replica.raft.metrics().borrow_watched().last_applied?;
         let term = applied.leader_id.term;
-        Some(proto::v1::CommittedEntry { partition: self.id().0, term, index: applied.index })
+        Some(CommittedEntry { partition: self.id().0, term, index: applied.index })
+    }
+
+    /// An applied entry of the present term that no acknowledged change follows. It stays the same while the store is
+    /// idle, so that the volumes which save it can sleep.
+    pub fn entry_to_remember(&self) -> Option<CommittedEntry> {
+        let applied = self.last_applied()?;
+        let last_change = self.inner.last_change.load(Ordering::Relaxed);
+        let mut remembered = self.inner.remembered.lock();
+        if remembered.is_none_or(|entry| entry.term != applied.term || entry.index < last_change) {
+            *remembered = Some(applied);
+        }
+        *remembered
     }
 
     /// Whether this replica believes that it leads, and is not yielding leadership.

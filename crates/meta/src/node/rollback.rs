@@ -40,7 +40,7 @@ impl Node {
             if self.copies.is_copying() {
                 result.to_remember.extend(was_remembered.then_some(nothing));
             } else {
-                result.to_remember.extend(partition.last_applied());
+                result.to_remember.extend(partition.entry_to_remember());
             }
         }
         result

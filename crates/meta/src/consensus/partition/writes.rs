@@ -10,6 +10,7 @@ use crate::{
 };
 use bytes::Bytes;
 use model::{ErrorKind, PartitionId, RequestId, level};
+use std::sync::atomic::Ordering;
 use tokio::{
     sync::{mpsc::error::SendTimeoutError, oneshot},
     time::{Instant, timeout_at},
@@ -50,6 +51,10 @@ impl Partition {
         let response = self.await_unless_disk_hangs(true, appending).await?;
         // A disk that spins up for the copy does not stall the partition.
         drop(waiting);
+        if matches!(urgency, Urgency::WithinLag | Urgency::BeforeReply) {
+            let applied = *self.inner.replica.applied.borrow();
+            self.inner.last_change.fetch_max(applied, Ordering::Relaxed);
+        }
         copies.wait_before_reply(urgency).await;
         Ok(response)
     }
@@ -87,7 +92,7 @@ impl Partition {
         let applied_state = &self.inner.replica.applied_state;
         let (time, level) = (applied_state.time.next(clock), applied_state.level());
         if command.proposal_level() > level
-            && self.inner.admission.awaits_upgrade.load(std::sync::atomic::Ordering::Relaxed)
+            && self.inner.admission.awaits_upgrade.load(Ordering::Relaxed)
         {
             // The automatic upgrade is pending. Clients retry this error, unlike the error for a feature level that an
             // operator has to upgrade.
