@@ -85,6 +85,16 @@ impl Found {
         }
     }
 
+    /// A re-encoded piece names its version, but may have been appended after the state that the metadata has of that
+    /// version. So the piece counts as an upload of its own.
+    pub fn separate_piece(&mut self) {
+        if let (Some(Reason::Piece), None, Data::Segments(segments)) =
+            (self.flaw, &self.copies, &self.data)
+        {
+            self.id = UploadKey::Blob(segments[0].blob.label.origin);
+        }
+    }
+
     /// Whether the upload itself became this version.
     pub fn is_committed_as(&self, entry: &ObjectEntry) -> bool {
         match self.id {

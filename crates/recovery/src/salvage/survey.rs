@@ -325,6 +325,7 @@ impl History {
     /// Drops what is no loss, and adds the doubts that depend on the other uploads of the name.
     pub fn judge_by_revisions(&mut self) {
         let Self { found, revisions, times, unreadable, .. } = self;
+        found.iter_mut().for_each(Found::separate_piece);
         found.retain(|upload| {
             if upload.copies.is_some() {
                 return true;
