@@ -214,7 +214,9 @@ impl Report {
             ));
         }
         let missed = self.left.iter().filter(|entry| !entry.reason.is_superseded()).count() as u64;
-        let missed = missed.max(self.set_aside.as_ref().map_or(0, |copies| copies.objects));
+        let overwritten = self.left.iter().filter(|entry| entry.reason == Reason::Overwritten);
+        let copies = self.set_aside.as_ref().map_or(0, |copies| copies.objects);
+        let missed = missed.max(copies.saturating_sub(overwritten.count() as u64));
         (missed > 0)
             .then(|| format!("{} did not return: see the list", format_count(missed, "object")))
     }

@@ -21,7 +21,7 @@ impl Verdict {
     pub fn need(self, keeps_versions: bool) -> Need {
         match self {
             Self::Write | Self::Present => Need::AtHand,
-            Self::Left(Reason::Unreadable | Reason::KeyLost | Reason::Overwritten) => Need::Nothing,
+            Self::Left(Reason::Unreadable | Reason::KeyLost) => Need::Nothing,
             Self::Left(Reason::Newer | Reason::Deleted) if !keeps_versions => Need::Nothing,
             Self::Left(_) => Need::Copy,
         }

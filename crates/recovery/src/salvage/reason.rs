@@ -123,9 +123,8 @@ impl Reason {
                 "superseded: a client has deleted the object or its bucket since the restore"
             }
             Self::Overwritten => {
-                "superseded by later uploads, because their restored bucket keeps no versions. If it \
-                 kept versions later, turn that on before put-back, or copy them with `cairn recovery \
-                 claim BUCKET`"
+                "superseded by later uploads, because their restored bucket keeps no versions; if it \
+                 kept versions later, turn that on before put-back"
             }
             Self::Edited => "newer than a version that a client has changed since the restore",
             Self::Occupied => {

@@ -76,7 +76,7 @@ impl Checker<'_> {
             && !(self.lacks_key(write) && is_listed_as_keyless);
         let is_kept =
             finished.find(write).is_some() || self.outcome.leaves_open(self.record, write);
-        if !can_return || is_kept || self.passes_for_overwritten(write) {
+        if !can_return || is_kept {
             return None;
         }
         if write.way == Way::Link {
@@ -91,7 +91,7 @@ impl Checker<'_> {
         (!self.may_stay_aside(write)).then(|| format!("{write} is set aside without a reason"))
     }
 
-    /// The sources have an earlier bucket of that name, which kept no versions. The operator is warned of that case.
+    /// The sources have an earlier bucket of that name, which kept no versions.
     fn passes_for_overwritten(&self, write: &Write) -> bool {
         let bucket = &write.path.bucket;
         let newest = self.remains.newest[&bucket.partition()];
@@ -109,6 +109,6 @@ impl Checker<'_> {
         let overlaps_source = source.is_some_and(|time| write.began <= *time);
         let mut others = self.record.writes.iter().filter(|other| other.path == write.path);
         let is_superseded = others.any(|other| other.began > self.remains.time);
-        has_unknown_end || overlaps_source || is_superseded
+        has_unknown_end || overlaps_source || is_superseded || self.passes_for_overwritten(write)
     }
 }

@@ -63,6 +63,8 @@ fn a_bucket_without_versions_gets_only_the_last_upload() {
     let history = history(vec![later(2), later(1)], vec![version(5)]);
     assert_eq!(select(&history, Versioning::Unlimited, false), [Write, Write]);
     assert_eq!(select(&history, Versioning::OFF, false), [Left(Reason::Overwritten), Write]);
+    // The bucket may have got versioning after its restored state.
+    assert_eq!(Left(Reason::Overwritten).need(false), Need::Copy);
     assert_eq!(select(&history, Versioning::Disabled, false), [Left(Reason::NoOverwrite); 2]);
     let replaced =
         |count, versioning| replaced_by(count, &history.revisions, Some(versioning)).len();
@@ -156,4 +158,14 @@ fn unmarked_data_over_an_object_may_be_an_append() {
     };
     assert_eq!(verdicts(Vec::new()), [Write]);
     assert_eq!(verdicts(vec![version(5)]), [Left(Reason::MaybeAppended)]);
+}
+
+#[test]
+fn data_that_was_appended_and_then_re_encoded_is_kept_although_its_version_is_there() {
+    let entry = version(5);
+    let mut blob = unmarked(1, 7, STATE + 1);
+    let content = model::Label::content_of_reencoded(blob.extent.blob.slot(), entry.version);
+    blob.label.content = EncryptionMark::Plain.apply(content);
+    let history = history(vec![marked(blob, FooterMark::Piece)], vec![entry]);
+    assert_eq!(select(&history, Versioning::OFF, true), [Left(Reason::Piece)]);
 }
