@@ -9,7 +9,10 @@ use std::{
 /// The top-level modules of the large crates, in layers from the bottom up. A module may import only modules of
 /// lower layers, so those in the same layer are independent of each other.
 const LAYERS: [(&str, &str); 4] = [
-    ("gateway", "env < http < config < objects < swift s3 < iam < sts < console < serve"),
+    (
+        "gateway",
+        "env < http < config < objects < jobs < sites < workers swift s3 < iam < sts < console < serve",
+    ),
     (
         "client",
         "error < range counters memory random timings < rpc < read < write < client < credentials \

@@ -10,6 +10,8 @@
 //! - `env`: the clock and random source, which are injected like the listener and the client.
 //! - `http`: HTTP building blocks, independent of the cluster and of the protocols.
 //! - `objects`: protocol-independent reading, writing and deleting of objects and versions.
+//! - `jobs`: lifecycle rules and notifications. `workers` runs these and the jobs of `sites`.
+//! - `sites`: replication to a second site.
 //! - `console`: the web console.
 //! - `iam`: the IAM API, and the query protocol that STS shares.
 //! - `s3`: the S3 handlers. The crate `s3` has the protocol's pure functions.
@@ -22,11 +24,14 @@ mod console;
 mod env;
 mod http;
 mod iam;
+mod jobs;
 mod objects;
 mod s3;
 mod serve;
+mod sites;
 mod sts;
 pub mod swift;
+mod workers;
 
 pub use crate::http::{
     media_type,
@@ -35,7 +40,6 @@ pub use crate::http::{
     server::ClientConnection,
     tls::{TlsCertificate, TlsError},
 };
-pub use crate::s3::jobs::run as run_jobs;
 pub use ::s3::access::CidrRange;
 pub use config::{
     CdnConfig, Config, ConsoleConfig, OidcConfig, OperatorPair, RateLimits, RemoteConfig,
@@ -48,6 +52,7 @@ pub use objects::{
     gateway::Gateway,
     internal_metadata, resolve,
     shared::level::{NotReadyError, query_level},
-    sites::unsent,
 };
 pub use serve::{ListenerKind, serve, serve_tcp};
+pub use sites::replica::unsent;
+pub use workers::run as run_jobs;

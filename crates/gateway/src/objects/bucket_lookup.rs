@@ -1,19 +1,63 @@
 //! Cached look-ups of bucket name reservations and bucket configurations, which authorization needs.
 
 use crate::objects::{
+    address::VersionAddress,
     error::Error,
     gateway::Gateway,
     shared::caches::{ParsedConfigs, tag},
 };
-use client::{AccountName, Container, ContainerName, DocumentKind, ObjectName};
+use client::{AccountName, Container, ContainerName, DocumentKind, ObjectName, PolicyName, Which};
 use futures::future::try_join_all;
-use model::ReplicationState;
+use model::{ContainerRole, ReplicationState};
 use s3::{replication::ReplicationConfig, settings::BucketSettings};
 use std::sync::{Arc, LazyLock};
 
 static DEFAULT_SETTINGS: LazyLock<Arc<BucketSettings>> = LazyLock::new(Arc::default);
 
+/// A container with its S3 configuration, possibly cached for a few seconds.
+#[derive(Clone)]
+pub struct S3Bucket {
+    pub container: Arc<Container>,
+    /// The parsed bucket configuration.
+    pub settings: Arc<BucketSettings>,
+    /// Its part in replication.
+    pub role: ContainerRole,
+}
+
+impl S3Bucket {
+    /// The bucket's own storage policy, if it has one.
+    pub fn storage_policy(&self) -> Option<&PolicyName> {
+        self.container.policy.as_ref()
+    }
+
+    /// The owning account.
+    pub fn account(&self) -> &AccountName {
+        &self.container.account
+    }
+
+    /// The bucket's name.
+    pub fn name(&self) -> &ContainerName {
+        &self.container.name
+    }
+
+    /// Whether versions may have aliases. A replica may have got its first one since it was cached.
+    pub fn may_have_aliases(&self) -> bool {
+        self.role.aliases || self.role.replica
+    }
+
+    /// The address of an object in the bucket.
+    pub fn address<'a>(&'a self, object: &'a ObjectName, which: Which) -> VersionAddress<'a> {
+        VersionAddress { account: self.account(), container: self.name(), object, which }
+    }
+}
+
 impl Gateway {
+    /// Loads a container's bucket configuration. The role is left empty.
+    pub(crate) async fn with_settings(&self, container: Arc<Container>) -> Result<S3Bucket, Error> {
+        let settings = self.settings(&container).await?;
+        Ok(S3Bucket { settings, container, role: ContainerRole::default() })
+    }
+
     /// Resolves a global bucket name to its container, through the cache.
     pub(crate) async fn bucket_by_name(
         &self,

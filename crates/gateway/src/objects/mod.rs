@@ -11,7 +11,7 @@
 //! - Reading: `reader`, `readable_data`, `large`, `md5` and `listing`.
 //! - Changing: `write`, `write_context`, `delete`, `archive` and `bucket`.
 //! - Common to both: `address`, `attributes`, `encryption`, `kms` and `error`.
-//! - For replication: `sites` and `transfer_key`.
+//! - For replication: `remote` and `transfer_key`.
 //! - For the command line: `resolve` and `internal_metadata`.
 //!
 //! [`ClusterAccess`]: cluster_access::ClusterAccess
@@ -36,12 +36,11 @@ pub mod md5;
 pub mod principals;
 pub mod readable_data;
 pub mod reader;
+pub mod remote;
 mod reserve;
 pub mod resolve;
 pub mod rights;
 pub mod shared;
-pub mod sites;
-pub mod stored_data;
 mod suspension;
 mod transfer_key;
 pub mod write;

@@ -1,50 +1,13 @@
 //! Resolves bucket names.
 
+pub use crate::objects::bucket_lookup::S3Bucket;
+
 use crate::{
-    objects::{address::VersionAddress, gateway::Gateway},
+    objects::gateway::Gateway,
     s3::error::{Result, S3Error},
 };
-use client::{AccountName, Container, ContainerName, ObjectName, PolicyName, Which};
-use model::ContainerRole;
-use s3::{access::S3Caller, settings::BucketSettings};
-use std::sync::Arc;
-
-/// A container with its S3 configuration, possibly cached for a few seconds.
-#[derive(Clone)]
-pub struct S3Bucket {
-    pub container: Arc<Container>,
-    /// The parsed bucket configuration.
-    pub settings: Arc<BucketSettings>,
-    /// Its part in replication.
-    pub role: ContainerRole,
-}
-
-impl S3Bucket {
-    /// The bucket's own storage policy, if it has one.
-    pub fn storage_policy(&self) -> Option<&PolicyName> {
-        self.container.policy.as_ref()
-    }
-
-    /// The owning account.
-    pub fn account(&self) -> &AccountName {
-        &self.container.account
-    }
-
-    /// The bucket's name.
-    pub fn name(&self) -> &ContainerName {
-        &self.container.name
-    }
-
-    /// Whether versions may have aliases. A replica may have got its first one since it was cached.
-    pub fn may_have_aliases(&self) -> bool {
-        self.role.aliases || self.role.replica
-    }
-
-    /// The address of an object in the bucket.
-    pub fn address<'a>(&'a self, object: &'a ObjectName, which: Which) -> VersionAddress<'a> {
-        VersionAddress { account: self.account(), container: self.name(), object, which }
-    }
-}
+use client::{AccountName, ContainerName};
+use s3::access::S3Caller;
 
 /// Resolves a bucket name. The caller's own container wins over the name reservation: otherwise another
 /// account could reserve a name that is in use through Swift, and receive the next upload.
@@ -63,7 +26,7 @@ pub async fn find(
         resolved = gateway.container_and_role(&reserved.account, name).await?;
     }
     let Some((container, role)) = resolved else { return Ok(None) };
-    Ok(Some(S3Bucket { role, ..with_settings(gateway, container).await? }))
+    Ok(Some(S3Bucket { role, ..gateway.with_settings(container).await? }))
 }
 
 /// Like `find`, but fails if the bucket does not exist.
@@ -83,16 +46,7 @@ pub async fn uncached(
 ) -> Result<S3Bucket> {
     let found = gateway.container_and_role_uncached(account, name).await?;
     let (container, role) = found.ok_or_else(|| no_such_bucket(name))?;
-    Ok(S3Bucket { role, ..with_settings(gateway, container).await? })
-}
-
-/// Loads a container's bucket configuration. The role is left empty.
-pub async fn with_settings(gateway: &Gateway, container: Arc<Container>) -> Result<S3Bucket> {
-    Ok(S3Bucket {
-        settings: gateway.settings(&container).await?,
-        container,
-        role: ContainerRole::default(),
-    })
+    Ok(S3Bucket { role, ..gateway.with_settings(container).await? })
 }
 
 fn no_such_bucket(name: &ContainerName) -> S3Error {

@@ -8,7 +8,6 @@
 //! - `aliases` translates the IDs of imported versions, and `replica` serves mirrors and imports.
 //! - `cors`, `form` and `website` serve browsers.
 //! - `health` serves health checks.
-//! - `jobs` applies lifecycle rules, delivers notifications and replicates buckets.
 
 mod aliases;
 pub mod authenticate;
@@ -23,7 +22,6 @@ pub mod error;
 mod form;
 mod grants;
 mod health;
-pub mod jobs;
 mod leading_slashes;
 mod listing;
 mod multipart;

@@ -1,7 +1,9 @@
 //! Response builders, and object attributes that listings and headers share.
 
-use crate::{http::headers, objects::attributes::entry, s3::error::S3Error};
-use client::{ObjectEntry, VersionId};
+pub use crate::objects::attributes::s3_headers::etag;
+
+use crate::{http::headers, s3::error::S3Error};
+use client::VersionId;
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
 use transport::{Body, full_body};
 
@@ -59,17 +61,4 @@ pub fn set_version(headers: &mut HeaderMap, name: &str, id: Option<VersionId>) {
 /// The version ID that a response reports.
 pub fn version(headers: &HeaderMap) -> Option<&str> {
     headers.get("x-amz-version-id")?.to_str().ok()
-}
-
-/// A version's ETag, without quotes. An ETag that is not the data's MD5 has a dash, so that no client
-/// mistakes it for one: `-0`, unless the object came from a multipart upload.
-pub fn etag(entry: &ObjectEntry) -> String {
-    match (&entry.notes.etag, entry::md5(entry), entry.hash) {
-        (Some(stored_etag), ..) if stored_etag.contains('-') => stored_etag.clone(),
-        (Some(stored_etag), ..) => format!("{stored_etag}-0"),
-        (None, Some(md5), _) => md5,
-        (None, None, Some(hash)) => format!("{hash}-0"),
-        // No hash is known after an append. The ETag must still change with the data.
-        (None, None, None) => format!("{}{:x}-0", entry.content, entry.modified),
-    }
 }

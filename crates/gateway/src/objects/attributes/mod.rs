@@ -4,3 +4,4 @@
 pub mod entry;
 pub mod media_params;
 pub mod properties;
+pub mod s3_headers;

@@ -6,8 +6,8 @@ use crate::{
         bucket_lookup::{self, S3Bucket},
         call::S3Call,
         error::Result,
-        jobs::replicate,
     },
+    sites::bucket::copy,
 };
 use model::ReplicationMode;
 use provider::api::ApiClient;
@@ -107,7 +107,7 @@ async fn rejection(
         let error = replication::Session::probe(api, &config.bucket).await.err()?;
         return (error.kind != replication::ErrorKind::Unavailable).then_some(error.message);
     }
-    let error = replicate::copy::probe(api, config).await.err()?;
+    let error = copy::probe(api, config).await.err()?;
     (!error.is_transient()).then(|| error.to_string())
 }
 

@@ -3,6 +3,7 @@
 
 use crate::{
     http::headers,
+    jobs::webhook,
     objects::{
         bucket::{check_lockable, check_no_archive, check_policy_author},
         cluster_access::ClusterAccess,
@@ -12,7 +13,6 @@ use crate::{
         bucket_lookup::{self, S3Bucket},
         call::S3Call,
         error::{Result, S3Result},
-        jobs::webhook,
         response,
     },
 };

@@ -6,6 +6,7 @@ use crate::{
         range::{self, ResolvedRanges},
     },
     objects::{
+        attributes::s3_headers,
         readable_data::{ReadableData, streaming_body},
         reader::{ResolveOptions, ResolvedObject},
     },
@@ -16,7 +17,7 @@ use crate::{
         object::{
             conditions, data_keys,
             fields::{self, LifecycleSubject},
-            metadata, restore,
+            restore,
         },
         response,
     },
@@ -132,7 +133,7 @@ async fn object_headers(
 ) -> Result<HeaderMap> {
     let object = &resolved.object;
     let mut headers = data_keys::response_headers(call, object.encryption.as_ref()).await?;
-    metadata::write_headers(&mut headers, &object.description);
+    s3_headers::write_headers(&mut headers, &object.description);
     headers::set(&mut headers, "etag", &fields::quoted(etag));
     let modified = time::http(time::seconds(resolved.data.modified)).to_string();
     headers::set(&mut headers, "last-modified", &modified);

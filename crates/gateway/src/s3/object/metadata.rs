@@ -4,13 +4,11 @@
 
 use crate::{
     http::headers,
-    objects::{attributes::media_params, internal_metadata},
+    objects::attributes::{media_params, s3_headers::PREFIX},
 };
 use client::{Description, Header, Properties};
 use http::{HeaderMap, header};
 use s3::{Code, Result};
-
-const PREFIX: &str = "x-amz-meta-";
 
 /// Maximum total size of the names and values of user metadata.
 const MAX_USER_BYTES: usize = 2048;
@@ -81,18 +79,4 @@ fn properties(headers: &HeaderMap) -> Result<Properties> {
     let bytes = properties.iter().map(|(key, text)| key.len() + text.len()).sum();
     check_size("User metadata", bytes, MAX_USER_BYTES)?;
     Ok(properties)
-}
-
-/// Writes an object's metadata as headers. Other clients may set keys that are not valid in headers; these
-/// are omitted.
-pub fn write_headers(headers: &mut HeaderMap, description: &Description) {
-    headers::set(headers, "content-type", &description.media_type);
-    for (header, text) in &description.headers {
-        headers::set(headers, header.name(), text);
-    }
-    for (key, text) in
-        description.properties.iter().filter(|(key, _)| !internal_metadata::is_internal(key))
-    {
-        headers::set(headers, &format!("{PREFIX}{key}"), text);
-    }
 }

@@ -5,17 +5,14 @@ use super::{
     error::{ReplicaError, Result},
 };
 use crate::{
-    objects::{
-        audit_trail::event_on,
-        cluster_access::ClusterAccess,
-        sites::{
-            replicas::{Replicas, note_without_source},
-            roles::MirroredBuckets,
-        },
-    },
+    objects::{audit_trail::event_on, cluster_access::ClusterAccess},
     s3::{
         call::S3Call,
         error::{S3Error, S3Result},
+    },
+    sites::replica::{
+        replicas::{Replicas, note_without_source},
+        roles::MirroredBuckets,
     },
 };
 use audit::{Event, Kind};

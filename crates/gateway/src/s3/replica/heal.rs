@@ -5,7 +5,7 @@ use super::{
     error::{ReplicaError, Result},
     session::SessionCall,
 };
-use crate::objects::stored_data::StoredData;
+use crate::sites::stored_data::StoredData;
 use model::{LostCursor, ReplicaStatus, VersionPosition};
 use replication::{
     ErrorKind,

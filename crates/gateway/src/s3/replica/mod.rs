@@ -5,7 +5,6 @@ pub mod account;
 mod body;
 mod error;
 mod heal;
-mod held_settings;
 mod list;
 pub mod serve;
 mod session;

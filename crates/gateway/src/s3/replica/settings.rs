@@ -2,11 +2,13 @@
 
 use super::{
     error::{ReplicaError, Result},
-    held_settings,
     session::SessionCall,
     site,
 };
-use crate::objects::{cluster_access::ClusterAccess, sites::grants};
+use crate::{
+    objects::cluster_access::ClusterAccess,
+    sites::replica::{grants, held_settings},
+};
 use client::{Client, Container, DocumentKind, KmsKeyRef, Peer, Replication};
 use model::{
     level,

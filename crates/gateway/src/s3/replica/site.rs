@@ -3,7 +3,7 @@
 use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
     s3::{
-        bucket_lookup::{self, S3Bucket},
+        bucket_lookup::S3Bucket,
         call::S3Call,
         error::{Result, S3Error},
     },
@@ -40,7 +40,7 @@ pub async fn find_bucket(
     }
     let found = gateway.container_and_role(account, &name).await?;
     let (container, role) = found.ok_or_else(S3Error::no_bucket)?;
-    Ok(S3Bucket { role, ..bucket_lookup::with_settings(gateway, container).await? })
+    Ok(S3Bucket { role, ..gateway.with_settings(container).await? })
 }
 
 /// The bucket without the Denies that it has from its source, if it can have any.

@@ -10,7 +10,7 @@ use crate::{
         pages::confirm::{Question, bounded_count, visit_versions},
         request::UserRequest,
     },
-    s3::jobs::listed_version,
+    jobs::listed_version,
 };
 use client::{ListedName, UploadsQuery};
 use s3::lifecycle::{Deletions, LifecycleConfig, LifecycleDay, LifecycleForecast};

@@ -8,11 +8,11 @@ use crate::{
         pages::confirm::{self, Question},
         request::UserRequest,
     },
+    jobs::webhook,
     objects::{
         bucket::{check_lockable, check_policy_author, unworkable_rules},
         cluster_access::ClusterAccess,
     },
-    s3::jobs::webhook,
 };
 use client::{ContainerLock, DocumentKind, KmsKeyRef};
 use http::HeaderMap;

@@ -1,0 +1,15 @@
+//! The jobs that gateways share: lifecycle passes and event delivery. `sites` schedules replication in the same way.
+//!
+//! Jobs are stored in the metadata. A gateway finds a due job (`schedule`) and leases it for a turn of some
+//! seconds (`lease`). Any gateway can run the next turn.
+
+pub mod abandoned_uploads;
+pub mod bucket_jobs;
+mod circuit_breaker;
+mod deliver;
+mod lease;
+mod lifecycle;
+pub mod schedule;
+pub mod webhook;
+
+pub use lifecycle::listed_version;

@@ -1,0 +1,140 @@
+//! Sends a source's restrictions before its objects and its grants after them, and fences a source that its replica has replaced.
+
+use crate::{
+    objects::cluster_access::ClusterAccess,
+    sites::bucket::target::{JobError, SendError, Source},
+};
+use client::Frozen;
+use model::{
+    DocumentKind, FailureReason, ReplicationMode, level,
+    sites::{AccountMirror, BucketChange, ContainerSettings, SourceSettings, account_remote},
+};
+use provider::api::ApiClient;
+use replication::{Entry, ErrorKind, HELD_SETTINGS, Session};
+use s3::{
+    access::acl,
+    settings::{
+        BucketSettings,
+        mirror::{self, RESTRICTING},
+    },
+};
+
+const OLD_REPLICA: &str = "the replica cannot take over the policy, the public access block, the \
+    object ownership or the default encryption: upgrade its site, or set them there";
+
+const NOT_FENCED: &str = "this bucket is not fenced, because the target's site is too old to say \
+    whether it has taken over: if it has, freeze this bucket";
+
+/// Has the replica take over the settings. A later change of them ends the turn.
+///
+/// Unless the replica `has_caught_up`, it may hold back the settings that grant more. Then the result is the date up to
+/// which it must be complete before they are sent again.
+pub async fn send(
+    source: &Source,
+    session: &Session,
+    has_caught_up: bool,
+) -> Result<Option<u64>, JobError> {
+    let is_whole = account_remote(&source.status.rule.remote).is_some();
+    let container = source.client.show_container(&source.account, &source.container).await?;
+    let is_wanted =
+        |kind: DocumentKind| is_whole || kind == DocumentKind::Acl || RESTRICTING.contains(&kind);
+    let access = ClusterAccess::of_gateway(&source.gateway);
+    let mut documents = access.stored_configs(&container, is_wanted).await?;
+    let settings =
+        mirror::load(&documents).map_err(|why| JobError::retry(FailureReason::Unreadable, &why))?;
+    documents.retain(|kind, _| is_whole || RESTRICTING.contains(kind));
+    let is_restricted = !documents.is_empty();
+    let message = SourceSettings {
+        bucket: container.name,
+        documents,
+        is_public: settings.is_public() || mirror::is_public_in_swift(&container.properties),
+        container: is_whole.then(|| ContainerSettings {
+            properties: container.properties,
+            policy: container.policy,
+            quota: container.quota,
+            is_frozen: container.frozen == Frozen::Forever,
+        }),
+    };
+    let denies = is_whole.then(|| mirror::deny_ids(&settings));
+    // Read after the settings, so that every earlier change of an object is in the queue.
+    let status = source.leased_status().await?;
+    let is_new_replica = status.peer != Some(session.replica());
+    let is_behind = !has_caught_up && (is_new_replica || status.behind_since.is_some());
+    let warnings = match session.configure(message, is_behind).await {
+        Ok(warnings) => AccountMirror::bounded(warnings),
+        Err(error) if error.kind == ErrorKind::Rejected && !is_whole => {
+            source.unsent_settings.get_or_init(|| settings);
+            Vec::from_iter(is_restricted.then(|| OLD_REPLICA.to_owned()))
+        }
+        Err(error) => return Err(error.into()),
+    };
+    // After a switch, these Denies are no longer this site's own.
+    let replication = source.client.replication(&source.account, &source.container);
+    let shared_denies = match denies {
+        Some(denies) if denies != replication.site().await?.shared_denies => Some(denies),
+        _ => None,
+    };
+    let is_held = is_behind && warnings.iter().any(|warning| warning == HELD_SETTINGS);
+    if warnings != status.warnings || shared_denies.is_some() {
+        change(source, BucketChange::Report { warnings, shared_denies }).await?;
+    }
+    Ok(is_held.then_some(status.date))
+}
+
+/// Rejects a version whose ACL or owner has no effect at the source, but might have one at the replica.
+pub fn check_grants(source: &Source, entry: Option<&Entry>) -> Result<(), SendError> {
+    let Some((settings, entry)) = source.unsent_settings.get().zip(entry) else { return Ok(()) };
+    if !has_blocked_grants(settings, entry) {
+        return Ok(());
+    }
+    let message = "the source blocks the object's ACL, and the replica cannot take that setting \
+                   over: upgrade its site, or remove the ACL";
+    Err(SendError::failed(FailureReason::Unsupported, message))
+}
+
+fn has_blocked_grants(settings: &BucketSettings, entry: &Entry) -> bool {
+    if !settings.uses_acls() {
+        return entry.grants.is_some() || entry.owner.is_some();
+    }
+    settings.public_access_block().ignore_acls
+        && entry.grants.as_deref().is_some_and(acl::is_public)
+}
+
+/// Fences the source if its own replica was promoted for more than a drill. An account's job fences a whole account.
+pub async fn fence_if_replaced(source: &Source, api: ApiClient) -> Result<(), JobError> {
+    let status = source.leased_status().await?;
+    let is_single_mirror = status.mode == Some(ReplicationMode::Mirror)
+        && account_remote(&status.rule.remote).is_none();
+    let (Some(replica), true) = (status.peer, is_single_mirror) else { return Ok(()) };
+    match Session::replaced(api, &status.rule.bucket, status.identity, replica).await {
+        Ok(false) => return Ok(()),
+        Ok(true) => {}
+        // The target may be in a drill, or have a plain bucket of that name.
+        Err(error) if error.kind == ErrorKind::Rejected => {
+            let warnings = vec![NOT_FENCED.to_owned()];
+            return change(source, BucketChange::Report { warnings, shared_denies: None }).await;
+        }
+        Err(error) => return Err(error.into()),
+    }
+    tracing::warn!("the replica was promoted, so this bucket takes no more writes");
+    change(source, BucketChange::Fence { rule: Some(status.revision) }).await
+}
+
+/// Lifts the fence once the bucket that had replaced the source is its replica again.
+pub async fn unfence_if_followed(source: &Source, session: &Session) -> Result<(), JobError> {
+    let status = &source.status;
+    let is_same_bucket =
+        status.peer.is_some_and(|peer| peer.container == session.replica().container);
+    if status.fenced && is_same_bucket && account_remote(&status.rule.remote).is_none() {
+        change(source, BucketChange::Unfence).await?;
+    }
+    Ok(())
+}
+
+async fn change(source: &Source, change: BucketChange) -> Result<(), JobError> {
+    if source.client.cluster().features().await?.level >= level::SITES {
+        let replication = source.client.replication(&source.account, &source.container);
+        replication.change_site(None, &change).await?;
+    }
+    Ok(())
+}
