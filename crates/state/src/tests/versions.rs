@@ -340,7 +340,8 @@ impl Run {
                 self.remove(if is_null { Which::Null } else { Which::Number(version) }, rules);
                 self.s3.remove(addressed);
                 match is_null {
-                    true => self.swift.current = None,
+                    // The null revision may be the hidden marker of an expired object.
+                    true => drop(self.swift.current.take_if(|current| !current.is_link)),
                     false => self.swift.remove(version),
                 }
             }
