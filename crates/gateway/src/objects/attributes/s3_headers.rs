@@ -1,7 +1,7 @@
 //! The S3 headers of a stored version, as responses and copies to another store have them.
 
-use super::entry;
-use crate::{http::headers, objects::internal_metadata};
+use super::{entry, properties::INTERNAL_PREFIX};
+use crate::http::headers;
 use client::{Description, ObjectEntry};
 use http::HeaderMap;
 
@@ -29,7 +29,7 @@ pub fn write_headers(headers: &mut HeaderMap, description: &Description) {
         headers::set(headers, header.name(), text);
     }
     for (key, text) in
-        description.properties.iter().filter(|(key, _)| !internal_metadata::is_internal(key))
+        description.properties.iter().filter(|(key, _)| !key.starts_with(INTERNAL_PREFIX))
     {
         headers::set(headers, &format!("{PREFIX}{key}"), text);
     }
