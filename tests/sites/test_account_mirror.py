@@ -253,15 +253,15 @@ def test_sites_with_different_buckets_of_one_name_are_not_complete(mirrored):
     eventually(is_paused)
     admin.s3.delete_object(Bucket="data", Key="first")
     admin.s3.delete_bucket(Bucket="data")
+    a.cairn("worker", "set", "replication", "--resume")
+    catch_up(a)
+    b.stop()
     admin.s3.create_bucket(Bucket="data")
     admin.s3.put_object(Bucket="data", Key="new", Body=b"new")
-    a.cairn("worker", "set", "replication", "--resume")
-
-    def is_refused():
-        assert "another bucket data" in str(replication(a, "status", "--all")["problems"])
-
-    eventually(is_refused, 60)
+    a.kill()
+    b.start()
     replication(b, "failover")
+    a.start()
     replication(a, "accept", "--all", "--from", "other")
     refusal = b.cairn("replication", "status", "--all", "--wait", "5s", "-a", ACCOUNT, code=1)
     assert b"each site has a bucket data" in refusal

@@ -37,12 +37,14 @@ def test_the_source_cannot_enable_a_key_that_the_replica_disabled(mirrored):
     eventually(lambda: is_rejected(at(b, user)))
 
 
-def test_a_policy_that_the_replica_attached_keeps_only_its_deny(mirrored, tmp_path):
+def test_the_replica_attaches_only_a_policy_without_an_allow(mirrored, tmp_path):
     a, b, *_ = mirrored
     user = a.user(f"{ACCOUNT}:reader", "reader")
     catch_up(a)
     put_policy(b, tmp_path, "mixed", ("Allow", "s3:*"), ("Deny", "s3:GetObject"))
-    b.cairn("iam", "user", "set", user.name, "--attach", "mixed")
+    b.cairn("iam", "user", "set", user.name, "--attach", "mixed", code=6)
+    put_policy(b, tmp_path, "denying", ("Deny", "s3:GetObject"))
+    b.cairn("iam", "user", "set", user.name, "--attach", "denying")
     catch_up(a)
 
     def has_only_the_deny():

@@ -54,5 +54,5 @@ pub use objects::{
     shared::level::{NotReadyError, query_level},
 };
 pub use serve::{ListenerKind, serve, serve_tcp};
-pub use sites::replica::unsent;
+pub use sites::{orders, replica::unsent};
 pub use workers::run as run_jobs;

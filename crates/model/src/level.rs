@@ -166,3 +166,10 @@ pub const RECOVERY_STEPS: u32 = 14;
 
 /// The feature level from which the directory knows which accounts have a quota, if there are several replica sets.
 pub const QUOTA_MARKS: u32 = 14;
+
+/// The feature level from which only the source changes a mirrored account, and the other site keeps its restrictions
+/// apart.
+pub const ONE_WRITER: u32 = 14;
+
+/// The feature level from which the queue of a replication records the lowest changed version of each name.
+pub const CHANGED_VERSIONS: u32 = 14;

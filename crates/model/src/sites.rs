@@ -5,7 +5,9 @@
 
 mod account;
 mod bucket;
+pub mod restriction;
 mod shared;
+pub mod statements;
 
 pub use account::{AccountMirror, MAX_MESSAGES, MirrorRole, Remote, SiteList};
 pub use bucket::{
@@ -21,6 +23,10 @@ use crate::{AccountName, Error, ReplicationRule, UserName};
 
 /// Follows the remote's name in the rules that an account mirror sets. No remote can have such a name.
 const ACCOUNT_RULE_SUFFIX: &str = "+account";
+
+/// The expiry of a version that a mirror has given up, and that only its compliance lock keeps. Such a version is no part
+/// of its object's history, and goes when the lock ends.
+pub const SET_ASIDE: u64 = 1;
 
 /// No user can take this name, and the session of an IAM role has one more slash.
 const SITE_USER: &str = "assumed-role/site";

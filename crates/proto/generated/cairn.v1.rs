@@ -11240,6 +11240,8 @@ pub struct DetailsQuery {
     pub current: bool,
     #[prost(bool, tag = "7")]
     pub data: bool,
+    #[prost(uint32, tag = "8")]
+    pub per_name: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListVersionDetailsRequest {
@@ -11821,6 +11823,9 @@ pub struct Change {
     /// Not set in an outcome.
     #[prost(uint64, optional, tag = "7")]
     pub changed: ::core::option::Option<u64>,
+    /// Not set in an outcome.
+    #[prost(uint64, optional, tag = "8")]
+    pub lowest: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListChangesRequest {
@@ -12200,6 +12205,15 @@ pub struct SharedRequest {
     pub record: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListLocalChangesRequest {
+    /// The name of the account.
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    /// The bucket whose settings are meant. Absent: the account's identities and access keys.
+    #[prost(string, optional, tag = "2")]
+    pub bucket: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ShowBucketSiteRequest {
     #[prost(string, tag = "1")]
     pub account: ::prost::alloc::string::String,
@@ -12343,6 +12357,28 @@ pub mod sites_client {
                 request.into_request(),
             )
         }
+        /// Takes whether the source has suspended the account. Needs feature level 14.
+        pub fn follow_suspension(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SharedRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/FollowSuspension",
+                request.into_request(),
+            )
+        }
+        /// Returns a list of sentences: what a site that follows the other one has beyond its copy.
+        pub fn list_local_changes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListLocalChangesRequest>,
+        ) -> UnaryCall<'_, super::SiteRecord> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ListLocalChanges",
+                request.into_request(),
+            )
+        }
         /// Returns a `BucketSite`.
         pub fn show_bucket_site(
             &mut self,
@@ -12421,6 +12457,16 @@ pub mod sites_server {
             &self,
             request: tonic::Request<super::SharedRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Takes whether the source has suspended the account. Needs feature level 14.
+        async fn follow_suspension(
+            &self,
+            request: tonic::Request<super::SharedRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Returns a list of sentences: what a site that follows the other one has beyond its copy.
+        async fn list_local_changes(
+            &self,
+            request: tonic::Request<super::ListLocalChangesRequest>,
+        ) -> tonic::Result<tonic::Response<super::SiteRecord>>;
         /// Returns a `BucketSite`.
         async fn show_bucket_site(
             &self,
@@ -12497,6 +12543,12 @@ pub mod sites_server {
                 }
                 "/cairn.v1.Sites/MarkShared" => {
                     call.unary(|service, request| service.mark_shared(request))
+                }
+                "/cairn.v1.Sites/FollowSuspension" => {
+                    call.unary(|service, request| service.follow_suspension(request))
+                }
+                "/cairn.v1.Sites/ListLocalChanges" => {
+                    call.unary(|service, request| service.list_local_changes(request))
                 }
                 "/cairn.v1.Sites/ShowBucketSite" => {
                     call.unary(|service, request| service.show_bucket_site(request))
@@ -12646,6 +12698,7 @@ crate::rpc::impl_payload!(ListGarbageRequest);
 crate::rpc::impl_payload!(ListGarbageResponse);
 crate::rpc::impl_payload!(ListJobsRequest);
 crate::rpc::impl_payload!(ListKmsKeysRequest);
+crate::rpc::impl_payload!(ListLocalChangesRequest);
 crate::rpc::impl_payload!(ListLostObjectsRequest);
 crate::rpc::impl_payload!(ListLostObjectsResponse);
 crate::rpc::impl_payload!(ListNamePageRequest);

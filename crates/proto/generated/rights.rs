@@ -1529,6 +1529,20 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::SharedRequest>,
             },
             Rpc {
+                name: "FollowSuspension",
+                right: Right::Daemon,
+                action: "cairn:FollowSuspension",
+                effect: Effect::Step,
+                decode: decode::<crate::v1::SharedRequest>,
+            },
+            Rpc {
+                name: "ListLocalChanges",
+                right: Right::Cluster,
+                action: "cairn:ListSites",
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ListLocalChangesRequest>,
+            },
+            Rpc {
                 name: "ShowBucketSite",
                 right: Right::Daemon,
                 action: "cairn:ShowBucketSite",
@@ -1903,6 +1917,7 @@ impl ResourceNames for crate::v1::ListEventsRequest {
 impl ResourceNames for crate::v1::ListGarbageRequest {}
 impl ResourceNames for crate::v1::ListJobsRequest {}
 impl ResourceNames for crate::v1::ListKmsKeysRequest {}
+impl ResourceNames for crate::v1::ListLocalChangesRequest {}
 impl ResourceNames for crate::v1::ListLostObjectsRequest {}
 impl ResourceNames for crate::v1::ListNamePageRequest {}
 impl ResourceNames for crate::v1::ListNumberedAccountsRequest {}
@@ -2334,6 +2349,7 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ListEventsRequest {} impl $name for $crate::v1::ListGarbageRequest {}
         impl $name for $crate::v1::ListJobsRequest {} impl $name for
         $crate::v1::ListKmsKeysRequest {} impl $name for
+        $crate::v1::ListLocalChangesRequest {} impl $name for
         $crate::v1::ListLostObjectsRequest {} impl $name for
         $crate::v1::ListNamePageRequest {} impl $name for
         $crate::v1::ListNumberedAccountsRequest {} impl $name for

@@ -1,14 +1,14 @@
 //! The calls between the two sites of an account mirror, and their client.
 
 use crate::{
-    error::Result,
+    error::{ErrorKind, Result},
     session::{post, send, unexpected},
     wire::{self, Reply, Request},
 };
 use boxed::boxed;
 use model::{
-    ClusterId, ContainerName, Hash, Properties,
-    sites::{AccountMirror, MirrorRole, SharedChange, SharedName, SharedOutcome},
+    ClusterId, ContainerName, Hash, Properties, VersionPosition,
+    sites::{AccountMirror, MirrorRole, SharedChange, SharedName, SharedOutcome, SharedState},
 };
 use provider::api::ApiClient;
 use serde::{Deserialize, Serialize};
@@ -49,7 +49,7 @@ impl SiteState {
     }
 }
 
-/// A call of the source. All but `Hello` need a settled replica.
+/// A call of the source. All but `Hello`, `ListHoldings` and `Restrict` need a settled replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountCall {
     /// Returns `State`.
@@ -70,7 +70,42 @@ pub enum AccountCall {
     TakeOver,
     /// Looks for buckets with the names of the source's read-only ones. Returns `Outcomes`: `Failed` if there is one.
     FindNamesakes(Vec<ContainerName>),
+    /// Returns `Holdings`, in any role. Release 0.4 rejects this call and all later ones.
+    ListHoldings,
+    /// Returns `Report`.
+    Inspect,
+    /// Says whether the source has suspended the account. Returns `State`.
+    Suspend(bool),
+    /// Gives a fenced site the restrictions in its successor's changes. Returns `Outcomes`.
+    Restrict(Vec<SharedChange>),
 }
+
+/// What a site has of a mirrored account.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Holdings {
+    /// The items that have a mark.
+    pub items: Vec<SharedState>,
+    /// The identities of the containers.
+    pub buckets: Vec<Hash>,
+}
+
+/// What a client would find at a replica's site, as far as no comparison shows it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteReport {
+    /// Why the site could not take over.
+    pub problems: Vec<String>,
+    /// Other things that the source's operator should know.
+    pub notes: Vec<String>,
+    /// The replicas whose S3 bucket name leads to another account.
+    pub taken_names: Vec<ContainerName>,
+    /// Some of the versions that cannot be read.
+    pub lost: Vec<(ContainerName, VersionPosition)>,
+    /// The names of the KMS keys that cannot be used, each with the reason.
+    pub unusable_keys: Vec<(String, String)>,
+}
+
+/// The end of the problem with a bucket that was created again, while its old replica is being saved.
+pub const SETTING_ASIDE: &str = "the old replica is being set aside";
 
 /// The note of a source whose replica has only the restrictions of some identities.
 pub const HELD_RIGHTS: &str = "new users and rights take effect at the replica once it has all \
@@ -78,6 +113,13 @@ pub const HELD_RIGHTS: &str = "new users and rights take effect at the replica o
 
 /// The end of a replica's note on an identity that has only the restrictions of its last change.
 pub const PARTLY_CHANGED: &str = "has only the restrictions of its last change at the source";
+
+/// The end of a replica's note on an identity that it does not have yet.
+pub const NOT_ARRIVED: &str =
+    "of the source has not arrived, because it waits for earlier changes of objects";
+
+/// The start of a former source's note on a change that it had not sent.
+pub const UNSENT: &str = "the other site may lack";
 
 /// The result of an [`AccountCall`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +130,8 @@ pub enum AccountReply {
     Shared(Option<Vec<(SharedName, Hash)>>),
     /// One for each item or bucket.
     Outcomes(Vec<SharedOutcome>),
+    Holdings(Holdings),
+    Report(SiteReport),
 }
 
 /// The hash of a list of items and their digests.
@@ -129,6 +173,35 @@ impl AccountClient {
         match self.call(call).await? {
             AccountReply::Outcomes(outcomes) if outcomes.len() == count => Ok(outcomes),
             _ => Err(unexpected()),
+        }
+    }
+
+    /// Sends [`AccountCall::ListHoldings`]. Returns `None` if the other site cannot answer that.
+    #[boxed]
+    pub async fn holdings(&self) -> Result<Option<Holdings>> {
+        match self.call_if_known(AccountCall::ListHoldings).await? {
+            Some(AccountReply::Holdings(holdings)) => Ok(Some(holdings)),
+            Some(_) => Err(unexpected()),
+            None => Ok(None),
+        }
+    }
+
+    /// Sends [`AccountCall::Inspect`]. Returns `None` if the other site cannot answer that.
+    #[boxed]
+    pub async fn inspect(&self) -> Result<Option<SiteReport>> {
+        match self.call_if_known(AccountCall::Inspect).await? {
+            Some(AccountReply::Report(report)) => Ok(Some(report)),
+            Some(_) => Err(unexpected()),
+            None => Ok(None),
+        }
+    }
+
+    /// Sends a call that release 0.4 does not know. Returns `None` if the other site rejects the call.
+    #[boxed]
+    pub async fn call_if_known(&self, call: AccountCall) -> Result<Option<AccountReply>> {
+        match self.call(call).await {
+            Err(error) if error.kind == ErrorKind::Rejected => Ok(None),
+            reply => reply.map(Some),
         }
     }
 

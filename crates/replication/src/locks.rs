@@ -1,7 +1,7 @@
 //! Compliance locks that only the replica has. A former source or a drill leaves them, and nothing removes them.
 
 use crate::entry::Entry;
-use model::{LockMode, Retention};
+use model::{LockMode, Retention, sites::SET_ASIDE};
 use std::collections::BTreeSet;
 
 /// A lock that ends within this many seconds may already have ended by the clock that deleted its version at the source.
@@ -47,7 +47,8 @@ impl ReplicaLocks {
         let mut names = BTreeSet::from_iter(adopted.into_iter().map(|at| source[at].name.clone()));
         let is_kept = |stored: &mut Entry| {
             let was_locked = keeps_unlocked && compliance(stored).is_some();
-            let is_locked = self.retention(stored).is_some();
+            // An initial comparison has the planner take the version out of the history.
+            let is_locked = self.retention(stored).is_some() && stored.delete_at == Some(SET_ASIDE);
             (is_locked || was_locked) && stored.current.is_none() && find(source, stored).is_none()
         };
         names.extend(replica.extract_if(.., is_kept).map(|stored| stored.name));

@@ -6,7 +6,7 @@ use crate::{
     entry::{Entry, Page},
     locks::{self, ReplicaLocks},
 };
-use model::Version;
+use model::{Version, sites::SET_ASIDE};
 
 /// Plans one object, a page of versions at a time, newest first.
 ///
@@ -39,6 +39,12 @@ impl Planner {
         self.is_done
     }
 
+    /// Whether nothing is left to plan, if the replica is known to have the versions below `lowest` as the source does.
+    pub fn is_done_down_to(&self, lowest: Option<Version>) -> bool {
+        let is_covered = self.below.zip(lowest).is_some_and(|(below, lowest)| below <= lowest);
+        self.is_done || (is_covered && self.has_current)
+    }
+
     /// Whether the source's current version is planned. A page of the source is planned only as far as the replica's reaches.
     pub fn has_current(&self) -> bool {
         self.has_current
@@ -69,7 +75,10 @@ impl Planner {
                     changes.extend(correction(entry, stored));
                     self.keep(stored);
                 }
-                Pair::Replica(stored) if self.is_locked(stored) => self.keep(stored),
+                Pair::Replica(stored) if self.is_locked(stored) => {
+                    changes.extend(set_aside(stored));
+                    self.keep(stored);
+                }
                 Pair::Replica(stored) => surplus.push(stored),
             }
         }
@@ -121,6 +130,12 @@ fn correction(entry: &Entry, stored: &Entry) -> Option<Change> {
     let current = entry.current.and(stored.current);
     (*entry != Entry { current, hash: entry.hash, ..stored.clone() })
         .then(|| Change::update(entry.clone()))
+}
+
+/// The change that takes a version out of its object's history, so that no rewind or removal makes it current.
+fn set_aside(stored: &Entry) -> Option<Change> {
+    let entry = Entry { delete_at: Some(SET_ASIDE), current: None, ..stored.clone() };
+    (stored.delete_at != entry.delete_at).then(|| Change::update(entry))
 }
 
 /// Only the replica's clock can tell whether a compliance retention has ended. Other locks yield to a session.

@@ -104,6 +104,15 @@ impl Session {
         }
     }
 
+    /// Adds the periods for which the source has lost its history to the replica's. Release 0.4 ignores them.
+    #[boxed]
+    pub async fn lost_history(&self, periods: Vec<std::ops::Range<u64>>) -> Result<()> {
+        match self.call("history", Call::LostHistory(periods)).await {
+            Err(error) if error.kind == ErrorKind::Rejected => Ok(()),
+            reply => done(reply?),
+        }
+    }
+
     /// The replica's identity.
     pub fn replica(&self) -> Peer {
         self.replica

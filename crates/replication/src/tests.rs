@@ -133,21 +133,40 @@ fn a_lock_that_only_the_replica_has_stays_without_being_current() {
         Planner::new(Some(locks)).next(page(source, None, 9), page(replica, None, 9))
     };
     let unsent = [lock(current(2), 9999), entry(1)];
-    assert_eq!(plan(&[current(1)], &unsent), [Change::update(current(1))]);
+    let aside = |entry| Entry { delete_at: Some(model::sites::SET_ASIDE), ..entry };
+    let set_aside = Change::update(aside(lock(entry(2), 9999)));
+    assert_eq!(plan(&[current(1)], &unsent), [Change::update(current(1)), set_aside.clone()]);
     let changes = plan(&[entry(1)], &unsent);
-    assert!(matches!(&changes[..], [Change { action: Action::ClearCurrent, .. }]));
+    assert!(
+        matches!(&changes[..], [first, Change { action: Action::ClearCurrent, .. }] if *first == set_aside)
+    );
     assert_eq!(plan(&[current(1)], &[lock(current(1), 9999)]), []);
     // The source may have deleted this one by a clock that is ahead.
     assert_eq!(plan(&[], &[lock(entry(1), 9)])[0].remove, [Version(1)]);
 
     for (stored, keeps_unlocked, kept) in [
-        (lock(entry(1), 9999), false, 1),
+        (aside(lock(entry(1), 9999)), false, 1),
+        (lock(entry(1), 9999), false, 0),
         (lock(current(1), 9999), true, 0),
         (lock(entry(1), 9), true, 1),
         (lock(entry(1), 9), false, 0),
         (entry(1), true, 0),
     ] {
         assert_eq!(locks.set_aside(&mut [], &mut vec![stored], keeps_unlocked), kept);
+    }
+}
+
+#[test]
+fn versions_below_the_lowest_changed_one_need_no_plan_once_the_current_one_has_it() {
+    for (source, lowest, is_done) in [
+        ([current(5), entry(4), entry(3)], Some(4), true),
+        ([current(5), entry(4), entry(3)], Some(3), false),
+        ([current(5), entry(4), entry(3)], None, false),
+        ([entry(5), entry(4), current(3)], Some(5), false),
+    ] {
+        let mut planner = Planner::default();
+        planner.next(page(&source, None, 2), page(&source, None, 2));
+        assert_eq!(planner.is_done_down_to(lowest.map(Version)), is_done, "{lowest:?}");
     }
 }
 

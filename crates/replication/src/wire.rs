@@ -147,7 +147,12 @@ pub enum Call {
         /// Whether the replica may lack changes of objects that are older than the settings.
         is_behind: bool,
     },
+    /// The periods for which the source has lost its history. Release 0.4 rejects this call and all later ones.
+    LostHistory(Vec<std::ops::Range<u64>>),
 }
+
+/// The start of the warning of a replica that keeps its own storage policy.
+pub const LACKS_POLICY: &str = "the replica's site lacks the storage policy";
 
 /// The warning of a replica that has taken over only the restrictions in its source's settings, because it is behind.
 pub const HELD_SETTINGS: &str = "settings that grant more access take effect at the replica once \

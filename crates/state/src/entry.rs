@@ -59,6 +59,46 @@ impl Command {
         }
     }
 
+    /// Whether the command changes a user, an identity or an access key. At a site that has only a copy of the account,
+    /// it depends on the sender whether that is permitted.
+    pub fn changes_identity(&self) -> bool {
+        matches!(
+            self,
+            Self::PutUser(_)
+                | Self::PutIdentity(_)
+                | Self::PutAccessKey(_)
+                | Self::PutExpiringKey(_)
+                | Self::SetSuspended(_)
+        )
+    }
+
+    /// The container whose objects or settings a client's command changes.
+    pub fn changed_container(&self) -> Option<&model::ContainerId> {
+        Some(match self {
+            Self::Commit(command) => &command.container,
+            Self::StoreObject(command) => &command.container,
+            Self::CompleteUpload(command) => &command.container,
+            Self::DeleteObject(command) => &command.container,
+            Self::RemoveObject(command) => &command.container,
+            Self::DescribeObject(command) => &command.container,
+            Self::UpdateObject(command) => &command.container,
+            Self::MakeCurrent(command) => &command.container,
+            Self::LockObject(command) => &command.container,
+            Self::Truncate(command) => &command.container,
+            Self::Drain(command) => &command.container,
+            Self::Purge(command) => &command.container,
+            Self::Flush(command) => &command.container,
+            Self::FlushUnlocked(command) => &command.flush.container,
+            Self::PutDocument(command) => &command.container,
+            Self::UpdateContainer(command) => &command.container,
+            Self::LockContainer(crate::LockContainer::Existing(container, _))
+            | Self::DeleteContainer { container }
+            | Self::DeleteEmptyContainer { container, .. } => container,
+            Self::WithinQuota(within) => return within.command.changed_container(),
+            _ => return None,
+        })
+    }
+
     /// Whether the command can make a change that a rewind of its sender's key must revert or report.
     pub fn records_writer(&self) -> bool {
         match self {

@@ -183,7 +183,7 @@ fn attempt(
 ) -> Result<Result<CommandResponse, Reason>, Fatal> {
     let before = cx.partition.clone();
     match sites::check_not_switching(cx, command)
-        .and_then(|()| execute(cx, command))
+        .and_then(|()| sites::one_writer::execute(cx, command, execute))
         .and_then(|response| quota::update_usage(cx, command).map(|()| response))
     {
         Ok(response) => Ok(Ok(response)),

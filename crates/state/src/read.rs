@@ -104,8 +104,9 @@ pub use reencode::{
     lock_and_policy, transition, transitions, version_content,
 };
 pub use replication::sites::{
-    LocalItem, account_mirror, bucket_site, check_not_fenced, is_foreign_key, is_in_account_mirror,
-    shared_item, shared_source, shared_states, sites,
+    LocalItem, account_mirror, bucket_site, check_not_being_fenced, check_not_fenced, effects,
+    is_foreign_key, is_in_account_mirror, local_changes, restrictions, shared_item, shared_source,
+    shared_states, sites, unsettled_fences,
 };
 pub use replication::{
     alias, audit_replication, changes, container_role, event_alias, replica, replica_session,

@@ -757,6 +757,11 @@ reasons! {
         format!("partition {partition} is not at this step of a move; see `cairn member list`");
     MoveRateTooLow => Invalid, Request,
         "the rate of partition moves must be at least 1 MiB per second";
+    AccountIsCopy { account: AccountName } => Conflict, Account,
+        format!(
+            "this site has only a copy of account {account}, and takes only restrictions, such as a \
+             suspension or a Deny: make the change at the source, which takes the account's writes"
+        );
 }
 
 impl Reason {

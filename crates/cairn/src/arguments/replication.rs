@@ -85,11 +85,11 @@ Examples:
         /// List the objects with unsent changes, the failed ones first
         #[arg(long, requires = "bucket", conflicts_with_all = ["wait", "all"])]
         names: bool,
-        /// Wait up to this long until the target has every change made so far; fail on timeout
+        /// Wait up to this long until the target has answered, and has every change made so far; fail on timeout
         #[arg(long, value_name = "TIME", requires = "subject")]
         wait: Option<TimeSpan>,
     },
-    /// At the source: compare a bucket with its target; fail unless they are equal
+    /// At the source: compare a bucket or an account with its target; fail unless they are equal
     #[command(after_help = "\
 The command first waits for the changes that are queued. Objects that differ are sent again, so a
 second run should find the two sides equal.
@@ -97,7 +97,11 @@ second run should find the two sides equal.
 Example: cairn replication verify photos")]
     Verify {
         /// Bucket name
-        bucket: OsString,
+        #[arg(required_unless_present = "all", conflicts_with = "all")]
+        bucket: Option<OsString>,
+        /// The whole account: its buckets, users, keys, settings and bucket names
+        #[arg(long)]
+        all: bool,
         /// Also read all data on both sides; for a copy, also compare metadata and tags
         #[arg(long)]
         read_data: bool,
@@ -205,8 +209,9 @@ impl ReplicationAction {
             | Self::Start(StartArgs { bucket, .. })
             | Self::Resume { bucket, .. }
             | Self::Stop { bucket, .. }
+            | Self::Verify { bucket, .. }
             | Self::Unfence { bucket, .. } => bucket.as_ref(),
-            Self::Verify { bucket, .. } | Self::Promote { bucket, .. } => Some(bucket),
+            Self::Promote { bucket, .. } => Some(bucket),
             Self::Failover { .. } | Self::Switch { .. } => None,
         }
     }

@@ -7,8 +7,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    AccountName, AccountNumber, ErrorKind, ReplicaStatus, Subject, UserName, error_condition,
-    level,
+    AccountName, AccountNumber, ContainerName, ErrorKind, ReplicaStatus, Subject, UserName,
+    error_condition, level,
     sites::{
         AccountMirror, BucketChange, BucketSite, Remote, SharedChange, SharedName, SharedOutcome,
         SharedState, SiteList,
@@ -219,6 +219,56 @@ impl Sites {
     pub async fn mark(&self, mirror: &AccountMirror, state: &SharedState) -> Result<(), Error> {
         let request = self.shared_request(mirror, encode(state)?);
         send!(self, Write, mark_shared, request).map(drop)
+    }
+
+    /// For gateways: records whether the source has suspended the account. Needs feature level 14.
+    #[boxed]
+    pub async fn follow_suspension(
+        &self,
+        mirror: &AccountMirror,
+        is_suspended: bool,
+    ) -> Result<(), Error> {
+        let request = self.shared_request(mirror, encode(&is_suspended)?);
+        let metadata = &self.client.inner.metadata;
+        call!(
+            metadata,
+            DIRECTORY,
+            Write,
+            SitesClient::follow_suspension,
+            request,
+            level::ONE_WRITER
+        )
+        .await
+        .map(drop)
+    }
+
+    /// A sentence on each thing that this site has beyond its copy of an account's identities, or of a `bucket`'s
+    /// settings. Older releases name none.
+    #[boxed]
+    pub async fn local_changes(
+        &self,
+        account: &AccountName,
+        bucket: Option<&ContainerName>,
+    ) -> Result<Vec<String>, Error> {
+        let request = v1::ListLocalChangesRequest {
+            owner: account.to_string(),
+            bucket: bucket.map(ToString::to_string),
+        };
+        let metadata = &self.client.inner.metadata;
+        let route = bucket.map_or(DIRECTORY, |bucket| self.client.handle(account, bucket).route());
+        match call!(
+            metadata,
+            route,
+            Read,
+            SitesClient::list_local_changes,
+            request,
+            level::ONE_WRITER
+        )
+        .await
+        {
+            Err(error) if error.needs_level() => Ok(Vec::new()),
+            response => decode(response?),
+        }
     }
 
     fn shared_request(&self, mirror: &AccountMirror, record: Vec<u8>) -> v1::SharedRequest {

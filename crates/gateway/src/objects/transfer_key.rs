@@ -29,6 +29,17 @@ impl Gateway {
         wrapping.open(sealed).ok_or(Error::WrongMasterKey)
     }
 
+    /// Whether a data key is sealed under a master key that the cluster no longer has. Asks no Vault.
+    pub(crate) async fn has_lost_key(&self, sealed: &Encryption) -> Result<bool, Error> {
+        let id = KeyId::of(sealed);
+        let is_built_in = match id {
+            KeyId::Kms { .. } => self.kms_key_of(id).await?.is_some_and(|key| key.vault.is_none()),
+            _ => sealed.by != KeyHolder::Customer,
+        };
+        Ok(is_built_in
+            && WrappingKey::new(id, *self.master_key().await?.reveal()).open(sealed).is_none())
+    }
+
     /// The key that a mirror sends with a version's stored bytes.
     pub(crate) async fn transfer_key(
         &self,

@@ -1,6 +1,10 @@
 //! Reads, checks and replaces the stored bytes of versions, for the healing between two sites.
 
-use client::{AccountName, Client, ContainerName, Error, OpenObject, Replication, Source};
+use crate::objects::gateway::Gateway;
+use client::{
+    AccountName, Client, ContainerName, Encryption, Error, ErrorKind, KeyHolder, KeyId, ObjectName,
+    OpenObject, Replication, Source, Subject,
+};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{Hash, ObjectEntry, VersionPosition};
 use replication::{Cipher, wire::DataRange};
@@ -11,6 +15,8 @@ const CONCURRENT_CHECKS: usize = 8;
 /// The stored data of one container.
 #[derive(Clone, Copy)]
 pub struct StoredData<'a> {
+    /// Opens the data keys.
+    pub gateway: &'a Gateway,
     /// The client for the cluster.
     pub client: &'a Client,
     pub account: &'a AccountName,
@@ -35,7 +41,41 @@ impl StoredData<'_> {
         Ok(Box::pin(get.version(at.version).cipher_text().open()).await?.without_short_reads())
     }
 
-    /// Reads ranges, and returns the versions that cannot be read. A version that is gone is not among them. Records
+    /// Fails unless this site can decrypt a version. Only the customer can tell that for SSE-C.
+    pub async fn check_key(
+        self,
+        name: &ObjectName,
+        sealed: Option<&Encryption>,
+    ) -> Result<(), Error> {
+        let Some(sealed) = sealed.filter(|sealed| sealed.by != KeyHolder::Customer) else {
+            return Ok(());
+        };
+        let failure = |why: String| {
+            Error::from(model::Error::new(
+                ErrorKind::Conflict,
+                Subject::Object,
+                format!("cannot decrypt: {why}"),
+            ))
+        };
+        // An attempt to use a disabled key would be audited as a denial.
+        let kms_key = self
+            .gateway
+            .kms_key_of(KeyId::of(sealed))
+            .await
+            .map_err(|it| failure(it.to_string()))?;
+        if let Some(why) = kms_key.and_then(|key| self.gateway.unusable_kms_key(&key)) {
+            return Err(failure(why));
+        }
+        let opened = self.gateway.open_key_for_job(self.account, self.container, name, sealed);
+        Box::pin(opened).await.map(drop).map_err(|error| failure(error.to_string()))
+    }
+
+    /// As [`Self::check_key`], for a located version.
+    pub async fn check_key_of(self, object: &OpenObject) -> Result<(), Error> {
+        self.check_key(&object.object().entry.name, object.object().encryption.as_ref()).await
+    }
+
+    /// Reads ranges, and returns the versions that cannot be read or decrypted. A version that is gone is not among them. Records
     /// missing hashes too, since an earlier release may have mirrored a version, and fails if that fails.
     pub async fn unreadable(self, ranges: Vec<DataRange>) -> Result<Vec<VersionPosition>, Error> {
         let checks = Vec::from_iter(ranges.into_iter().map(|range| self.check_range(range)));
@@ -48,6 +88,7 @@ impl StoredData<'_> {
     async fn check_range(self, range: DataRange) -> Result<Option<VersionPosition>, Error> {
         let read = async {
             let object = self.open(&range.at).await?;
+            self.check_key_of(&object).await?;
             check(&object, range.offset, range.length).await?;
             let hash = if range.offset == 0 { self.missing_hash(&object).await? } else { None };
             Ok(hash.map(|hash| (object.object().entry.modified, hash)))

@@ -9,7 +9,7 @@ use crate::{Config, consensus::raft::applied_sequence};
 use kvstore::Store;
 use model::{
     Administrative, ClusterMap, Error, Goals, Liveness, SetLayout, Subject, VolumeId, VolumeReport,
-    WorkerSettings,
+    WorkerSettings, sites::AccountMirror,
 };
 use parking_lot::Mutex;
 use repair_space::reserve_repair_space;
@@ -62,6 +62,7 @@ pub struct ClusterRegistry {
     pub(crate) sleep: sleep::SleepStates,
     logged_map_cache: Mutex<Option<(u64, MapAndGoals)>>,
     settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
+    fences: Mutex<Option<(u64, Arc<Vec<AccountMirror>>)>>,
     layout: Mutex<Option<(u64, Arc<SetLayout>)>>,
     current: Mutex<Option<MergedMap>>,
     heartbeats: Mutex<BTreeMap<VolumeId, LastHeartbeat>>,
@@ -100,6 +101,7 @@ impl ClusterRegistry {
             slow: Mutex::default(),
             sleep: Default::default(),
             settings: Mutex::default(),
+            fences: Mutex::default(),
             layout: Mutex::default(),
             started: Stopwatch::start(),
             logged_map_cache: Mutex::default(),
@@ -168,6 +170,16 @@ impl ClusterRegistry {
         }
         let settings = state::read::worker_settings(&*self.directory.snapshot());
         cached.insert((applied, Arc::new(settings.unwrap_or_default()))).1.clone()
+    }
+
+    /// The account mirrors that were just fenced. Each write asks for them, and there is usually none.
+    pub fn unsettled_fences(&self) -> Arc<Vec<AccountMirror>> {
+        let (applied, mut cached) = (*self.applied.borrow(), self.fences.lock());
+        if let Some((_, mirrors)) = cached.as_ref().filter(|(at, _)| *at == applied) {
+            return mirrors.clone();
+        }
+        let mirrors = state::read::unsettled_fences(&*self.directory.snapshot());
+        cached.insert((applied, Arc::new(mirrors.unwrap_or_default()))).1.clone()
     }
 
     /// The replica sets and their partitions according to the directory.

@@ -219,6 +219,8 @@ calls! {
     #[scans] export_shared: SharedRequest => SiteRecord;
     #[scans] import_shared: SharedRequest => SiteRecord;
     mark_shared: SharedRequest => Empty;
+    follow_suspension: SharedRequest => Empty;
+    #[scans] list_local_changes: ListLocalChangesRequest => SiteRecord;
     show_bucket_site: ShowBucketSiteRequest => SiteRecord;
     set_bucket_site: SetBucketSiteRequest => StepResponse;
     unfence: UnfenceRequest => Empty;

@@ -54,7 +54,9 @@ impl Services {
             Some(expires) if !may_be_late(&command) => Some(remaining_lifetime(expires, clock)?),
             _ => None,
         };
-        let writer = command.records_writer().then(|| self.sender.writer());
+        self.check_not_being_fenced(partition, &command)?;
+        let has_writer = command.records_writer() || command.changes_identity();
+        let writer = has_writer.then(|| self.sender.writer());
         partition.propose_within(clock, lifetime, writer, request, command).await
     }
 }

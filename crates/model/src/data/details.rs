@@ -103,6 +103,8 @@ pub struct DetailsQuery {
     pub current: bool,
     /// Include the inline data of current versions.
     pub data: bool,
+    /// Only this many of the newest versions of each of the `names`; 0 for all. Older servers return all.
+    pub per_name: u32,
 }
 
 /// A page of [`VersionDetails`], read from one snapshot. A page before the last may be empty.

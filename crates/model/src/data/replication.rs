@@ -168,6 +168,8 @@ pub struct Change {
     pub stamp: u64,
     /// The time of that change, from feature level 13 on.
     pub changed: Option<u64>,
+    /// If set, the target has all lower versions of the object as the source has them.
+    pub lowest: Option<Version>,
     /// When this entry was read.
     pub read: u64,
     /// The last [`ChangeOutcome::sent`] that was recorded while the name stayed queued.
@@ -179,7 +181,7 @@ pub struct Change {
 impl Change {
     /// Creates an entry that has not failed.
     pub fn new(name: ObjectName, since: u64, stamp: u64, read: u64) -> Self {
-        Self { name, since, stamp, changed: None, read, sent: None, failure: None }
+        Self { name, since, stamp, changed: None, lowest: None, read, sent: None, failure: None }
     }
 
     /// The outcome of an attempt that read the object after this entry.

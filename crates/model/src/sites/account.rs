@@ -88,6 +88,11 @@ impl MirrorRole {
         matches!(self, Self::Draining | Self::HandingOver | Self::Fenced)
     }
 
+    /// Whether the other site is the account's one writer, so that this site takes only restrictions.
+    pub fn follows(self) -> bool {
+        matches!(self, Self::Replica | Self::Fenced)
+    }
+
     /// Whether a planned switch is under way.
     pub fn is_switching(self) -> bool {
         matches!(self, Self::Preparing | Self::Draining | Self::HandingOver)
@@ -139,7 +144,7 @@ pub struct AccountMirror {
     pub stopped: u64,
     /// How long it took until the other site took them.
     pub pause: Option<u64>,
-    /// Why the last switch was called off.
+    /// Why the last switch was called off; or, after a request, why this site must not follow the other one.
     pub refusal: Option<String>,
     /// What keeps the account from being mirrored whole.
     pub problems: Vec<String>,

@@ -4,7 +4,10 @@ use crate::{
     ContainerName, DocumentKind, Documents, Hash, JobId, PolicyName, Properties, UserName,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 /// The SHA-256 of a policy's statement.
 pub type StatementId = [u8; 32];
@@ -55,7 +58,8 @@ pub struct BucketSite {
     pub promotion: Option<Promotion>,
     /// Of a replica: its source's restricting configurations, and the settings that wait for a promotion.
     pub source: Option<SourceSettings>,
-    /// The statements of the bucket's policy that follow the source. All others are this site's own.
+    /// The ids of the bucket's restrictions that follow the source, such as the Denies of its policy. All others are this
+    /// site's own.
     pub shared_denies: BTreeSet<StatementId>,
     /// Of a source: what its replica could not take over.
     pub warnings: Vec<String>,
@@ -103,6 +107,8 @@ pub enum BucketChange {
         /// As [`BucketSite::shared_denies`]; `None` leaves them unchanged.
         shared_denies: Option<BTreeSet<StatementId>>,
     },
+    /// Adds the periods of dates for which the source has lost its history to those of a replica. Feature level 14.
+    AddLostHistory(Vec<Range<u64>>),
 }
 
 /// An atomic change of a replica's settings. Empty fields change nothing.

@@ -16,6 +16,13 @@ pub enum SharedName {
     Key(AccessKeyId),
 }
 
+impl SharedName {
+    /// Whether this is a group or a named policy. Those admit nobody by themselves.
+    pub fn is_attachment(&self) -> bool {
+        matches!(self, Self::Identity(IdentityKind::Group | IdentityKind::Policy, _))
+    }
+}
+
 impl fmt::Display for SharedName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -45,6 +52,22 @@ pub enum SharedItem {
     Key(SharedKey),
 }
 
+impl SharedItem {
+    /// The identity, unless this is an access key.
+    pub fn identity(&self) -> Option<&Identity> {
+        match self {
+            Self::User { identity, .. } | Self::Identity(identity) => Some(identity),
+            Self::Key(_) => None,
+        }
+    }
+
+    /// The user, if this is an access key.
+    pub fn user_of_key(&self) -> Option<SharedName> {
+        let Self::Key(key) = self else { return None };
+        Some(SharedName::Identity(IdentityKind::User, key.user.clone()))
+    }
+}
+
 /// An access key. Its user may lift the restrictions that it has set itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharedKey {
@@ -71,6 +94,11 @@ pub struct SharedMark {
     pub source: Hash,
     /// Its digest at this site when it was marked.
     pub local: Hash,
+}
+
+impl SharedMark {
+    /// The digest of no item. As `source`, it means that the two sites are not known to have the same item.
+    pub const UNKNOWN: Hash = Hash([0; Hash::LEN]);
 }
 
 /// An item or a mark at one site.

@@ -118,7 +118,7 @@ convert!(VersionPosition <=> v1::VersionPosition { name, version });
 impl TryFrom<v1::DetailsQuery> for DetailsQuery {
     type Error = Error;
     fn try_from(m: v1::DetailsQuery) -> Result<Self, Error> {
-        let v1::DetailsQuery { job, names, after, through, limit, current, data } = m;
+        let v1::DetailsQuery { job, names, after, through, limit, current, data, per_name } = m;
         Ok(Self {
             job: job.as_deref().map(JobId::try_from).transpose()?,
             names: decode(names)?,
@@ -127,6 +127,7 @@ impl TryFrom<v1::DetailsQuery> for DetailsQuery {
             limit,
             current,
             data,
+            per_name,
         })
     }
 }
@@ -141,6 +142,7 @@ impl From<&DetailsQuery> for v1::DetailsQuery {
             limit: q.limit,
             current: q.current,
             data: q.data,
+            per_name: q.per_name,
         }
     }
 }

@@ -105,7 +105,7 @@ impl From<model::DataCheck> for v1::DataCheck {
 }
 
 convert_non_exhaustive!(Change::new(name, since, stamp, read) <=> v1::Change {
-    changed, sent, failure,
+    changed, lowest, sent, failure,
 });
 
 convert!(ChangeOutcome <=> v1::Change {
@@ -113,6 +113,7 @@ convert!(ChangeOutcome <=> v1::Change {
 } message_only {
     since: 0,
     changed: None,
+    lowest: None,
 });
 
 convert!(ComparedRange <=> Compared { number, cursor, ended, versions, skipped, extra, differing });

@@ -6,13 +6,14 @@
 
 use super::{
     ChunkMapSource, Command, Commit, CommitExtent, CommitMode, ImportBody, LockContainer,
-    PutAccessKey, Reserved, ScanStep, StoreObject, SuspensionTarget, VersionPayload, VolumeMark,
+    PutAccessKey, Reserved, ScanStep, SetSite, StoreObject, SuspensionTarget, VersionPayload,
+    VolumeMark,
 };
 use model::{
     Administrative, Cause, Checksum, ChecksumAlgorithm, Condition, ContainerLock, Description,
     DocumentKind, Frozen, Grant, Grantee, Header, Headers, JobKind, JobStep, KeyHolder, Liveness,
     LockMode, Method, Period, Permission, PoliciesBind, Precondition, Protection, Retention, Role,
-    Rules, TokenKind, Versioning, Via, Which, Worker, level,
+    Rules, TokenKind, Versioning, Via, Which, Worker, level, sites::BucketChange,
 };
 
 impl Command {
@@ -167,7 +168,8 @@ impl Command {
             Self::ChangeSets(_) => level::SETS,
             Self::NoteRecovery(_) => level::RECOVERY_STEPS,
             Self::MarkQuotas(_) => level::QUOTA_MARKS,
-            Self::SetSite(_) | Self::SetBucketSite(_) => level::SITES,
+            Self::SetSite(command) => site(command),
+            Self::SetBucketSite(command) => bucket_site(&command.change),
             Self::HealData(command) => level::HEALING.max(method(command.extent.method)),
             Self::VerifyData { .. }
             | Self::RecordDataCheck { .. }
@@ -252,6 +254,31 @@ impl Command {
             true => self.level().max(level::AUTHENTICATED_ENCRYPTION),
             false => self.level(),
         }
+    }
+}
+
+fn site(command: &SetSite) -> u32 {
+    match command {
+        SetSite::PutRemote(_)
+        | SetSite::DeleteRemote(_)
+        | SetSite::PutMirror(_)
+        | SetSite::DeleteMirror(_) => level::SITES,
+        SetSite::Share(share) => {
+            share.commands.iter().map(Command::level).fold(level::SITES, u32::max)
+        }
+        SetSite::ShareRestricted(..) | SetSite::FollowSuspension { .. } => level::ONE_WRITER,
+    }
+}
+
+fn bucket_site(change: &BucketChange) -> u32 {
+    match change {
+        BucketChange::Fence { .. }
+        | BucketChange::Unfence
+        | BucketChange::Promote { .. }
+        | BucketChange::Accept { .. }
+        | BucketChange::Configure(_)
+        | BucketChange::Report { .. } => level::SITES,
+        BucketChange::AddLostHistory(_) => level::ONE_WRITER,
     }
 }
 

@@ -3,7 +3,9 @@
 use super::Command;
 use model::{
     AccountName, ContainerId, Hash,
-    sites::{AccountMirror, BucketChange, Remote, SharedItem, SharedName},
+    sites::{
+        AccountMirror, BucketChange, Remote, SharedItem, SharedName, restriction::Restriction,
+    },
 };
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +22,16 @@ pub enum SetSite {
     DeleteMirror(AccountName),
     /// Changes a shared item together with its mark. Returns `Done`.
     Share(Box<Share>),
+    /// The same for an item to which this site has added restrictions. Feature level 14.
+    ShareRestricted(Box<Share>, Vec<Restriction>),
+    /// Records whether the source has suspended the account. A site that follows the source suspends it too. Feature
+    /// level 14. Returns `Done`.
+    FollowSuspension {
+        account: AccountName,
+        /// The order that the account's mirror must have.
+        order: u64,
+        is_suspended: bool,
+    },
 }
 
 /// Changes an identity or an access key for an account mirror. Either all of it takes effect, or nothing.

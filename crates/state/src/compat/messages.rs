@@ -578,6 +578,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::ContainerFenced { .. }
         | Reason::MirrorChanged
         | Reason::AccountSwitching { .. }
+        | Reason::AccountIsCopy { .. }
         | Reason::RemoteInUse { .. }
         | Reason::TooManySites { .. }
         | Reason::NoSuchSet { .. }

@@ -9,7 +9,10 @@ use crate::{
 use kvstore::Read;
 use model::{
     AccountName, AccountNumber, ContainerId,
-    sites::{AccountMirror, BucketSite, Remote, SharedItem, SharedMark, SharedName},
+    sites::{
+        AccountMirror, BucketSite, Remote, SharedItem, SharedMark, SharedName,
+        restriction::Restriction,
+    },
 };
 use serde::{Deserialize, Serialize};
 
@@ -17,15 +20,34 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct RemoteRecord(pub(crate) Remote, pub(crate) Option<Reserved>);
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct MirrorRecord(pub(crate) AccountMirror, pub(crate) Option<Reserved>);
+pub(crate) struct MirrorRecord(
+    pub(crate) AccountMirror,
+    #[serde(with = "crate::added")] pub(crate) MirroredSuspension,
+);
+
+/// Who has suspended a mirrored account, as of the source's last word on it. Feature level 14.
+#[derive(Default, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) struct MirroredSuspension {
+    pub(crate) by_source: bool,
+    pub(crate) by_this_site: bool,
+}
+
+impl MirroredSuspension {
+    /// Whether this site has suspended the account, which `is_suspended` now.
+    pub(crate) fn is_local(self, is_suspended: bool) -> bool {
+        is_suspended && (self.by_this_site || !self.by_source)
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct MarkRecord {
     pub(crate) name: SharedName,
     pub(crate) mark: SharedMark,
-    /// The item as the source had it. What the local item has beyond that is this site's own.
+    /// The copy: the item as the source had it.
     pub(crate) source: SharedItem,
-    pub(crate) reserved: Option<Reserved>,
+    /// What this site had added to the copy when the copy was written. Feature level 14.
+    #[serde(with = "crate::added")]
+    pub(crate) restrictions: Vec<Restriction>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -57,8 +79,23 @@ pub(crate) fn mirror(
     view: &dyn Read,
     account: &AccountName,
 ) -> Result<Option<AccountMirror>, Fatal> {
+    Ok(mirror_record(view, account)?.map(|record| record.0))
+}
+
+pub(crate) fn mirror_record(
+    view: &dyn Read,
+    account: &AccountName,
+) -> Result<Option<MirrorRecord>, Fatal> {
     let record = kv::get::<MirrorRecord>(view, mirror_key(AccountNumber::of(account)).as_bytes())?;
-    Ok(record.map(|record| record.0).filter(|mirror| mirror.account == *account))
+    Ok(record.filter(|record| record.0.account == *account))
+}
+
+pub(crate) fn mark(
+    view: &dyn Read,
+    account: &AccountName,
+    name: &SharedName,
+) -> Result<Option<MarkRecord>, Fatal> {
+    kv::get(view, mark_key(account, name).as_bytes())
 }
 
 pub(crate) fn marks(account: &AccountName) -> RecordKey {

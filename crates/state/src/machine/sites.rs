@@ -1,27 +1,33 @@
-//! Remotes, account mirrors and their shared items. `bucket` has the commands for containers.
+//! Remotes, account mirrors and their shared items. `bucket` has the commands for containers, and `one_writer` the
+//! rule for a site that follows the other one.
 //!
 //! A *shared item* is an identity or an access key that a mirror copies to the other site, and its *mark* records what
 //! the source had. An *order* gives a mirror its role; later orders have higher numbers. In a *switch*, the sites swap
 //! roles.
 
 pub(crate) mod bucket;
+pub(super) mod one_writer;
 
-use super::{ApplyContext, admin::cluster};
+use super::{
+    ApplyContext,
+    admin::{cluster, suspension},
+};
 use crate::{
-    AccessKeyRef, Command, CommandResponse, PutAccessKey, SetSite, Share, SuspensionTarget,
+    AccessKeyRef, Command, CommandResponse, PutAccessKey, SetSite, SetSuspended, Share,
+    SuspensionTarget,
     error::ApplyError,
     kv::{
         self,
         admin::access_key,
         key::RecordKey,
-        sites::{self, MarkRecord, MirrorRecord, RemoteRecord},
+        sites::{self, MarkRecord, MirrorRecord, MirroredSuspension, RemoteRecord},
     },
     read,
     reason::Reason,
 };
 use model::{
     AccountName, AccountNumber, Hash, level,
-    sites::{AccountMirror, MirrorRole, SharedMark, SharedName},
+    sites::{AccountMirror, MirrorRole, SharedMark, SharedName, restriction::Restriction},
 };
 
 /// Gateways list all remotes and mirrors every second.
@@ -49,7 +55,13 @@ pub(crate) fn set(cx: &mut ApplyContext, command: &SetSite) -> Result<CommandRes
                 cx.txn.delete(sites::mirror_key(AccountNumber::of(account)).into_bytes());
             }
         }
-        SetSite::Share(command) => share(cx, command)?,
+        SetSite::Share(command) => share(cx, command, Vec::new())?,
+        SetSite::ShareRestricted(command, restrictions) => {
+            share(cx, command, restrictions.clone())?
+        }
+        SetSite::FollowSuspension { account, order, is_suspended } => {
+            follow_suspension(cx, account, *order, *is_suspended)?;
+        }
     }
     Ok(CommandResponse::Done)
 }
@@ -76,12 +88,16 @@ fn put_mirror(
     let key = sites::mirror_key(AccountNumber::of(&mirror.account));
     let mut last_revision = 0;
     let mut last_order: u64 = 0;
-    if let Some(MirrorRecord(stored, _)) = kv::get::<MirrorRecord>(&cx.txn, key.as_bytes())? {
+    let mut suspension = MirroredSuspension::default();
+    if let Some(MirrorRecord(stored, stored_suspension)) =
+        kv::get::<MirrorRecord>(&cx.txn, key.as_bytes())?
+    {
         if stored.account != mirror.account {
             return Err(Reason::AccountNumberTaken { account: mirror.account }.into());
         }
         last_revision = stored.revision;
         last_order = stored.order;
+        suspension = stored_suspension;
     }
     if mirror.revision != last_revision {
         return Err(Reason::MirrorChanged.into());
@@ -95,13 +111,17 @@ fn put_mirror(
     }
     mirror.revision = cx.index;
     let response = CommandResponse::Written { id: mirror.order, revision: cx.index, created: 0 };
-    kv::put(&mut cx.txn, key, &MirrorRecord(mirror, None))?;
+    kv::put(&mut cx.txn, key, &MirrorRecord(mirror, suspension))?;
     Ok(response)
 }
 
 /// Runs the commands that change a shared item, and updates its mark. Rejected if the mirror's order or the item has
 /// changed since the caller read them.
-fn share(cx: &mut ApplyContext, command: &Share) -> Result<(), ApplyError> {
+fn share(
+    cx: &mut ApplyContext,
+    command: &Share,
+    restrictions: Vec<Restriction>,
+) -> Result<(), ApplyError> {
     let Share { account, order, name, expected, commands, source } = command;
     let mirror = sites::mirror(&cx.txn, account)?;
     let is_current_order = mirror.is_some_and(|mirror| mirror.order == *order);
@@ -118,12 +138,30 @@ fn share(cx: &mut ApplyContext, command: &Share) -> Result<(), ApplyError> {
         && let Some((source_item, source_digest)) = source.clone()
     {
         let mark = SharedMark { source: source_digest, local: local_digest };
-        let record = MarkRecord { name: name.clone(), mark, source: source_item, reserved: None };
+        let record = MarkRecord { name: name.clone(), mark, source: source_item, restrictions };
         kv::put(&mut cx.txn, key, &record)?;
     } else {
         cx.txn.delete(key.into_bytes());
     }
     Ok(())
+}
+
+fn follow_suspension(
+    cx: &mut ApplyContext,
+    account: &AccountName,
+    order: u64,
+    by_source: bool,
+) -> Result<(), ApplyError> {
+    let record = sites::mirror_record(&cx.txn, account)?.filter(|record| record.0.order == order);
+    let MirrorRecord(mirror, before) = record.ok_or(Reason::MirrorChanged)?;
+    let mut by_this_site = false;
+    if mirror.role.follows() {
+        by_this_site = before.is_local(read::is_account_suspended(&cx.txn, account)?);
+        let target = SuspensionTarget::Account(account.clone());
+        suspension::set(cx, &SetSuspended { target, suspended: by_source || by_this_site })?;
+    }
+    let record = MirrorRecord(mirror, MirroredSuspension { by_source, by_this_site });
+    Ok(kv::put(&mut cx.txn, sites::mirror_key(AccountNumber::of(account)), &record)?)
 }
 
 fn item_digest(

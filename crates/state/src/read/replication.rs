@@ -112,6 +112,9 @@ pub fn changes(
     let queue = Queue::read(view, id)?;
     let read_at = PartitionRecord::read(view)?.log_time;
     let limit = MAX_CHANGES.min(query.limit as usize);
+    // A comparison leaves out the queued names, so the target may lack any of their versions.
+    let record = source::read(view, id)?.filter(|record| record.initial().is_none());
+    let is_rest_known = |since| record.as_ref().is_some_and(|record| since > record.unproven);
     let mut changes = Vec::new();
     for (since, name) in queue.entries(view, (id, query.failed), query.after.as_ref(), limit)? {
         let pointer: ChangePointer = kv::required(view, &queue::pointer_key(id, &name))?;
@@ -119,6 +122,7 @@ pub fn changes(
         change.sent = pointer.sent;
         change.failure = pointer.failure;
         change.changed = pointer.changed;
+        change.lowest = pointer.lowest.filter(|_| is_rest_known(since));
         changes.push(change);
     }
     Ok(changes)

@@ -1,6 +1,7 @@
 //! `cairn key`.
 
 use super::user;
+use crate::command::common::local_changes::LocalChanges;
 use crate::{
     arguments::{KeyAction, KeyChange, KeyCommand, NewKey},
     command::common::{input, session, timestamp},
@@ -72,6 +73,9 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
         session::wait_for_credentials(&command.connection.access).await;
     }
     let client = session::open_for_users(&command.connection)?.client;
+    let is_change = !matches!(command.action, KeyAction::List { .. });
+    let before =
+        if is_change { LocalChanges::read(&client).await } else { LocalChanges::default() };
     match command.action {
         KeyAction::Create(args) => create(&client, args, output).await?,
         KeyAction::List { user } => {
@@ -86,6 +90,7 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
             report("deleted", &access_key, output)?;
         }
     }
+    before.warn(&client, output).await;
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! `cairn account`.
 
 use super::stale_counts;
+use crate::command::common::local_changes::LocalChanges;
 use crate::{
     arguments::{AccountAction, AccountCommand},
     command::common::{
@@ -155,7 +156,9 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
             }
             let account = input::account(&account)?;
             if let Some(suspended) = suspended {
+                let before = LocalChanges::read(&client).await;
                 client.set_account_suspended(&account, suspended).await?;
+                before.warn(&client, output).await;
             }
             if inherit_grants {
                 client.inherit_grants(&account).await?;

@@ -1,15 +1,9 @@
-//! The bucket that a command names, and waiting for its replication job.
+//! The bucket that a command names.
 
-use crate::{
-    command::common::waiting,
-    output::{Output, printable, words::format_count},
-};
+use crate::output::{Output, printable};
 use client::{Client, Replication};
-use diagnosis::ReplicationReport;
-use model::{
-    AccountName, Change, ChangesQuery, ContainerName, ErrorKind, ReplicationStatus, Subject,
-};
-use std::time::Duration;
+use gateway::orders::{self, OrderError};
+use model::{AccountName, ContainerName, ErrorKind, ReplicationStatus, Subject};
 
 pub struct Bucket {
     pub client: Client,
@@ -17,6 +11,7 @@ pub struct Bucket {
     pub account: AccountName,
     pub name: ContainerName,
     pub output: Output,
+    pub on_wait: Box<dyn Fn(&str) + Send + Sync>,
 }
 
 impl Bucket {
@@ -31,66 +26,22 @@ impl Bucket {
         printable(&format!("{name} -a {}", model::text::shell_word(self.account.as_str())))
     }
 
+    /// The procedures that wait for the bucket's job.
+    pub fn orders(&self) -> orders::Bucket<'_> {
+        orders::Bucket::new(&self.client, &self.account, &self.name, &*self.on_wait)
+    }
+
     /// The status of a bucket that must have a rule.
     pub async fn source(&self) -> anyhow::Result<ReplicationStatus> {
-        if let Some(status) = self.replication.status().await? {
-            return Ok(status);
-        }
-        Err(match self.replication.replica().await? {
-            Some(_) => {
-                self.error(ErrorKind::Conflict, "is a replica: run this command at its source")
-            }
-            None => self.error(ErrorKind::NotFound, "has no replication rule"),
-        })
-    }
-
-    /// Polls until `is_done`, a pause or the timeout, and returns the last status. Fails if the rule of `first` is
-    /// replaced, because the status then describes another target.
-    pub async fn watch(
-        &self,
-        first: &ReplicationStatus,
-        timeout: Duration,
-        is_done: &dyn Fn(&ReplicationStatus) -> bool,
-    ) -> anyhow::Result<ReplicationStatus> {
-        let is_same = |status: &ReplicationStatus| status.revision == first.revision;
-        let pending_reason = |status: &Option<ReplicationStatus>| {
-            let status = status.as_ref()?;
-            (is_same(status) && status.paused.is_none() && !is_done(status))
-                .then(|| printable(&activity(status)))
-        };
-        let request = async || self.replication.status().await;
-        let last = waiting::poll(timeout, self.output, request, pending_reason).await?;
-        last.filter(is_same).ok_or_else(|| {
-            self.error(ErrorKind::Conflict, "had its rule changed or removed meanwhile")
-        })
-    }
-
-    /// The first failed, or the first other, names of the queue.
-    pub async fn first_changes(&self, failed: bool) -> Result<Vec<Change>, client::Error> {
-        self.replication.changes(&ChangesQuery { failed, limit: 20, ..Default::default() }).await
+        self.orders().source().await.map_err(order_error)
     }
 }
 
-/// Whether the job makes no progress at all.
-pub fn is_stuck(status: &ReplicationStatus) -> bool {
-    status.paused.is_some() || status.error.is_some()
-}
-
-/// What holds the job up, with the remedy; or else what the job is doing.
-pub fn activity(status: &ReplicationStatus) -> String {
-    let queued = format_count(status.queued, "object");
-    let progress = match &status.comparison {
-        _ if status.connected.is_none() => "no gateway has reached the target yet".to_owned(),
-        Some(running) => {
-            format!("{} compared, {queued} queued", format_count(running.versions, "version"))
-        }
-        None => format!("{queued} queued"),
-    };
-    match ReplicationReport::new(status).notes.into_iter().next() {
-        Some(note) if is_stuck(status) => {
-            format!("{}. Next: {}", note.text, note.step.unwrap_or_default())
-        }
-        Some(note) => format!("{progress}; {}", note.text),
-        None => progress,
+/// The inner error, from whose type the exit code follows.
+pub fn order_error(error: OrderError) -> anyhow::Error {
+    match error {
+        OrderError::Refused(error) => error.into(),
+        OrderError::Cluster(error) => error.into(),
+        OrderError::Failed(why) => anyhow::Error::msg(why),
     }
 }

@@ -15,7 +15,7 @@ use gateway::unsent::FormerSource;
 use model::{ErrorKind, SYSTEM_ACCOUNT, Subject, UserName};
 
 pub async fn accept(bucket: &Bucket, user: &str, discard: bool, save: bool) -> Result<()> {
-    let Bucket { client, replication, account, name, output } = bucket;
+    let Bucket { client, replication, account, name, output, .. } = bucket;
     let user = user_name(account, user)?;
     check_user(bucket, &user).await?;
     if save {
@@ -82,7 +82,8 @@ async fn check_user(bucket: &Bucket, name: &UserName) -> Result<()> {
 /// Names the changes that `--discard` would lose.
 async fn note_unsent(bucket: &Bucket) -> Result<()> {
     let status = bucket.source().await?;
-    let changes = [bucket.first_changes(true).await?, bucket.first_changes(false).await?].concat();
+    let orders = bucket.orders();
+    let changes = [orders.first_changes(true).await?, orders.first_changes(false).await?].concat();
     if !changes.is_empty() {
         bucket.output.note(&format!(
             "Changes of {} were never sent. Pass --save to keep them, or --discard.\n\

@@ -1,7 +1,7 @@
 //! `cairn replication start`, `resume` and `stop`.
 
 use super::{
-    bucket::{Bucket, activity, is_stuck},
+    bucket::{Bucket, order_error},
     view::StatusView,
 };
 use crate::{
@@ -11,6 +11,7 @@ use crate::{
     output::{printable, words::format_count},
 };
 use anyhow::{Result, ensure};
+use gateway::orders::{activity, is_stuck};
 use model::{ErrorKind, PauseReason, ReplicationMode, ReplicationStatus};
 use std::time::Duration;
 
@@ -56,7 +57,7 @@ fn advise_on_denial(mut error: client::Error) -> client::Error {
 }
 
 pub async fn unfence(bucket: &Bucket) -> Result<()> {
-    let Bucket { client, replication, account, name, output } = bucket;
+    let Bucket { client, replication, account, name, output, .. } = bucket;
     if replication.replica().await?.is_some() {
         let text = format!("is a replica: see `cairn replication promote {}`", bucket.arguments());
         return Err(bucket.error(ErrorKind::Conflict, &text));
@@ -94,8 +95,8 @@ async fn report_contact(
             bucket.arguments()
         ));
     } else {
-        status =
-            bucket.watch(&status, wait, &|now| now.connected.is_some() || is_stuck(now)).await?;
+        let has_tried = |now: &ReplicationStatus| now.connected.is_some() || is_stuck(now);
+        status = bucket.orders().watch(&status, wait, &has_tried).await.map_err(order_error)?;
         ensure!(!is_stuck(&status), "the rule is stored, but {}", activity(&status));
         ensure!(
             status.connected.is_some(),

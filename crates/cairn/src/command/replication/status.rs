@@ -1,7 +1,7 @@
 //! `cairn replication status`.
 
 use super::{
-    bucket::{Bucket, activity},
+    bucket::{Bucket, order_error},
     view::{ChangeView, StatusView, change_lines},
 };
 use crate::{
@@ -11,7 +11,8 @@ use crate::{
 };
 use anyhow::{Result, ensure};
 use client::Client;
-use model::{AccountName, ChangesQuery, ReplicationStatus};
+use gateway::orders::activity;
+use model::{AccountName, ChangesQuery};
 use std::time::Duration;
 
 pub async fn list(
@@ -47,21 +48,11 @@ pub async fn show(bucket: &Bucket) -> Result<()> {
 }
 
 pub async fn wait(bucket: &Bucket, timeout: Duration) -> Result<()> {
-    let first = bucket.source().await?;
-    let is_complete =
-        |status: &ReplicationStatus| has_caught_up(status, first.date) && status.error.is_none();
-    let last = bucket.watch(&first, timeout, &is_complete).await?;
+    let (last, is_complete) =
+        bucket.orders().wait_until_complete(timeout).await.map_err(order_error)?;
     bucket.output.show(&StatusView::of_source(&last), StatusView::text)?;
-    ensure!(is_complete(&last), "the target is not known to be complete: {}", activity(&last));
+    ensure!(is_complete, "the target is not known to be complete: {}", activity(&last));
     Ok(())
-}
-
-/// Whether the target has all changes up to and including `time`.
-pub fn has_caught_up(status: &ReplicationStatus, time: u64) -> bool {
-    let is_idle = status.connected.is_some() && status.queued + status.failed == 0;
-    let lacks_settings =
-        status.warnings.iter().any(|warning| warning == replication::HELD_SETTINGS);
-    !lacks_settings && status.complete_up_to.is_some_and(|up_to| up_to > time || is_idle)
 }
 
 pub async fn names(bucket: &Bucket) -> Result<()> {

@@ -63,8 +63,11 @@ impl Histories {
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<History>, Error> {
-        if self.peeked.is_none() {
+        while self.peeked.as_ref().is_none_or(|newest| is_set_aside(&newest.entry)) {
             self.peeked = self.entries.try_next().await?;
+            if self.peeked.is_none() {
+                return Ok(None);
+            }
         }
         let Some(newest) = &self.peeked else { return Ok(None) };
         let name = newest.entry.name.clone();
@@ -75,6 +78,10 @@ impl Histories {
         let mut has_expired = false;
         let mut dates = DateCheck::new(self.time, self.clock.now().unwrap_or(u64::MAX));
         while let Some(revision) = self.peeked.take_if(|revision| revision.entry.name == name) {
+            if is_set_aside(&revision.entry) {
+                self.peeked = self.entries.try_next().await?;
+                continue;
+            }
             if let Some(by_key) = &mut by_key {
                 by_key.add(&revision);
             }
@@ -110,4 +117,9 @@ impl Histories {
         let is_modified = earlier.as_ref().is_some_and(|entry| entry.modified > self.time);
         Ok(Some(History { name, current, earlier, obstacle, is_modified, written, by_key }))
     }
+}
+
+/// Whether a mirror has given the version up, so that it is no part of its object's history.
+fn is_set_aside(entry: &ObjectEntry) -> bool {
+    entry.delete_at == Some(model::sites::SET_ASIDE) && !entry.marker && !entry.latest
 }

@@ -3,6 +3,7 @@
 use super::{
     body::BodyReader,
     error::{ReplicaError, Result},
+    settings::check_level,
 };
 use crate::{
     objects::{audit_trail::event_on, cluster_access::ClusterAccess},
@@ -10,25 +11,36 @@ use crate::{
         call::S3Call,
         error::{S3Error, S3Result},
     },
-    sites::replica::{
-        replicas::{Replicas, note_without_source},
-        roles::MirroredBuckets,
+    sites::{
+        account::{
+            NO_MARK, descent,
+            job::{AccountJob, Problem},
+            report,
+        },
+        replica::{
+            replicas::{Replicas, note_without_source},
+            roles::MirroredBuckets,
+        },
     },
 };
 use audit::{Event, Kind};
 use client::{AccountName, Client, Hash, Properties, Which};
 use http::Response;
 use model::{
-    Quota,
-    sites::{AccountMirror, MirrorRole, SharedChange, SharedOutcome},
+    Quota, level,
+    sites::{
+        AccountMirror, MirrorRole, SharedChange, SharedMark, SharedName, SharedOutcome, SharedState,
+    },
 };
 use replication::{
     ErrorKind,
     account::{
-        AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, PARTLY_CHANGED, SiteState, fingerprint,
+        AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, NOT_ARRIVED, PARTLY_CHANGED, SiteState,
+        UNSENT, fingerprint,
     },
     wire::{self, Reply, Request},
 };
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How often the contact is recorded, in microseconds. It is longer than a gateway's lease, which each write seems to renew.
 const CONTACT_INTERVAL: u64 = 30_000_000;
@@ -41,11 +53,15 @@ pub async fn serve(call: &mut S3Call, account: &AccountName) -> S3Result {
     };
     body.end().await.map_err(S3Error)?;
     let kind = match &message {
-        AccountCall::Hello | AccountCall::ListShared(_) | AccountCall::FindNamesakes(_) => {
-            Kind::Read
+        AccountCall::Hello
+        | AccountCall::ListShared(_)
+        | AccountCall::FindNamesakes(_)
+        | AccountCall::ListHoldings
+        | AccountCall::Inspect => Kind::Read,
+        AccountCall::Share(_) | AccountCall::Restrict(_) | AccountCall::TakeOver => Kind::Rights,
+        AccountCall::Accept(_) | AccountCall::Finish { .. } | AccountCall::Suspend(_) => {
+            Kind::Change
         }
-        AccountCall::Share(_) | AccountCall::TakeOver => Kind::Rights,
-        AccountCall::Accept(_) | AccountCall::Finish { .. } => Kind::Change,
     };
     let event = Event { kind, ..event_on("s3:ReplicateObject", Some(account), None, None) };
     call.gateway.open_audit(event, Which::Current);
@@ -91,13 +107,36 @@ impl SiteCall<'_> {
             }
             AccountCall::ListShared(theirs) => {
                 self.admit().await?;
-                return self.list_shared(theirs).await;
+                return Box::pin(self.list_shared(theirs)).await;
             }
             AccountCall::Share(changes) => {
                 self.admit().await?;
+                let names = Vec::from_iter(changes.iter().map(|change| change.name.clone()));
                 let outcomes = self.share(changes).await?;
-                self.note_partial_changes().await?;
+                self.note_partial_changes(names.into_iter().zip(&outcomes).collect()).await?;
                 return Ok(AccountReply::Outcomes(outcomes));
+            }
+            AccountCall::Restrict(changes) => {
+                self.check_successor().await?;
+                return Ok(AccountReply::Outcomes(self.share(changes).await?));
+            }
+            AccountCall::ListHoldings => {
+                return Ok(AccountReply::Holdings(
+                    descent::holdings(self.client, &self.mirror.account).await?,
+                ));
+            }
+            AccountCall::Inspect => {
+                self.admit().await?;
+                let report =
+                    Box::pin(report::of_this_site(&self.call.gateway, &self.mirror.account)).await;
+                // The source would take a rejection for the answer of an older release.
+                let failed = |error| ReplicaError::new(ErrorKind::Unavailable, format!("{error}"));
+                return Ok(AccountReply::Report(report.map_err(failed)?));
+            }
+            AccountCall::Suspend(is_suspended) => {
+                check_level(self.client, level::ONE_WRITER).await?;
+                self.admit().await?;
+                self.follow_suspension(is_suspended).await?;
             }
             AccountCall::Accept(buckets) => {
                 check_count(buckets.len(), MAX_ITEMS)?;
@@ -116,7 +155,7 @@ impl SiteCall<'_> {
                 let deleted = self.replicas().fence_deleted(buckets).await?;
                 let note = |name| note_without_source(&self.mirror.account, name);
                 let mut notes = self.mirror.notes.clone();
-                notes.retain(|note| note.ends_with(PARTLY_CHANGED));
+                notes.retain(|note| is_on_partial_change(note) || note.starts_with(UNSENT));
                 notes.extend(deleted.iter().map(note));
                 let notes = AccountMirror::bounded(notes);
                 self.set_properties(properties).await?;
@@ -165,7 +204,8 @@ impl SiteCall<'_> {
             );
             return Err(ReplicaError::new(ErrorKind::OtherSource, message));
         }
-        if (sender.term, sender.checkpoint) < (*term, *checkpoint) {
+        let is_new_source = peer.is_none() || sender.term > *term;
+        if !is_new_source && (sender.term, sender.checkpoint) < (*term, *checkpoint) {
             let message = format!(
                 "the replica may have newer users or buckets than this site. If this site was \
                  restored, run `cairn replication failover -a {account}` there to keep them. If \
@@ -173,18 +213,83 @@ impl SiteCall<'_> {
             );
             return Err(ReplicaError::new(ErrorKind::SourceRestored, message));
         }
+        if is_new_source && !self.mirror.discards {
+            Box::pin(self.check_descent()).await?;
+        }
         let now = self.call.gateway.env.now_micros();
         self.update(|mirror| {
-            mirror.peer = Some(sender.cluster);
-            if (sender.term, sender.checkpoint) > (mirror.term, mirror.checkpoint) {
+            // Until it has a source, the site keeps the term in which it was the source itself.
+            if mirror.peer.is_none()
+                || (sender.term, sender.checkpoint) > (mirror.term, mirror.checkpoint)
+            {
                 mirror.term = sender.term;
                 mirror.checkpoint = sender.checkpoint;
+            }
+            mirror.peer = Some(sender.cluster);
+            if is_new_source {
+                mirror.problems.clear();
             }
             if mirror.contact.is_none_or(|contact| now.abs_diff(contact) >= CONTACT_INTERVAL) {
                 mirror.contact = Some(now);
             }
         })
         .await
+    }
+
+    /// Rejects a new source that lacks something which this site has shared, and shows the reason at this site too.
+    async fn check_descent(&mut self) -> Result<()> {
+        let mut job = AccountJob::new(self.call.gateway.clone(), self.mirror.clone());
+        let found = descent::check(&mut job, Some(self.sender)).await;
+        let unavailable = |Problem(why)| {
+            ReplicaError::new(ErrorKind::Unavailable, format!("the replica's site {why}"))
+        };
+        let descent = found.map_err(unavailable)?;
+        let advice = format!(
+            "the replica has a state that its new source lacks. At the replica's site, keep it with `cairn \
+             replication failover -a {}`",
+            self.mirror.account
+        );
+        if let Some(refusal) = descent.refusal(&self.mirror, &advice) {
+            let problems = AccountMirror::bounded(vec![refusal.clone()]);
+            self.update(|mirror| mirror.problems.clone_from(&problems)).await?;
+            return Err(ReplicaError::new(ErrorKind::SourceRestored, refusal));
+        }
+        for state in descent.never_sent {
+            self.client
+                .sites()
+                .mark(&self.mirror, &SharedState { mark: Some(NO_MARK), ..state })
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Rejects any sender but the site that has fenced this one, with all that it had received from here.
+    async fn check_successor(&self) -> Result<()> {
+        check_level(self.client, level::ONE_WRITER).await?;
+        let AccountMirror { role, is_settled, overruled_term, checkpoint, .. } = self.mirror;
+        let is_successor =
+            self.sender.term == overruled_term && self.sender.checkpoint + 1 >= checkpoint;
+        if role == MirrorRole::Fenced && is_settled && is_successor {
+            return Ok(());
+        }
+        Err(ReplicaError::rejected("the sender has not taken over from this site"))
+    }
+
+    async fn follow_suspension(&self, is_suspended: bool) -> Result<()> {
+        let account = &self.mirror.account;
+        let was_suspended = self.client.is_account_suspended(account).await?;
+        if is_suspended || was_suspended {
+            self.client.sites().follow_suspension(&self.mirror, is_suspended).await?;
+        }
+        if self.client.is_account_suspended(account).await? != was_suspended {
+            self.call.gateway.note_change(if is_suspended {
+                "suspend the account"
+            } else {
+                "enable the account"
+            });
+            self.call.gateway.invalidate_identities(Some(account));
+        }
+        Ok(())
     }
 
     fn buckets(&self) -> MirroredBuckets<'_> {
@@ -204,15 +309,19 @@ impl SiteCall<'_> {
         Ok(())
     }
 
-    async fn list_shared(&self, theirs: Hash) -> Result<AccountReply> {
+    async fn list_shared(&mut self, theirs: Hash) -> Result<AccountReply> {
         let mut items = Vec::new();
         for state in self.client.sites().shared(&self.mirror.account).await? {
             let Some(mark) = state.mark else { continue };
             // An item that was changed here is sent again, and keeps only its own restrictions.
             let is_unchanged = state.digest == Some(mark.local);
-            items.push((state.name, if is_unchanged { mark.source } else { Hash([0; 32]) }));
+            items.push((state.name, if is_unchanged { mark.source } else { SharedMark::UNKNOWN }));
         }
-        Ok(AccountReply::Shared((fingerprint(&items) != theirs).then_some(items)))
+        let is_equal = fingerprint(&items) == theirs;
+        if is_equal && self.mirror.notes.iter().any(|note| is_on_partial_change(note)) {
+            self.update(|mirror| mirror.notes.retain(|note| !is_on_partial_change(note))).await?;
+        }
+        Ok(AccountReply::Shared((!is_equal).then_some(items)))
     }
 
     async fn share(&self, changes: Vec<SharedChange>) -> Result<Vec<SharedOutcome>> {
@@ -234,15 +343,25 @@ impl SiteCall<'_> {
         Ok(outcomes)
     }
 
-    /// Names the identities whose rights a failover would leave incomplete.
-    async fn note_partial_changes(&mut self) -> Result<()> {
+    /// Names the identities that a failover would leave incomplete or missing, after a call with these `outcomes`.
+    async fn note_partial_changes(
+        &mut self,
+        mut outcomes: BTreeMap<SharedName, &SharedOutcome>,
+    ) -> Result<()> {
+        let not_arrived = |name: &SharedName| format!("{name} {NOT_ARRIVED}");
+        let outdated = BTreeSet::from_iter(outcomes.keys().map(not_arrived));
         let mut notes = Vec::new();
         for state in self.client.sites().shared(&self.mirror.account).await? {
-            if state.mark.is_some_and(|mark| mark.source == Hash([0; Hash::LEN])) {
+            outcomes.remove(&state.name);
+            if state.mark.is_some_and(|mark| mark.source == SharedMark::UNKNOWN) {
                 notes.push(format!("{} {PARTLY_CHANGED}", state.name));
             }
         }
-        let others = self.mirror.notes.iter().filter(|note| !note.ends_with(PARTLY_CHANGED));
+        outcomes.retain(|_, outcome| **outcome == SharedOutcome::Held);
+        notes.extend(outcomes.keys().map(not_arrived));
+        let is_current =
+            |note: &&String| !note.ends_with(PARTLY_CHANGED) && !outdated.contains(*note);
+        let others = self.mirror.notes.iter().filter(is_current);
         notes.extend(others.cloned());
         let notes = AccountMirror::bounded(notes);
         self.update(|mirror| mirror.notes.clone_from(&notes)).await
@@ -269,6 +388,10 @@ impl SiteCall<'_> {
         self.call.gateway.invalidate_account(account);
         Ok(())
     }
+}
+
+fn is_on_partial_change(note: &str) -> bool {
+    note.ends_with(PARTLY_CHANGED) || note.ends_with(NOT_ARRIVED)
 }
 
 fn check_count(count: usize, max: usize) -> Result<()> {

@@ -5,7 +5,7 @@ use super::{
     error::{ReplicaError, Result},
     session::SessionCall,
 };
-use crate::sites::stored_data::StoredData;
+use crate::sites::stored_data::{self, StoredData};
 use model::{LostCursor, ReplicaStatus, VersionPosition};
 use replication::{
     ErrorKind,
@@ -74,15 +74,27 @@ impl SessionCall<'_> {
         }
         let account = self.bucket.account();
         self.call.gateway.reserve_transfer(account, Some(&entry.policy), Some(length)).await?;
-        // The metadata nodes compare the hash.
-        let (source, _) = body.data(length).stored(None, None);
-        self.stored_data().heal(&object, part, NO_TIME, source).await?;
+        // The new chunks may have less parity, so they replace no readable ones.
+        let ranges = stored_data::hashed_ranges(&object).await?;
+        let range = ranges.iter().find(|range| range.part == part);
+        let range = range.ok_or_else(|| ReplicaError::rejected("the version has no such part"))?;
+        if stored_data::check(&object, range.offset, range.length).await.is_err() {
+            // The metadata nodes compare the hash.
+            let (source, _) = body.data(length).stored(None, None);
+            self.stored_data().heal(&object, part, NO_TIME, source).await?;
+        }
+        self.stored_data().check_key_of(&object).await.map_err(unreadable)?;
         Ok(Reply::Done)
     }
 
     fn stored_data(&self) -> StoredData<'_> {
         let client = self.access.client();
-        StoredData { client, account: self.bucket.account(), container: self.bucket.name() }
+        StoredData {
+            gateway: &self.call.gateway,
+            client,
+            account: self.bucket.account(),
+            container: self.bucket.name(),
+        }
     }
 }
 

@@ -5,7 +5,9 @@ use super::{
     session::SessionCall,
 };
 use crate::objects::shared::reservation::LISTING_BYTES;
-use model::{DetailsPage, DetailsQuery, MAX_DETAILS, ObjectName, Version, VersionPosition};
+use model::{
+    ContentId, DetailsPage, DetailsQuery, MAX_DETAILS, ObjectName, Version, VersionPosition,
+};
 use replication::{
     Entry, Page, RangeDigest,
     wire::{self, BATCH_BYTES, MAX_BATCH, Reply},
@@ -31,7 +33,10 @@ impl SessionCall<'_> {
         }
         let from_newest =
             names.iter().filter(|(_, below)| below.is_none()).map(|(name, _)| name.clone());
-        let query = DetailsQuery { names: from_newest.collect(), ..DetailsQuery::default() };
+        // One more version shows whether a name's page is truncated.
+        let per_name = page_size(limit) as u32 + 1;
+        let query =
+            DetailsQuery { names: from_newest.collect(), per_name, ..DetailsQuery::default() };
         let shared = if query.names.len() > 1 { Some(self.read(query).await?) } else { None };
         let (mut pages, mut bytes, is_sorted) = (Vec::new(), 0, names.is_sorted());
         for (name, below) in names {
@@ -115,7 +120,16 @@ impl SessionCall<'_> {
 
     async fn read(&self, query: DetailsQuery) -> Result<DetailsPage> {
         self.call.gateway.reserve(Some(self.bucket.account()), LISTING_BYTES).await?;
-        Ok(self.replica.details(&DetailsQuery { job: Some(self.id), ..query }).await?)
+        let mut page = self.replica.details(&DetailsQuery { job: Some(self.id), ..query }).await?;
+        for details in &mut page.versions {
+            // With other data in its entry, the version is sent again.
+            if let Some(sealed) = &details.protection.encryption
+                && self.call.gateway.has_lost_key(sealed).await?
+            {
+                details.entry.content = ContentId([0; ContentId::LEN]);
+            }
+        }
+        Ok(page)
     }
 }
 
@@ -123,7 +137,7 @@ fn page_size(limit: u32) -> usize {
     (limit as usize).clamp(1, MAX_DETAILS)
 }
 
-/// The first page of a name, if `shared` has all its versions.
+/// The first page of a name, if `shared` covers the name.
 fn page_of(shared: &DetailsPage, name: &ObjectName, limit: u32) -> Option<Page> {
     if shared.next.as_ref().is_some_and(|next| next.name <= *name) {
         return None;

@@ -76,7 +76,9 @@ async fn run(
         Call::Lost(_) | Call::Check(_) => event(LIST_ACTION, None),
         Call::Read(range) => event("s3:GetObjectVersion", Some(&range.at.name)),
         Call::Heal { at, .. } => event(ACTION, Some(&at.name)),
-        Call::Sync(_) | Call::Put(..) | Call::Configure { .. } => event(ACTION, None),
+        Call::Sync(_) | Call::Put(..) | Call::Configure { .. } | Call::LostHistory(_) => {
+            event(ACTION, None)
+        }
         Call::Upload { entry, .. } => event(ACTION, Some(&entry.name)),
         Call::PutPart { name, .. } => event(ACTION, Some(name)),
         // These are frequent, and change no object.
@@ -100,6 +102,7 @@ async fn run(
         }
         Call::AbortUploads => session.abort_uploads().boxed(),
         Call::Configure { settings, is_behind } => session.configure(settings, is_behind).boxed(),
+        Call::LostHistory(periods) => session.add_lost_history(periods).boxed(),
         Call::Lost(cursor) => session.lost(cursor).boxed(),
         Call::Check(ranges) => session.check(ranges).boxed(),
         Call::Read(range) => session.read_data(range).boxed(),

@@ -12,14 +12,20 @@ use crate::{
 use client::{Client, Container, DocumentKind, KmsKeyRef, Peer, Replication};
 use model::{
     level,
-    sites::{BucketChange, Configuration, ContainerSettings, SourceSettings},
+    sites::{BucketChange, Configuration, ContainerSettings, SourceSettings, StatementId},
 };
-use replication::{ErrorKind, HELD_SETTINGS, wire::Reply};
-use s3::settings::mirror::{self, MergedSettings, RESTRICTING, StoredConfigs};
+use replication::{
+    ErrorKind, HELD_SETTINGS,
+    wire::{LACKS_POLICY, MAX_BATCH, Reply},
+};
+use s3::settings::mirror::{
+    self, MergedSettings, RESTRICTING, StoredConfigs, account::Restriction,
+};
+use std::{collections::BTreeSet, ops::Range};
 
-/// Below that level the replica answers like release 0.3, which the source takes into account.
-async fn check_level(client: &Client) -> Result<()> {
-    if client.cluster().features().await?.level < level::SITES {
+/// Below that level the replica answers like an earlier release, which the source takes into account.
+pub async fn check_level(client: &Client, needed: u32) -> Result<()> {
+    if client.cluster().features().await?.level < needed {
         return Err(ReplicaError::rejected("the replica's cluster needs `cairn cluster upgrade`"));
     }
     Ok(())
@@ -32,7 +38,7 @@ pub async fn replaced(
     source: Peer,
     replica: Peer,
 ) -> Result<Reply> {
-    check_level(client).await?;
+    check_level(client, level::SITES).await?;
     Ok(Reply::Replaced(bucket.site().await?.promotion.is_some_and(|promotion| {
         promotion.source == Some(source.container)
             && promotion.accepted == replica.accepted
@@ -45,7 +51,7 @@ impl SessionCall<'_> {
     /// and a frozen one takes only the restrictions.
     pub async fn configure(self, source: Box<SourceSettings>, is_behind: bool) -> Result<Reply> {
         let access = ClusterAccess::of_gateway(&self.call.gateway);
-        check_level(access.client()).await?;
+        check_level(access.client(), level::SITES).await?;
         let outcome = self.take_over(&access, *source, is_behind).await;
         // The source must not mistake a failure for the answer of an older release, and send objects.
         let warnings = outcome.map_err(|ReplicaError(error)| match error.kind {
@@ -53,6 +59,19 @@ impl SessionCall<'_> {
             _ => ReplicaError(error),
         })?;
         Ok(Reply::Configured(warnings))
+    }
+
+    /// Records the periods to which the source cannot be rewound.
+    pub async fn add_lost_history(self, periods: Vec<Range<u64>>) -> Result<Reply> {
+        let access = ClusterAccess::of_gateway(&self.call.gateway);
+        check_level(access.client(), level::ONE_WRITER).await?;
+        if periods.len() > MAX_BATCH {
+            return Err(ReplicaError::rejected(format!(
+                "a request has at most {MAX_BATCH} periods"
+            )));
+        }
+        self.replica.change_site(None, &BucketChange::AddLostHistory(periods)).await?;
+        Ok(Reply::Done)
     }
 
     async fn take_over(
@@ -104,7 +123,7 @@ impl SessionCall<'_> {
                 expected: Some(container.documents.clone()),
                 documents: restricting,
                 properties,
-                source: Some((source.clone(), shared_denies)),
+                source: Some((source.clone(), shared_denies.clone())),
                 ..unchanged.clone()
             });
         }
@@ -113,12 +132,11 @@ impl SessionCall<'_> {
             changes.push(Configuration { documents: vec![document], ..unchanged.clone() });
         }
         if let Some(settings) = &source.container {
-            let previous = site.source.as_ref().and_then(|previous| previous.container.as_ref());
-            let mut change = record_change(&container, settings, previous, unchanged.clone());
+            let mut change = record_change(&container, settings, &shared_denies, unchanged.clone());
             if let Some(Some(policy)) = &change.policy
                 && client.cluster().map().await?.policy(policy).is_err()
             {
-                warnings.push(format!("the replica's site lacks the storage policy {policy}"));
+                warnings.push(format!("{LACKS_POLICY} {policy}"));
                 change.policy = None;
             }
             changes.extend((change != unchanged).then_some(change));
@@ -150,15 +168,16 @@ fn differences(
 fn record_change(
     container: &Container,
     source: &ContainerSettings,
-    previous: Option<&ContainerSettings>,
+    shared: &BTreeSet<StatementId>,
     unchanged: Configuration,
 ) -> Configuration {
-    let is_inherited = container.policy.is_none()
-        || previous.is_some_and(|previous| previous.policy == container.policy);
+    let is_shared = |restriction: Restriction| shared.contains(&restriction.id());
+    let is_inherited =
+        container.policy.clone().map(Restriction::StoragePolicy).is_none_or(is_shared);
     Configuration {
         policy: (is_inherited && container.policy != source.policy).then(|| source.policy.clone()),
         // A former source still has the quota that it gave to its replica.
-        removes_quota: container.quota.is_some() && container.quota == source.quota,
+        removes_quota: container.quota.map(Restriction::Quota).is_some_and(is_shared),
         ..unchanged
     }
 }

@@ -15,8 +15,8 @@ use replication::account::{AccountCall, MAX_ITEMS, fingerprint};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Asks for the removal of a mark.
-const NO_MARK: SharedMark =
-    SharedMark { source: Hash([0; Hash::LEN]), local: Hash([0; Hash::LEN]) };
+pub const NO_MARK: SharedMark =
+    SharedMark { source: SharedMark::UNKNOWN, local: SharedMark::UNKNOWN };
 
 /// The items that the replica has not taken, each with the digest that was sent.
 pub type Refused = BTreeMap<SharedName, (Option<Hash>, SharedOutcome)>;
@@ -29,6 +29,20 @@ pub async fn send(
     held: &mut Held,
     with_rules: Option<&[ContainerName]>,
 ) -> Result<()> {
+    if Box::pin(send_once(job, refused, held, with_rules)).await? {
+        Box::pin(send_once(job, refused, held, with_rules)).await?;
+    }
+    Ok(())
+}
+
+/// Returns whether the replica has taken the key of a user that it had refused. That makes its own user a copy.
+async fn send_once(
+    job: &mut AccountJob,
+    refused: &mut Refused,
+    held: &mut Held,
+    with_rules: Option<&[ContainerName]>,
+) -> Result<bool> {
+    let mut has_adopted = false;
     let sites = job.client.sites();
     let states = sites.shared(&job.mirror.account).await?;
     let own: Vec<_> =
@@ -49,10 +63,7 @@ pub async fn send(
     held.retain_unchanged(&own);
     let mut waiting = BTreeSet::new();
     // A waiting item has copies of the Denies in the groups and policies that it is to get.
-    let is_attachment = |name: &SharedName| {
-        matches!(name, SharedName::Identity(IdentityKind::Group | IdentityKind::Policy, _))
-    };
-    if !names.iter().any(|name| is_attachment(name) && !held.must_wait(name, &backlog)) {
+    if !names.iter().any(|name| name.is_attachment() && !held.must_wait(name, &backlog)) {
         waiting.extend(names.extract_if(.., |name| held.must_wait(name, &backlog)));
     }
     held.is_waiting = !waiting.is_empty();
@@ -79,7 +90,8 @@ pub async fn send(
                     continue;
                 }
                 // Without a mark, the item would count as this site's own after a crash and a failover.
-                let state = SharedState { name: name.clone(), digest, mark: None };
+                let mark = digest.map(|local| SharedMark { source: SharedMark::UNKNOWN, local });
+                let state = SharedState { name: name.clone(), digest, mark };
                 match sites.mark(&job.mirror, &state).await {
                     Err(error) if error.kind() == ErrorKind::Precondition => continue,
                     outcome => outcome?,
@@ -97,6 +109,13 @@ pub async fn send(
                     Err(error) if error.kind() == ErrorKind::Precondition => {}
                     outcome => outcome?,
                 }
+            }
+            if let (Some(user), SharedOutcome::Applied | SharedOutcome::Held) = (&user, &outcome)
+                && !theirs.contains_key(user)
+                && matches!(refused.get(user), Some((_, SharedOutcome::Failed(_))))
+            {
+                refused.remove(user);
+                has_adopted = true;
             }
             let lacks_user =
                 user.is_some_and(|user| waiting.contains(&user) && !theirs.contains_key(&user));
@@ -124,6 +143,30 @@ pub async fn send(
             outcome => outcome?,
         }
     }
+    Ok(has_adopted)
+}
+
+/// Sends a fenced site the items that have changed since this site has replaced it, except those in `sent`. It takes only
+/// their restrictions, so that a revoked key does not go on reading there.
+pub async fn restrict_fenced(
+    job: &mut AccountJob,
+    sent: &mut BTreeMap<SharedName, Option<Hash>>,
+) -> Result<()> {
+    let sites = job.client.sites();
+    let mut states = sites.shared(&job.mirror.account).await?;
+    states.retain(|state| {
+        state.mark.is_some_and(|mark| Some(mark.local) != state.digest)
+            && sent.get(&state.name) != Some(&state.digest)
+    });
+    states.sort_by_key(|state| rank(&state.name, state.digest.is_some(), true));
+    for batch in states.chunks(MAX_ITEMS) {
+        let mut changes = Vec::new();
+        for state in batch {
+            changes.push(sites.export(&job.mirror, &state.name).await?);
+        }
+        job.peer().await?.call_if_known(AccountCall::Restrict(changes)).await?;
+        sent.extend(batch.iter().map(|state| (state.name.clone(), state.digest)));
+    }
     Ok(())
 }
 
@@ -143,9 +186,7 @@ fn is_withheld(mirror: &AccountMirror, change: &SharedChange, refused: &Refused)
 
 /// The user, if the change sets an access key.
 fn user_of_key(change: &SharedChange) -> Option<SharedName> {
-    let (item, _) = change.item.as_ref()?;
-    let SharedItem::Key(key) = &**item else { return None };
-    Some(SharedName::Identity(IdentityKind::User, key.user.clone()))
+    change.item.as_ref()?.0.user_of_key()
 }
 
 /// With the marks, this site knows after a failover which of its items were shared.

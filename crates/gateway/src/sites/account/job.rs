@@ -109,24 +109,33 @@ impl AccountJob {
 
     /// Asks for the state of the other site.
     pub async fn hello(&mut self) -> Result<SiteState> {
+        self.greet().await?
+    }
+
+    /// As [`Self::hello`]. The inner error is that of a site which has no mirror of the account with this key.
+    pub async fn greet(&mut self) -> Result<Result<SiteState>> {
         let peer = self.peer().await?;
         let AccountMirror { account, remote, .. } = &self.mirror;
         let limit = self.gateway.config.s3.replication.lease;
-        let Ok(answer) = timeout(limit, peer.state(AccountCall::Hello)).await else {
-            return Err(Problem(format!("remote {remote} does not answer")));
+        let error = match timeout(limit, peer.state(AccountCall::Hello)).await {
+            Ok(Ok(state)) => return Ok(Ok(state)),
+            Ok(Err(error)) => error,
+            Err(_) => return Err(Problem(format!("remote {remote} does not answer"))),
         };
-        answer.map_err(|error| {
-            let is_denied = error.kind == replication::ErrorKind::Denied;
-            let Problem(message) = error.into();
-            Problem(match is_denied {
-                true => format!(
-                    "remote {remote} rejects the key ({message}): its site needs feature level 13, a \
-                     remote with the same key file, and `cairn replication accept --all -a \
-                     {account} --from REMOTE`"
-                ),
-                false => format!("remote {remote}: {message}"),
-            })
-        })
+        let is_denied = error.kind == replication::ErrorKind::Denied;
+        let Problem(message) = error.into();
+        if !is_denied {
+            return Err(Problem(format!("remote {remote}: {message}")));
+        }
+        Ok(Err(Problem(format!(
+            "remote {remote} rejects the key ({message}): its site needs feature level 13, a remote \
+             with the same key file, and `cairn replication accept --all -a {account} --from REMOTE`"
+        ))))
+    }
+
+    /// Whether the cluster has the feature level from which only the source changes an account.
+    pub async fn has_one_writer(&self) -> Result<bool> {
+        Ok(self.client.cluster().features().await?.level >= model::level::ONE_WRITER)
     }
 
     /// Raises the checkpoint before a change is sent, and returns the client that announces it. The other site must have

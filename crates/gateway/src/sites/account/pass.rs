@@ -4,6 +4,7 @@ use super::{
     held::Held,
     identities::{self, Refused},
     job::{AccountJob, Problem, Result},
+    report::Findings,
 };
 use crate::{
     objects::remote::bucket_in_path,
@@ -14,9 +15,14 @@ use crate::{
 };
 use client::{ContainerName, Error, Hash, PauseReason, Peer, ReplicationStatus};
 use model::sites::{
-    AccountMirror, MirrorRole, SharedOutcome, account_remote, account_rule, is_site_user,
+    AccountMirror, MirrorRole, SharedName, SharedOutcome, account_remote, account_rule,
+    is_site_user,
 };
-use replication::account::{AccountCall, HELD_RIGHTS, MAX_BUCKETS, MAX_ITEMS, SiteState};
+use replication::account::{
+    AccountCall, HELD_RIGHTS, MAX_BUCKETS, MAX_ITEMS, SETTING_ASIDE, SiteState,
+};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
 
 /// What the passes of a job have found.
 #[derive(Default)]
@@ -31,7 +37,15 @@ pub struct Passes {
     with_rules: Option<Vec<ContainerName>>,
     bucket_problems: Vec<String>,
     bucket_notes: Vec<String>,
-    is_suspended: bool,
+    /// The suspension that the replica knows of.
+    sent_suspension: Option<bool>,
+    /// Whether the account is suspended, and the replica's release cannot follow.
+    is_suspended_alone: bool,
+    findings: Findings,
+    /// When the replica's site is next asked for its report; `None` for the next pass.
+    next_report: Option<Instant>,
+    /// The items that a fenced site has got.
+    restricted: BTreeMap<SharedName, Option<Hash>>,
 }
 
 /// A bucket at the source.
@@ -52,13 +66,33 @@ impl Passes {
         self.listed = None;
     }
 
+    /// Makes the next pass ask for the report of the replica's site.
+    pub fn ask_for_report(&mut self) {
+        self.next_report = None;
+    }
+
+    /// Leaves that report out, while writers wait.
+    pub fn skip_report(&mut self) {
+        self.next_report = Some(Instant::now() + Duration::from_secs(3600));
+    }
+
+    /// Whether the replica's site is saving an old replica, so that a later pass gets further.
+    pub fn waits_for_replica(&self) -> bool {
+        self.bucket_problems.iter().any(|problem| problem.ends_with(SETTING_ASIDE))
+    }
+
     /// What keeps the account from being mirrored whole.
     pub fn problems(&self) -> Vec<String> {
         let failed = self.refused.values().filter_map(|(_, outcome)| match outcome {
             SharedOutcome::Failed(why) => Some(printable(why)),
             _ => None,
         });
-        self.bucket_problems.iter().cloned().chain(failed).collect()
+        self.bucket_problems
+            .iter()
+            .cloned()
+            .chain(failed)
+            .chain(self.findings.problems.clone())
+            .collect()
     }
 
     /// What else differs between the sites.
@@ -68,14 +102,21 @@ impl Passes {
             _ => None,
         });
         let suspension = "the account is suspended only at this site: suspend it at the other too";
-        let suspension = self.is_suspended.then(|| suspension.to_owned());
+        let suspension = self.is_suspended_alone.then(|| suspension.to_owned());
         let held = self.held.is_waiting.then(|| HELD_RIGHTS.to_owned());
         let first = held.into_iter().chain(suspension);
-        first.chain(self.bucket_notes.iter().cloned()).chain(kept).collect()
+        first
+            .chain(self.bucket_notes.iter().cloned())
+            .chain(kept)
+            .chain(self.findings.notes.clone())
+            .collect()
     }
 
     /// Runs a pass, once the other site has answered with its state.
     pub async fn run(&mut self, job: &mut AccountJob, peer: SiteState) -> Result<()> {
+        if peer.role == MirrorRole::Fenced && peer.is_settled {
+            Box::pin(identities::restrict_fenced(job, &mut self.restricted)).await?;
+        }
         check_peer(&job.mirror, peer)?;
         if job.gateway.workers.replication.is_paused() {
             let message = "the worker is paused: run `cairn worker set replication --resume`";
@@ -90,12 +131,20 @@ impl Passes {
         if names.len() > MAX_BUCKETS {
             return Err(Problem(format!("a mirrored account can have {MAX_BUCKETS} buckets")));
         }
-        if listed.as_ref() != Some(&names) || self.held.waits_for_rules {
+        if listed.as_ref() != Some(&names) || self.held.waits_for_rules || self.waits_for_replica()
+        {
             Box::pin(self.send_buckets(job, names.clone())).await?;
         }
         self.listed = Some(names);
         if self.held.waits_for_rules {
             self.send_identities(job).await?;
+        }
+        let tuning = job.gateway.config.s3.replication;
+        if self.next_report.is_none_or(|next| Instant::now() >= next) {
+            Box::pin(self.findings.renew(job, &self.mirrored)).await?;
+            let pause =
+                if self.findings.problems.is_empty() { tuning.idle } else { tuning.max_retry / 3 };
+            self.next_report = Some(Instant::now() + pause);
         }
         Ok(())
     }
@@ -155,7 +204,17 @@ impl Passes {
         let properties = details.account.properties;
         peer.state(AccountCall::Finish { buckets: self.mirrored.clone(), properties }).await?;
         self.with_rules = Some(with_rules);
-        self.is_suspended = details.suspended;
+        let is_followed =
+            peer.call_if_known(AccountCall::Suspend(details.suspended)).await?.is_some();
+        // After a switch, the suspension is no longer this site's own.
+        if is_followed
+            && self.sent_suspension != Some(details.suspended)
+            && job.has_one_writer().await?
+        {
+            job.client.sites().follow_suspension(&job.mirror, details.suspended).await?;
+        }
+        self.sent_suspension = is_followed.then_some(details.suspended);
+        self.is_suspended_alone = details.suspended && !is_followed;
         self.bucket_problems = problems;
         self.bucket_notes = notes;
         Ok(())

@@ -1,12 +1,14 @@
 //! The work of each role.
 
 use super::{
+    descent,
     job::{AccountJob, Problem, Result},
     pass::Passes,
-    switch,
+    switch, unsent_settings,
 };
 use crate::objects::gateway::Gateway;
-use model::sites::{AccountMirror, MirrorRole, account_remote};
+use model::sites::{AccountMirror, MirrorRole};
+use replication::account::SiteState;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -28,11 +30,18 @@ pub async fn run(gateway: Gateway, mirror: AccountMirror) {
             job.disconnect();
             last_full = started;
         }
+        if requested != job.mirror.served {
+            passes.ask_for_report();
+        }
         let outcome = Box::pin(step(&mut job, &mut passes)).await;
         let is_complete = outcome.is_ok();
         // Only a source has more work after a complete step.
         let is_done = is_complete && job.mirror.role != MirrorRole::Source;
-        if is_done || job.mirror.order != order {
+        if job.mirror.order != order {
+            return;
+        }
+        if is_done {
+            let _ = job.update(|mirror| mirror.served = requested).await;
             return;
         }
         let problems = match outcome {
@@ -81,19 +90,31 @@ async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
         MirrorRole::Preparing => switch::prepare(job).await,
         MirrorRole::Draining => switch::drain(job).await,
         MirrorRole::HandingOver => switch::hand_over(job).await,
+        MirrorRole::Replica if job.mirror.is_settled => {
+            Box::pin(job.buckets().set_aside_replaced()).await?;
+            job.update(|mirror| mirror.problems.clear()).await
+        }
         MirrorRole::Replica => {
+            if !job.mirror.discards {
+                Box::pin(unsent_settings::save_buckets(job)).await?;
+            }
             job.buckets().rejoin_all().await?;
             mark_settled(job).await
+        }
+        MirrorRole::Fenced if job.mirror.is_settled => {
+            let other = job.greet().await;
+            Box::pin(record_refusal(job, other.ok().map(Result::ok))).await
         }
         MirrorRole::Fenced => {
             job.buckets().fence_all().await?;
             // The account may not list its newest buckets yet.
             job.client.refresh_account(&job.mirror.account).await?;
             job.buckets().fence_all().await?;
-            let notes = unsent_settings(job).await?;
+            let notes = Box::pin(unsent_settings::save_identities(job)).await?;
             job.update(|mirror| mirror.notes.clone_from(&notes)).await?;
             mark_settled(job).await
         }
+        MirrorRole::Drill if job.mirror.is_settled => Ok(()),
         MirrorRole::Drill => {
             job.buckets().promote_all(true).await?;
             mark_settled(job).await
@@ -113,28 +134,27 @@ async fn mark_settled(job: &mut AccountJob) -> Result<()> {
     .await
 }
 
-/// A note on each identity, and each bucket's settings, that a fenced source has changed since it last sent them.
-async fn unsent_settings(job: &AccountJob) -> Result<Vec<String>> {
-    let account = &job.mirror.account;
-    let mut changed = Vec::new();
-    for state in job.client.sites().shared(account).await? {
-        if state.mark.map(|mark| mark.local) != state.digest {
-            changed.push(state.name.to_string());
-        }
+/// Records for `accept` what this site would lose as the replica of the `other` one, if that has answered. The replica
+/// checks again before it admits a source.
+async fn record_refusal(job: &mut AccountJob, other: Option<Option<SiteState>>) -> Result<()> {
+    let mut refusal = None;
+    if let Some(other) = other
+        && let Ok(descent) = descent::check(job, other).await
+    {
+        let AccountMirror { account, role, .. } = &job.mirror;
+        let keep = match role {
+            MirrorRole::Fenced => {
+                format!("`cairn replication unfence --all -a {account}` here, and ")
+            }
+            _ => String::new(),
+        };
+        let advice = format!(
+            "has a state that the other site lacks. Keep it with {keep}`cairn replication accept --all -a {account} \
+             --from REMOTE` there"
+        );
+        refusal = descent.refusal(&job.mirror, &advice);
     }
-    for source in job.client.list_replications(Some(account)).await?.sources {
-        let is_mirrored = account_remote(&source.rule.remote).is_some() && source.peer.is_some();
-        if is_mirrored && source.connected.is_none() {
-            changed.push(format!("the settings of bucket {}", source.container));
-        }
-    }
-    let note = |what| {
-        format!(
-            "the other site may lack the last change of {what}: repeat it there; here only its \
-             restrictions stay"
-        )
-    };
-    Ok(AccountMirror::bounded(changed.into_iter().map(note).collect()))
+    job.update(|mirror| mirror.refusal.clone_from(&refusal)).await
 }
 
 async fn serve_as_source(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
@@ -142,7 +162,13 @@ async fn serve_as_source(job: &mut AccountJob, passes: &mut Passes) -> Result<()
         job.buckets().promote_all(false).await?;
         job.update(|mirror| mirror.is_settled = true).await?;
     }
-    let peer = match job.hello().await {
+    let greeting = job.greet().await;
+    let other = greeting.as_ref().ok().map(|answer| answer.as_ref().ok().copied());
+    let has_replica = other.flatten().is_some_and(|other| other.role == MirrorRole::Replica);
+    if job.mirror.requested != job.mirror.served && !has_replica {
+        Box::pin(record_refusal(job, other)).await?;
+    }
+    let peer = match greeting.and_then(|answer| answer) {
         Ok(peer) => peer,
         Err(problem) => {
             job.update(|mirror| mirror.peer_role = None).await?;

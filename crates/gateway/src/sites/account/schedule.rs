@@ -19,6 +19,8 @@ struct Watched {
     revision: u64,
     /// When that revision was first seen.
     since: Instant,
+    /// Whether the gateway has yet to take the lease. One that has just started may be the holder's successor.
+    is_new: bool,
     /// The job, with its order.
     running: Option<(u64, AbortHandle)>,
 }
@@ -103,11 +105,13 @@ impl Scheduler {
     }
 
     async fn follow_one(&mut self, before: Option<Watched>, mirror: AccountMirror) -> Watched {
-        // A gateway that has just started may be the holder's successor.
-        let is_new = before.is_none();
         let revision = mirror.revision;
-        let mut watched =
-            before.unwrap_or(Watched { revision, since: Instant::now(), running: None });
+        let mut watched = before.unwrap_or(Watched {
+            revision,
+            since: Instant::now(),
+            is_new: true,
+            running: None,
+        });
         if watched.revision != revision {
             watched.revision = revision;
             watched.since = Instant::now();
@@ -121,7 +125,8 @@ impl Scheduler {
         }
         let rests =
             matches!(mirror.role, MirrorRole::Replica | MirrorRole::Fenced | MirrorRole::Drill);
-        if rests && mirror.is_settled {
+        if rests && mirror.is_settled && mirror.requested == mirror.served {
+            watched.is_new = false;
             // Nobody renews the lease meanwhile, so the first gateway that sees the next order takes it.
             if is_held {
                 let _ = self.sites.put_mirror(AccountMirror { holder: None, ..mirror }).await;
@@ -132,7 +137,7 @@ impl Scheduler {
         let silence = watched.since.elapsed();
         let must_write = match is_held {
             true => silence >= lease / 3,
-            false => is_new || mirror.holder.is_none() || silence >= lease,
+            false => watched.is_new || mirror.holder.is_none() || silence >= lease,
         };
         let mirror = match (must_write, is_held) {
             (false, false) => return watched,
@@ -140,6 +145,7 @@ impl Scheduler {
             (true, _) => {
                 let leased = AccountMirror { holder: Some(self.holder), ..mirror };
                 let Ok(mirror) = self.sites.put_mirror(leased).await else { return watched };
+                watched.is_new = false;
                 mirror
             }
         };

@@ -103,7 +103,7 @@ pub async fn hand_over(job: &mut AccountJob) -> Result<()> {
         mirror.peer = Some(peer.cluster);
         mirror.former_term = Some(mirror.term);
         mirror.term = peer.term;
-        mirror.checkpoint = 0;
+        mirror.checkpoint = peer.checkpoint;
         mirror.pause = Some(pause);
     })
     .await
@@ -150,9 +150,18 @@ async fn call_off(job: &mut AccountJob, Problem(why): Problem) -> Result<()> {
 
 /// Runs a pass that must find no problem, and returns the mirrored buckets.
 async fn full_pass(job: &mut AccountJob) -> Result<Vec<ContainerName>> {
-    let peer = job.hello().await?;
     let mut passes = Passes::default();
-    passes.run(job, peer).await?;
+    if job.mirror.role.stops_writes() {
+        passes.skip_report();
+    }
+    loop {
+        let peer = job.hello().await?;
+        passes.run(job, peer).await?;
+        if !passes.waits_for_replica() {
+            break;
+        }
+        sleep(job.gateway.config.s3.replication.poll).await;
+    }
     passes.problems().into_iter().next().map_or(Ok(passes.mirrored), |why| Err(Problem(why)))
 }
 

@@ -149,7 +149,8 @@ impl Source {
 
     /// The container's stored bytes.
     pub fn stored_data(&self) -> StoredData<'_> {
-        StoredData { client: &self.client, account: &self.account, container: &self.container }
+        let Self { gateway, client, account, container, .. } = self;
+        StoredData { gateway, client, account, container }
     }
 
     /// Up to 1,000 versions that this site knows to be unreadable.

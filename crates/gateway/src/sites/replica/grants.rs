@@ -11,7 +11,7 @@ use s3::{
     access::Policy,
     settings::{
         ObjectOwnership, S3BucketConfig,
-        mirror::{self, StoredConfigs, statements},
+        mirror::{self, StoredConfigs, account::Restriction, statements},
     },
 };
 use serde_json::{Value, json};
@@ -61,13 +61,15 @@ pub async fn close(access: &ClusterAccess, replica: &Container, source: Peer) ->
     // The restrictions are recorded as the source's, so that a new source of that name lifts them once it has caught up.
     let mut site = replication.site().await?;
     site.shared_denies.insert(statements::id(&closing));
+    let uses_acls = mirror::load(&stored).map_err(invalid)?.uses_acls();
+    site.shared_denies.extend(uses_acls.then(|| Restriction::NoAcls.id()));
     if let Some(settings) = &mut site.source {
         let mut shared = denies.clone();
         shared.retain(|statement| site.shared_denies.contains(&statements::id(statement)));
         settings.documents.remove(&DocumentKind::Policy);
         let policy = encode_policy(&shared, account)?;
         settings.documents.extend(policy.map(|bytes| (DocumentKind::Policy, bytes)));
-        if mirror::load(&stored).map_err(invalid)?.uses_acls() {
+        if uses_acls {
             let ownership = ownership.clone().map(|bytes| (DocumentKind::Ownership, bytes));
             settings.documents.extend(ownership);
         }

@@ -6,7 +6,7 @@ use model::sites::{BucketSite, SourceSettings};
 use s3::{
     access::Policy,
     settings::{
-        BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig,
+        BucketSettings, ObjectOwnership, S3BucketConfig,
         mirror::{self, StoredConfigs, statements},
     },
 };
@@ -25,8 +25,9 @@ pub fn without_openings(
     let previous = previous.transpose()?;
     let mut held = source.clone();
     let mut configs = Vec::new();
-    if let Some(previous) = &previous {
-        let block = union(previous.public_access_block(), theirs.public_access_block());
+    // A former source of an account has no earlier settings of its source but those that it stores.
+    if let Some(previous) = previous.as_ref().or(source.container.is_some().then_some(&local)) {
+        let block = mirror::union(previous.public_access_block(), theirs.public_access_block());
         if block != theirs.public_access_block() {
             configs.push(S3BucketConfig::PublicAccess(block));
         }
@@ -69,15 +70,6 @@ pub fn revoked(replica: &Container, source: &Properties) -> Properties {
         properties.remove(key);
     }
     properties
-}
-
-fn union(a: PublicAccess, b: PublicAccess) -> PublicAccess {
-    PublicAccess {
-        block_acls: a.block_acls || b.block_acls,
-        ignore_acls: a.ignore_acls || b.ignore_acls,
-        block_policy: a.block_policy || b.block_policy,
-        restrict_buckets: a.restrict_buckets || b.restrict_buckets,
-    }
 }
 
 fn statements_of(settings: &BucketSettings) -> Vec<Value> {

@@ -8,7 +8,7 @@ use crate::objects::{cluster_access::ClusterAccess, gateway::Gateway};
 use client::{AccountName, ContainerName, Error, ErrorKind, Hash, Peer, Versioning};
 use futures::future::try_join_all;
 use model::sites::{AccountMirror, BucketChange, Contents, SharedOutcome, is_site_user, site_user};
-use replication::account::MAX_BUCKETS;
+use replication::account::{MAX_BUCKETS, SETTING_ASIDE};
 use s3::settings::mirror::NEW_REPLICA;
 use std::collections::BTreeSet;
 
@@ -77,11 +77,12 @@ impl Replicas<'_> {
             Contents::Sent
         } else if *discards || (replica.is_some() && is_empty) {
             Contents::Discarded
+        } else if replica.is_some() {
+            return self.request_setting_aside(name).await;
         } else {
             return Ok(SharedOutcome::Failed(format!(
-                "the replica's site has another bucket {name}: delete it there (a replica after \
-                 `cairn replication promote {name} -a {account}`), or let the source overwrite it \
-                 with `cairn replication accept --all -a {account} --from {remote} --discard` there"
+                "the replica's site has another bucket {name}: delete it there, or let the source \
+                 overwrite it with `cairn replication accept --all -a {account} --from {remote} --discard` there"
             )));
         };
         self.gateway.note_change(&format!("accept bucket {name}"));
@@ -89,6 +90,21 @@ impl Replicas<'_> {
         self.buckets.change(name, accept).await?;
         self.gateway.invalidate_bucket(account, name);
         Ok(SharedOutcome::Applied)
+    }
+
+    /// Leaves the saving of an old replica to the account's job, because it may take long.
+    async fn request_setting_aside(&self, name: &ContainerName) -> Result<SharedOutcome, Error> {
+        let MirroredBuckets { client, mirror } = self.buckets;
+        let warnings = vec![SETTING_ASIDE.to_owned()];
+        self.buckets.change(name, BucketChange::Report { warnings, shared_denies: None }).await?;
+        // A request that is being served may have passed the bucket. The source asks again.
+        let request =
+            |mirror: &mut AccountMirror| mirror.requested = mirror.requested.max(mirror.served + 1);
+        let why = match client.sites().update_ordered(mirror, &request).await?.problems.first() {
+            Some(problem) => format!("its old replica cannot be set aside: {problem}"),
+            None => SETTING_ASIDE.to_owned(),
+        };
+        Ok(SharedOutcome::Failed(format!("bucket {name} was created again, and {why}")))
     }
 
     /// Fails for each of the source's read-only buckets whose name a bucket here has too. Nothing compares the two.

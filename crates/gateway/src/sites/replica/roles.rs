@@ -8,6 +8,7 @@ use model::{
     ReplicaRefusal,
     sites::{AccountMirror, BucketChange, account_remote, is_site_user, site_user},
 };
+use replication::account::SETTING_ASIDE;
 
 /// Maximum number of buckets that are read or changed concurrently.
 pub const MAX_CONCURRENT: usize = 16;
@@ -71,8 +72,9 @@ impl MirroredBuckets<'_> {
         // The promotion removes the source's settings, so those that wait for it go first.
         if let Some(settings) = replication.site().await?.source.and_then(|it| it.container) {
             let is_frozen = container.frozen == Frozen::Forever;
-            if settings.quota.is_some() && container.quota.is_none() && !is_frozen {
-                self.client.update_container(account, &name).quota(settings.quota).await?;
+            let quota = settings.quota.into_iter().chain(container.quota).min();
+            if quota != container.quota && !is_frozen {
+                self.client.update_container(account, &name).quota(quota).await?;
             }
             if settings.is_frozen && !is_frozen {
                 self.client.freeze_container(account, &name).await?;
@@ -136,6 +138,28 @@ impl MirroredBuckets<'_> {
     pub async fn rejoin_all(self) -> Result<(), Error> {
         let names = bucket_names(self.client, &self.mirror.account).await?;
         for_buckets(names, |name| self.rejoin(name)).await.map(drop)
+    }
+
+    /// Saves the objects of the replicas whose bucket was created again, and lets the new bucket replace them.
+    pub async fn set_aside_replaced(self) -> Result<(), Error> {
+        let AccountMirror { account, order, .. } = self.mirror;
+        let user = &site_user(account)?;
+        let set_aside = |name: ContainerName| async move {
+            let site = self.client.replication(account, &name).site().await?;
+            if !site.warnings.iter().any(|warning| warning == SETTING_ASIDE) {
+                return Ok(());
+            }
+            let bucket = unsent::FormerSource {
+                client: self.client,
+                account,
+                name: &name,
+                user,
+                order: Some(*order),
+            };
+            Box::pin(bucket.save_all()).await?;
+            bucket.accept_discarding().await
+        };
+        for_buckets(bucket_names(self.client, account).await?, set_aside).await.map(drop)
     }
 
     async fn rejoin(self, name: ContainerName) -> Result<(), Error> {

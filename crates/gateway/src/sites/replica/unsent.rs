@@ -9,11 +9,14 @@ use client::{
 };
 use futures::TryStreamExt;
 use model::{
-    AccountNumber, ChangesQuery, ObjectEntry, PauseReason, Subject,
+    AccountNumber, ChangesQuery, ContainerLock, Lock, LockMode, ObjectEntry, PauseReason, Subject,
     sites::{BucketChange, Contents},
 };
 
 const PAGE: u32 = 100;
+
+/// Stands for a bucket's name in the name of the store with identities and settings. No S3 bucket has such a name.
+const SETTINGS_STORE: &str = ".settings";
 
 /// A bucket that is to become a replica of its former target. It must take no writes.
 pub struct FormerSource<'a> {
@@ -66,6 +69,25 @@ fn store_prefix(account: &AccountName) -> String {
     format!("unsent-{}-", AccountNumber::of(account))
 }
 
+async fn create_versioned(client: &Client, store: &ContainerName) -> Result<(), Error> {
+    let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+    client.create_account(&system).await?;
+    client.create_container(&system, store).versioning(Versioning::Unlimited).await.map(drop)
+}
+
+/// Saves the text of an identity or of a bucket's setting.
+pub(crate) async fn save_text(
+    client: &Client,
+    account: &AccountName,
+    name: &str,
+    text: String,
+) -> Result<(), Error> {
+    let store = format!("{}{SETTINGS_STORE}", store_prefix(account)).parse()?;
+    create_versioned(client, &store).await?;
+    let (system, name) = (SYSTEM_ACCOUNT.parse()?, name.parse()?);
+    client.put_object(&system, &store, &name, bytes::Bytes::from(text)).await.map(drop)
+}
+
 impl FormerSource<'_> {
     /// Makes the bucket a replica, after saving what its new source would remove. Returns the bucket that has it.
     ///
@@ -85,11 +107,16 @@ impl FormerSource<'_> {
             }
         }
         // It is unknown what the other site has.
-        let mut unsaved = Unsaved::default();
-        self.save(&bucket, None, &mut unsaved).await?;
-        unsaved.check()?;
+        self.save_all().await?;
         self.accept_discarding().await?;
         Ok(Some(bucket))
+    }
+
+    /// Saves every version.
+    pub(crate) async fn save_all(&self) -> Result<(), Error> {
+        let mut unsaved = Unsaved::default();
+        self.save(&self.create_store().await?, None, &mut unsaved).await?;
+        unsaved.check()
     }
 
     /// Whether the queue has every name that the former target lacks. The store checks that again.
@@ -132,9 +159,7 @@ impl FormerSource<'_> {
             Ok(store) => store,
             Err(_) => format!("{prefix}{}", ContainerId::of(self.account, self.name)).parse()?,
         };
-        let system: AccountName = SYSTEM_ACCOUNT.parse()?;
-        self.client.create_account(&system).await?;
-        self.client.create_container(&system, &store).versioning(Versioning::Unlimited).await?;
+        create_versioned(self.client, &store).await?;
         Ok(store)
     }
 
@@ -216,8 +241,25 @@ impl FormerSource<'_> {
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             found => return found.map(drop),
         }
-        let link = self.client.link_object(self.account, self.name, name).version(*version);
-        match link.to(system, store, name).content(content).delete_at(None).await {
+        // A version under a compliance lock also stays in its bucket, and such a lock could never be taken from the store.
+        let retention =
+            entry.lock.retention.filter(|retention| retention.mode == LockMode::Governance);
+        let lock = Lock { retention, ..entry.lock };
+        if !lock.is_empty() {
+            self.client.lock_container(system, store, ContainerLock { default: None }).await?;
+        }
+        let link = |lock| {
+            let link = self.client.link_object(self.account, self.name, name).version(*version);
+            link.to(system, store, name).content(content).delete_at(None).lock(lock)
+        };
+        let linked = match link(lock).await {
+            // The retention has ended.
+            Err(error) if error.kind() == ErrorKind::Invalid && retention.is_some() => {
+                link(Lock { retention: None, ..lock }).await
+            }
+            linked => linked,
+        };
+        match linked {
             Ok(_) => Ok(()),
             // It has expired meanwhile.
             Err(Error::NoSuchObject(_)) => Ok(()),

@@ -75,6 +75,7 @@ impl Services {
             let present = record.map(|record| record.properties).unwrap_or_default();
             PropertyOwner::Account.narrow(&mut properties, present, highest_right);
         }
+        self.check_copy_properties(&account, &properties)?;
         let sets_quota = has_quota(&properties.set);
         let command = Command::UpdateAccount { account: account.clone(), properties };
         self.change_account(partition, &account, &message.request_id, command, sets_quota).await?;

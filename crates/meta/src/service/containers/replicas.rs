@@ -34,13 +34,14 @@ impl Services {
         message: v1::AcceptReplicaRequest,
         highest_right: Right,
     ) -> Result<v1::StepResponse, RequestError> {
-        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (account, name, id) = parse_container(&message.account, &message.container)?;
         let (partition, container) = self.existing_container(&id).await?;
         if container.frozen == Frozen::Forever {
             require(Right::Cluster, highest_right, "thawing a frozen bucket")?;
         }
         let user = message.user.parse()?;
         self.check_may_change_role(&id, is_site_user(&user), highest_right).await?;
+        self.check_has_own_role(&account, &name).await?;
         if message.saved && !message.discard {
             let accept = BucketChange::Accept { user, contents: Contents::Saved };
             return self.change_bucket_site(id, message.request_id, None, accept).await;
@@ -54,8 +55,9 @@ impl Services {
         message: v1::PromoteReplicaRequest,
         highest_right: Right,
     ) -> Result<v1::StepResponse, RequestError> {
-        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (account, name, id) = parse_container(&message.account, &message.container)?;
         self.check_may_change_role(&id, false, highest_right).await?;
+        self.check_has_own_role(&account, &name).await?;
         if message.drill {
             let promote = BucketChange::Promote { is_drill: true };
             return self.change_bucket_site(id, message.request_id, None, promote).await;

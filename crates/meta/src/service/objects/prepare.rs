@@ -76,7 +76,8 @@ impl Services {
             None => state::read::show_container(view, &id),
         };
         let container = container.map_err(read_failed)?;
-        if message.session.as_deref() != Some(&model::HEALING_SESSION.0[..]) {
+        let is_healing = message.session.as_deref() == Some(&model::HEALING_SESSION.0[..]);
+        if !is_healing {
             check_frozen(&container, log_time)?;
             check_session(view, &container, message.session.as_deref()).map_err(read_failed)?;
         }
@@ -119,6 +120,7 @@ impl Services {
             (Some(existing), _) => goals.choose_policy(&map, Some(&existing.name), None, None)?,
             // A blob keeps its policy, even if a goal has replaced that meanwhile.
             (None, Some(requested)) if !message.blob.is_empty() => map.policy(&requested)?,
+            (None, Some(own)) if is_healing => policy_for_healing(&map, &goals, &own, size)?,
             (None, requested) => {
                 goals.choose_policy(&map, requested.as_ref(), container.policy.as_ref(), size)?
             }
@@ -281,6 +283,25 @@ fn policy_of_existing<'a>(
         Err(state::Failure::Rejected(error)) if error.kind == ErrorKind::NotFound => Ok(None),
         Err(failure) => Err(read_failed(failure)),
     }
+}
+
+/// Healed data keeps its policy if a goal has replaced that by a weaker one, as long as enough volumes work.
+fn policy_for_healing<'a>(
+    map: &'a model::ClusterMap,
+    goals: &model::Goals,
+    own: &model::PolicyName,
+    size: Option<u64>,
+) -> Result<&'a Policy, Error> {
+    let chosen = goals.choose_policy(map, None, Some(own), size)?;
+    let working = map.pool_of(own).iter().filter(|volume| volume.takes_chunks()).count();
+    Ok(match map.policy(own) {
+        Ok(own)
+            if own.method.parity() > chosen.method.parity() && working >= own.method.width() =>
+        {
+            own
+        }
+        _ => chosen,
+    })
 }
 
 /// Rejects an upload to a frozen container before its chunks are written.

@@ -1,13 +1,15 @@
 //! The checks that keep an account's own users from undoing a mirror.
 
 use crate::{
-    consensus::partition::RequestError,
+    consensus::partition::{Partition, RequestError},
     service::{Services, auth::properties::require, read_failed},
 };
 use model::{
-    AccountName, AccountNumber, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Right,
-    Subject, error_condition,
-    sites::{MirrorRole, SourceSettings, account_remote},
+    AccountName, AccountNumber, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Quota,
+    Right, Subject, error_condition,
+    sites::{
+        ContainerSettings, MirrorRole, SourceSettings, account_remote, is_site_user, site_user,
+    },
 };
 use proto::v1::set_replication_request::Action;
 use s3::settings::mirror;
@@ -32,7 +34,70 @@ impl Services {
         Ok(())
     }
 
-    /// The same for a rule. An account's admin may still order a comparison, or a retry.
+    /// Rejects another role for one bucket, whose role follows from its account's. A replica whose source is gone has none.
+    pub(crate) async fn check_has_own_role(
+        &self,
+        account: &AccountName,
+        name: &ContainerName,
+    ) -> Result<(), RequestError> {
+        let id = ContainerId::of(account, name);
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let role = read::container_role(&*view, &id).map_err(read_failed)?;
+        let is_left_over = role.replica && role.fenced;
+        if is_left_over || !read::is_in_account_mirror(&*view, &id).map_err(read_failed)? {
+            return Ok(());
+        }
+        drop(view);
+        self.catch_up(self.node.directory()).await?;
+        if !self.is_mirrored(account)? {
+            return Ok(());
+        }
+        Err(conflict(format!(
+            "bucket {name} is mirrored with its account, and has the account's role: `cairn \
+             replication failover -a {account}` makes all replicas writable, and `cairn replication \
+             stop --all -a {account}` ends the mirror"
+        )))
+    }
+
+    /// Rejects a client's write from the moment at which its account is fenced. The bucket's own fence follows later.
+    pub(crate) fn check_not_being_fenced(
+        &self,
+        partition: &Partition,
+        command: &state::Command,
+    ) -> Result<(), RequestError> {
+        let Some(id) = command.changed_container() else { return Ok(()) };
+        let mirrors = self.node.registry.unsettled_fences();
+        if mirrors.is_empty() {
+            return Ok(());
+        }
+        read::check_not_being_fenced(&*partition.local_view(), id, &mirrors).map_err(read_failed)
+    }
+
+    /// Rejects a change of the properties of an account that this site has a copy of. Each site has its own quotas.
+    pub(crate) fn check_copy_properties(
+        &self,
+        account: &AccountName,
+        changes: &state::PropertyChanges,
+    ) -> Result<(), RequestError> {
+        let view = self.node.directory().local_view();
+        let mirror = read::account_mirror(&*view, account).map_err(read_failed)?;
+        if !mirror.is_some_and(|mirror| mirror.role.follows()) {
+            return Ok(());
+        }
+        let is_quota =
+            |key: &String| Quota::ACCOUNT_PROPERTIES.iter().any(|it| it.eq_ignore_ascii_case(key));
+        let has_only_quotas =
+            !changes.clear && changes.set.keys().chain(&changes.remove).all(is_quota);
+        let site = site_user(account)?.to_string();
+        if has_only_quotas || self.sender.writer().user().is_none_or(|user| user == site) {
+            return Ok(());
+        }
+        Err(conflict(format!(
+            "this site has only a copy of account {account}: change its properties at the source"
+        )))
+    }
+
+    /// As [`Self::check_may_change_role`], for a rule. An account's admin may still order a comparison, or a retry.
     pub(crate) async fn check_may_change_rule(
         &self,
         id: &ContainerId,
@@ -113,12 +178,29 @@ impl Services {
         Ok(())
     }
 
+    /// The settings that a replica has from its source. Until a former source gets any, its present ones count.
     async fn source_settings(
         &self,
         id: &ContainerId,
     ) -> Result<Option<SourceSettings>, RequestError> {
         let view = self.node.partition_for_container(id)?.linearizable_view().await?;
-        Ok(read::bucket_site(&*view, id).map_err(read_failed)?.source)
+        let source = read::bucket_site(&*view, id).map_err(read_failed)?.source;
+        let replica = read::replica(&*view, id).map_err(read_failed)?;
+        let Some(replica) = replica.filter(|it| source.is_none() && is_site_user(&it.user)) else {
+            return Ok(source);
+        };
+        let record = ContainerSettings {
+            properties: Default::default(),
+            policy: None,
+            quota: None,
+            is_frozen: false,
+        };
+        Ok(Some(SourceSettings {
+            bucket: replica.container,
+            documents: restricting_documents(&*view, id).map_err(read_failed)?,
+            is_public: false,
+            container: Some(record),
+        }))
     }
 
     /// Rejects a configuration that would make a replica more open than its source, or that its mirror would undo.
@@ -151,6 +233,18 @@ impl Services {
         let publishes = mirror::is_public_in_swift(&changes.set) && !source.is_public;
         if publishes || source.container.is_some() { Err(follows_source(name)) } else { Ok(()) }
     }
+}
+
+/// A container's configurations that can restrict.
+pub(super) fn restricting_documents(
+    view: &dyn kvstore::Read,
+    id: &ContainerId,
+) -> Result<mirror::StoredConfigs, state::Failure> {
+    let mut stored = mirror::StoredConfigs::new();
+    for kind in mirror::RESTRICTING {
+        stored.extend(read::bucket_configuration(view, id, kind)?.map(|(_, bytes)| (kind, bytes)));
+    }
+    Ok(stored)
 }
 
 fn follows_source(name: &ContainerName) -> RequestError {

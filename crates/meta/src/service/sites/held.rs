@@ -1,14 +1,14 @@
 //! Holds back an item's new rights, while the replica may have objects that its source has since closed or deleted.
 
-use super::{
-    merge::{DENY_ALL, Merge, identity_of},
-    own::min_role,
-};
+use super::copy::ItemCopy;
 use model::{
     Identity, IdentityKind, Role, Suspension,
-    sites::{SharedItem, SharedKey, SharedName},
+    sites::{
+        SharedItem, SharedKey, SharedName,
+        restriction::lower_role,
+        statements::{DENY_ALL, narrower_policy as narrower},
+    },
 };
-use s3::settings::mirror::statements;
 use state::{Failure, read};
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ const NO_EFFECT: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny"
 
 const TRUSTS_NOBODY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":{"AWS":"*"},"Action":"sts:AssumeRole"}]}"#;
 
-impl Merge<'_> {
+impl ItemCopy<'_> {
     /// The `item`, with every restriction of the last shared one, and no right that the last one lacked. `None` if the
     /// whole item must wait.
     pub(super) fn without_grants(&self, item: &SharedItem) -> Result<Option<SharedItem>, Failure> {
@@ -49,13 +49,13 @@ impl Merge<'_> {
                     ..
                 }),
             ) => {
-                *role = min_role(*role, *old_role);
+                *role = lower_role(*role, *old_role);
                 // Each site has its own ids, and a former source has its own in the mark.
                 let is_own_mark =
-                    self.local.and_then(identity_of).is_some_and(|it| it.id == old.id);
+                    self.local.and_then(SharedItem::identity).is_some_and(|it| it.id == old.id);
                 let is_other_user = identity.id != old.id && !is_own_mark;
-                if old_suspension.is_some() || is_other_user {
-                    suspension.get_or_insert(Suspension::User);
+                if *old_suspension == Some(Suspension::User) || is_other_user {
+                    *suspension = Some(Suspension::User);
                 }
                 self.hold_identity(identity, old)?;
             }
@@ -84,7 +84,7 @@ impl Merge<'_> {
             *trust = held.unwrap_or_else(|| TRUSTS_NOBODY.to_owned());
         }
         let old_role = old.base_role.unwrap_or(Role::Member);
-        identity.base_role = identity.base_role.map(|role| min_role(role, old_role));
+        identity.base_role = identity.base_role.map(|role| lower_role(role, old_role));
         identity.audiences.retain(|audience| old.audiences.contains(audience));
         self.hold_attachments(identity, old)
     }
@@ -99,7 +99,8 @@ impl Merge<'_> {
             for name in Vec::from_iter(names.symmetric_difference(old_names).cloned()) {
                 // Also one without an Allow waits, because its Allows may be waiting themselves.
                 names.remove(&name);
-                denies = narrower(denies.as_deref(), self.effects(kind, &name)?.denies.as_deref());
+                let effects = read::effects(self.view, self.account, kind, &name)?;
+                denies = narrower(denies.as_deref(), effects.denies().as_deref());
             }
         }
         identity.inline_policies.extend(denies.map(|text| (HELD_DENIES.to_owned(), text)));
@@ -116,11 +117,4 @@ fn hold_key(key: &mut SharedKey, old: &SharedKey) {
         let held = narrower(Some(new_policy), Some(old_policy));
         key.policy = Some(held.unwrap_or_else(|| DENY_ALL.to_owned()));
     }
-}
-
-/// The policy with the Denies of either text, and the Allows of both. `None` if it has no statement.
-fn narrower(new_text: Option<&str>, old_text: Option<&str>) -> Option<String> {
-    let new = statements::parse(new_text);
-    let kept = statements::narrower(&new, statements::parse(old_text));
-    if kept == new { new_text.map(str::to_owned) } else { statements::join(&kept) }
 }

@@ -1,10 +1,9 @@
 //! The `Sites` service: remotes, account mirrors and fences. `shared` has the identities, and `guards` the checks that
 //! other services make for a mirror.
 
+mod copy;
 mod guards;
 mod held;
-mod merge;
-mod own;
 mod shared;
 
 use crate::{
@@ -12,10 +11,12 @@ use crate::{
     service::{Services, parse_container, read_failed, unexpected_result},
 };
 use model::{
-    AccountName, AccountNumber, ContainerId, Error, PoliciesBind, ReplicationMode, SYSTEM_ACCOUNT,
+    AccountName, AccountNumber, ContainerId, Error, Frozen, PoliciesBind, ReplicationMode,
+    SYSTEM_ACCOUNT,
     sites::{AccountMirror, BucketChange, MirrorRole, Remote, site_user},
 };
 use proto::v1;
+use s3::settings::mirror;
 use serde::{Serialize, de::DeserializeOwned};
 use state::{Command, CommandResponse, SetBucketSite, SetSite, read};
 
@@ -163,6 +164,34 @@ impl Services {
              `cairn remote add {remote} URL --key-file FILE -a {account}`"
         );
         Err(Error::invalid(text).into())
+    }
+
+    pub(crate) async fn list_local_changes(
+        &self,
+        message: v1::ListLocalChangesRequest,
+    ) -> Result<v1::SiteRecord, RequestError> {
+        let Some(bucket) = &message.bucket else {
+            let view = self.node.directory().linearizable_view().await?;
+            return respond(
+                &read::local_changes(&*view, &message.owner.parse()?).map_err(read_failed)?,
+            );
+        };
+        let (_, name, id) = parse_container(&message.owner, bucket)?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let container = read::show_container(&*view, &id).map_err(read_failed)?;
+        let site = read::bucket_site(&*view, &id).map_err(read_failed)?;
+        let stored = guards::restricting_documents(&*view, &id).map_err(read_failed)?;
+        let own = mirror::account::own(
+            &container,
+            &mirror::load(&stored).map_err(Error::invalid)?,
+            &site,
+        );
+        let mut changes = Vec::from_iter(own.iter().map(|it| format!("bucket {name} {it}")));
+        changes.extend(
+            (container.frozen == Frozen::Forever).then(|| format!("bucket {name} is frozen")),
+        );
+        changes.dedup();
+        respond(&changes)
     }
 
     pub(crate) async fn show_bucket_site(

@@ -1,9 +1,8 @@
 //! Reads the identities and access keys of a mirrored account at its source, and writes them at its replica.
 
 use super::{
-    decode,
-    merge::{Merge, lock_out},
-    own, respond,
+    copy::{ItemCopy, lock_out},
+    decode, respond,
 };
 use crate::{
     consensus::partition::RequestError,
@@ -11,14 +10,17 @@ use crate::{
     service::{Services, read_failed},
 };
 use model::{
-    AccountName, Error, ErrorKind, Hash, IdentityKind, IdentityName, Role, Sealed, UserName,
+    AccountName, Error, ErrorKind, IdentityKind, IdentityName, Role, Sealed, Suspension, UserName,
+    level,
     sites::{
-        AccountMirror, MirrorRole, SharedChange, SharedItem, SharedName, SharedOutcome, SharedState,
+        AccountMirror, MirrorRole, SharedChange, SharedItem, SharedMark, SharedName, SharedOutcome,
+        SharedState,
+        restriction::{self, Restriction},
     },
 };
 use proto::v1;
 use state::{
-    SetSite, Share,
+    Command, Failure, SetSite, Share,
     read::{self, LocalItem},
 };
 
@@ -29,6 +31,10 @@ struct Import {
     local: Option<LocalItem>,
     /// The source's item when it was last shared.
     previous: Option<SharedItem>,
+    /// What this site has added to that.
+    restrictions: Vec<Restriction>,
+    /// Below feature level 14 no restriction is recorded, and users are suspended in place of their account.
+    has_one_writer: bool,
 }
 
 impl Import {
@@ -44,16 +50,39 @@ impl Import {
         }
     }
 
+    fn with_restrictions(&self, share: Share) -> SetSite {
+        match self.has_one_writer && !self.restrictions.is_empty() {
+            true => SetSite::ShareRestricted(Box::new(share), self.restrictions.clone()),
+            false => SetSite::Share(Box::new(share)),
+        }
+    }
+
+    /// Takes the suspension of the account out of a user. Release 0.4 reports it in no other way.
+    fn account_suspension(&self, item: &mut SharedItem) -> Option<Command> {
+        let SharedItem::User { suspension, .. } = item else { return None };
+        if *suspension == Some(Suspension::User) {
+            return None;
+        }
+        if !self.has_one_writer {
+            *suspension = suspension.map(|_| Suspension::User);
+            return None;
+        }
+        let AccountMirror { account, order, .. } = self.mirror.clone();
+        let is_suspended = suspension.take().is_some();
+        let follow = SetSite::FollowSuspension { account, order, is_suspended };
+        // A fenced site keeps its own suspension.
+        (is_suspended || self.mirror.role == MirrorRole::Replica)
+            .then(|| Command::SetSite(Box::new(follow)))
+    }
+
     /// The outcome for an item that this site has taken away, or has of its own.
     fn own_outcome(&self) -> Option<SharedOutcome> {
         let name = &self.name;
-        let is_only_referenced =
-            matches!(name, SharedName::Identity(IdentityKind::Group | IdentityKind::Policy, _));
         match (&self.local, &self.previous) {
             (Some(_), None) => Some(SharedOutcome::Failed(format!(
                 "the replica's site has its own {name}: delete it at one of the sites"
             ))),
-            (None, Some(_)) if !is_only_referenced && !self.mirror.discards => {
+            (None, Some(_)) if !name.is_attachment() && !self.mirror.discards => {
                 Some(SharedOutcome::Kept(format!(
                     "{name} was deleted at the replica's site, and stays so: delete it at the source too"
                 )))
@@ -70,7 +99,49 @@ impl Services {
     ) -> Result<v1::SiteRecord, RequestError> {
         let account = message.account.parse()?;
         let view = self.node.directory().linearizable_view().await?;
-        respond(&read::shared_states(&*view, &account).map_err(read_failed)?)
+        let mut states = read::shared_states(&*view, &account).map_err(read_failed)?;
+        let mirror = read::account_mirror(&*view, &account).map_err(read_failed)?;
+        drop(view);
+        if mirror.is_some_and(|mirror| mirror.role == MirrorRole::Replica) {
+            self.ask_for_lost_secrets(&account, &mut states).await?;
+        }
+        respond(&states)
+    }
+
+    /// Has the source send the access keys again that this site cannot decrypt, as after the loss of its secret.
+    async fn ask_for_lost_secrets(
+        &self,
+        account: &AccountName,
+        states: &mut [SharedState],
+    ) -> Result<(), RequestError> {
+        let is_key = |state: &SharedState| matches!(state.name, SharedName::Key(_));
+        if !states.iter().any(is_key) {
+            return Ok(());
+        }
+        let master = self.master_key().await?;
+        let view = self.node.directory().local_view();
+        for state in states.iter_mut().filter(|state| is_key(state)) {
+            let local = read::shared_item(&*view, account, &state.name).map_err(read_failed)?;
+            if let Some((mark, local)) = state.mark.as_mut().zip(local)
+                && open_secret(&master, account, &state.name, &local).is_none()
+            {
+                mark.local = SharedMark::UNKNOWN;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn follow_suspension(
+        &self,
+        message: v1::SharedRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let follow = SetSite::FollowSuspension {
+            account: message.account.parse()?,
+            order: message.order,
+            is_suspended: decode(&message.record)?,
+        };
+        self.set_site(&message.request_id, follow).await?;
+        Ok(v1::Empty {})
     }
 
     async fn local_item(
@@ -82,6 +153,18 @@ impl Services {
         read::shared_item(&*view, account, name).map_err(read_failed)
     }
 
+    async fn secret_of(
+        &self,
+        account: &AccountName,
+        name: &SharedName,
+        local: &LocalItem,
+    ) -> Result<Option<String>, RequestError> {
+        if local.secret.is_none() {
+            return Ok(None);
+        }
+        Ok(open_secret(&self.master_key().await?, account, name, local))
+    }
+
     pub(crate) async fn export_shared(
         &self,
         message: v1::SharedRequest,
@@ -91,14 +174,7 @@ impl Services {
         let Some(local) = self.local_item(&account, &name).await? else {
             return respond(&SharedChange { name, item: None, secret: None, is_early: false });
         };
-        let mut secret = None;
-        if let (SharedName::Key(id), SharedItem::Key(key), Some(sealed)) =
-            (&name, &local.item, &local.secret)
-        {
-            let user = UserName::new(Some(account), &key.user)?;
-            let opened = self.master_key().await?.open_secret(id, &user, sealed);
-            secret = opened.map(|secret| secret.reveal().to_owned());
-        }
+        let secret = self.secret_of(&account, &name, &local).await?;
         let item = Some((Box::new(local.item), local.digest));
         respond(&SharedChange { name, item, secret, is_early: false })
     }
@@ -110,7 +186,8 @@ impl Services {
         let account: AccountName = message.account.parse()?;
         let SharedState { name, digest, mark } = decode(&message.record)?;
         // No item has the digest zero, so it asks for the removal of the mark.
-        let is_removal = mark.is_some_and(|mark| mark.local == Hash([0; Hash::LEN]));
+        let is_removal = mark.is_some_and(|mark| mark.local == SharedMark::UNKNOWN);
+        let is_unsent = mark.is_some_and(|mark| mark.source == SharedMark::UNKNOWN);
         let local = if is_removal { None } else { self.local_item(&account, &name).await? };
         let share = Share {
             account,
@@ -118,7 +195,9 @@ impl Services {
             name,
             expected: digest,
             commands: Vec::new(),
-            source: local.map(|local| (local.item, local.digest)),
+            source: local.map(|local| {
+                (local.item, if is_unsent { SharedMark::UNKNOWN } else { local.digest })
+            }),
         };
         self.set_site(&message.request_id, SetSite::Share(Box::new(share))).await?;
         Ok(v1::Empty {})
@@ -128,8 +207,17 @@ impl Services {
         &self,
         message: v1::SharedRequest,
     ) -> Result<v1::SiteRecord, RequestError> {
-        let change: SharedChange = decode(&message.record)?;
-        let import = self.read_import(&message, change.name.clone()).await?;
+        let mut change: SharedChange = decode(&message.record)?;
+        let mut import = self.read_import(&message, change.name.clone()).await?;
+        if import.mirror.role == MirrorRole::Fenced {
+            // Its objects are outdated, and it may yet be the source again.
+            change.is_early = true;
+            if import.previous.is_none() || import.local.is_none() {
+                return respond(&SharedOutcome::Held);
+            }
+        } else if import.previous.is_none() && self.adopt(&import, &change).await? {
+            import = self.read_import(&message, change.name.clone()).await?;
+        }
         if let Some(outcome) = change.item.as_ref().and_then(|_| import.own_outcome()) {
             return respond(&outcome);
         }
@@ -143,9 +231,51 @@ impl Services {
         if let (Some(local), Some(previous)) = (&import.local, &import.previous)
             && let Some(share) = lock_out(import.command(), &local.item, previous, is_deletion)
         {
-            self.set_site(&self.new_request_id(), SetSite::Share(Box::new(share))).await?;
+            self.set_site(&self.new_request_id(), import.with_restrictions(share)).await?;
         }
         respond(&SharedOutcome::Failed(format!("{}: {}", import.name, error.message)))
+    }
+
+    /// Makes a user of this site a copy, if its only key has the ID and the secret of the source's. Both sites then have
+    /// the same declaration, such as the variables of a server.
+    async fn adopt(&self, import: &Import, change: &SharedChange) -> Result<bool, RequestError> {
+        let account = &import.mirror.account;
+        let (Some(local), Some((item, _))) = (&import.local, &change.item) else {
+            return Ok(false);
+        };
+        let (SharedItem::Key(key), Some(owner)) = (&local.item, item.user_of_key()) else {
+            return Ok(false);
+        };
+        let is_same = local.item.user_of_key().as_ref() == Some(&owner)
+            && change.secret.is_some()
+            && self.secret_of(account, &import.name, local).await? == change.secret;
+        if !is_same {
+            return Ok(false);
+        }
+        let user = UserName::new(Some(account.clone()), &key.user)?;
+        let mut adopted = vec![(import.name.clone(), Some(local.clone()))];
+        {
+            let view = self.node.directory().local_view();
+            if read::shared_source(&*view, account, &owner).map_err(read_failed)?.is_none() {
+                let (keys, _) =
+                    read::list_access_keys(&*view, Some(&user), None).map_err(read_failed)?;
+                if keys.len() > 1 {
+                    return Ok(false);
+                }
+                let item = read::shared_item(&*view, account, &owner).map_err(read_failed)?;
+                adopted.insert(0, (owner, item));
+            }
+        }
+        for (name, local) in adopted {
+            let share = Share {
+                name,
+                expected: local.as_ref().map(|local| local.digest),
+                source: local.map(|local| (local.item, SharedMark::UNKNOWN)),
+                ..import.command()
+            };
+            self.set_site(&self.new_request_id(), SetSite::Share(Box::new(share))).await?;
+        }
+        Ok(true)
     }
 
     async fn read_import(
@@ -156,13 +286,14 @@ impl Services {
         let account = message.account.parse()?;
         let view = self.node.directory().linearizable_view().await?;
         let mirror = read::account_mirror(&*view, &account).map_err(read_failed)?;
-        let mirror =
-            mirror.filter(|it| it.role == MirrorRole::Replica && it.order == message.order);
+        let mirror = mirror.filter(|it| it.role.follows() && it.order == message.order);
         let ended = || Error::invalid(format!("account {account} is no longer a replica"));
         Ok(Import {
             mirror: mirror.ok_or_else(ended)?,
             local: read::shared_item(&*view, &account, &name).map_err(read_failed)?,
             previous: read::shared_source(&*view, &account, &name).map_err(read_failed)?,
+            restrictions: read::restrictions(&*view, &account, &name).map_err(read_failed)?,
+            has_one_writer: self.node.directory().feature_level() >= level::ONE_WRITER,
             name,
         })
     }
@@ -173,46 +304,15 @@ impl Services {
         import: &Import,
         change: SharedChange,
     ) -> Result<SharedOutcome, RequestError> {
-        let account = &import.mirror.account;
-        let mut outcome = SharedOutcome::Applied;
-        let mut source: Option<(SharedItem, Hash)> =
-            change.item.map(|(item, digest)| (*item, digest));
         let mut secret = None;
-        if let Some((item, _)) = &source {
-            secret = self.check_item(import, item, change.secret).await?;
+        if let Some((item, _)) = &change.item {
+            secret = self.check_item(import, item, change.secret.clone()).await?;
         }
-        let commands = {
-            let view = self.node.directory().local_view();
-            let merge = Merge {
-                view: &*view,
-                account,
-                name: &import.name,
-                local: import.local.as_ref().map(|local| &local.item),
-                previous: import.previous.as_ref(),
-            };
-            if let Some((item, _)) = &source
-                && change.is_early
-            {
-                let Some(held) = merge.without_grants(item).map_err(read_failed)? else {
-                    return Ok(SharedOutcome::Held);
-                };
-                if held != *item {
-                    // No item has the digest zero, so the source sends this one again.
-                    source = Some((held, Hash([0; Hash::LEN])));
-                    outcome = SharedOutcome::Held;
-                }
-            }
-            match &source {
-                Some((item, _)) => merge.put(item.clone(), secret),
-                None => Ok(Vec::from_iter(merge.delete())),
-            }
-        };
-        let source = source.map(|(item, digest)| match (&import.local, &import.previous) {
-            (Some(local), Some(previous)) => (own::for_mark(item, &local.item, previous), digest),
-            _ => (item, digest),
-        });
-        let share = Share { commands: commands.map_err(read_failed)?, source, ..import.command() };
-        self.set_site(request_id, SetSite::Share(Box::new(share))).await?;
+        let planned = plan(&*self.node.directory().local_view(), import, change, secret);
+        let (share, outcome) = planned.map_err(read_failed)?;
+        if let Some(share) = share {
+            self.set_site(request_id, import.with_restrictions(share)).await?;
+        }
         Ok(outcome)
     }
 
@@ -258,6 +358,56 @@ impl Services {
         self.check_trust_policy(identity).await?;
         Ok(None)
     }
+}
+
+/// The command that replaces the copy of an item, and gives the item in effect this site's restrictions again.
+fn plan(
+    view: &dyn kvstore::Read,
+    import: &Import,
+    change: SharedChange,
+    secret: Option<Sealed>,
+) -> Result<(Option<Share>, SharedOutcome), Failure> {
+    let account = &import.mirror.account;
+    let target = ItemCopy {
+        view,
+        account,
+        name: &import.name,
+        local: import.local.as_ref().map(|local| &local.item),
+        previous: import.previous.as_ref(),
+    };
+    let Some((mut copy, mut digest)) = change.item.map(|(item, digest)| (*item, digest)) else {
+        let share = Share { commands: Vec::from_iter(target.remove()?), ..import.command() };
+        return Ok((Some(share), SharedOutcome::Applied));
+    };
+    let mut commands = Vec::from_iter(import.account_suspension(&mut copy));
+    let mut outcome = SharedOutcome::Applied;
+    if change.is_early {
+        let Some(held) = target.without_grants(&copy)? else {
+            return Ok((None, SharedOutcome::Held));
+        };
+        if held != copy || import.mirror.role == MirrorRole::Fenced {
+            // With this digest, the source sends the item again.
+            digest = SharedMark::UNKNOWN;
+            copy = held;
+            outcome = SharedOutcome::Held;
+        }
+    }
+    let effects = |kind, name: &str| read::effects(view, account, kind, name);
+    let item = restriction::restrict(copy.clone(), &import.restrictions, &effects)?;
+    commands.extend(target.put(item, &copy, secret)?);
+    Ok((Some(Share { commands, source: Some((copy, digest)), ..import.command() }), outcome))
+}
+
+/// The secret of an access key, unless its master key is lost.
+fn open_secret(
+    master: &transport::SealingKey,
+    account: &AccountName,
+    name: &SharedName,
+    local: &LocalItem,
+) -> Option<String> {
+    let (SharedName::Key(id), SharedItem::Key(key)) = (name, &local.item) else { return None };
+    let user = UserName::new(Some(account.clone()), &key.user).ok()?;
+    Some(master.open_secret(id, &user, local.secret.as_ref()?)?.reveal().to_owned())
 }
 
 /// Whether a write had no effect, and a retry would fail again.

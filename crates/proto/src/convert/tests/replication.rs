@@ -134,6 +134,7 @@ fn changes_and_steps_round_trip() {
         sent: Some(4),
         failure: failure(),
         changed: Some(5),
+        lowest: Some(6),
     };
     round_trip::<Change, _>(change.clone());
     for step in [
@@ -141,7 +142,9 @@ fn changes_and_steps_round_trip() {
         Step::Renew(2),
         Step::Opened(Opened { peer: peer(1), checkpoints: checkpoints() }),
         Step::Connected(Connected { mode: 1, peer: peer(2) }),
-        Step::Settle(Settle { outcomes: vec![v1::Change { since: 0, changed: None, ..change }] }),
+        Step::Settle(Settle {
+            outcomes: vec![v1::Change { since: 0, changed: None, lowest: None, ..change }],
+        }),
         Step::Compare(v1::Empty {}),
         Step::Compared(Compared {
             number: 1,
@@ -193,6 +196,7 @@ fn listings_of_details_round_trip() {
         limit: 4,
         current: true,
         data: true,
+        per_name: 5,
     };
     assert_eq!(v1::DetailsQuery::from(&DetailsQuery::try_from(query.clone()).unwrap()), query);
     let details = v1::VersionDetails {

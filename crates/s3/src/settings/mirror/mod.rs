@@ -1,6 +1,7 @@
-//! Combines the settings of a replica with those of its source, so that the replica is never more open or less
-//! encrypted. The replica of an account mirror gets all of them; any other only gains restrictions.
+//! The settings of a replica, which is never more open or less encrypted than its source. The replica of a single bucket
+//! keeps its own settings, and gains the source's restrictions. `account` has the rule for an account mirror.
 
+pub mod account;
 pub mod statements;
 #[cfg(test)]
 mod tests;
@@ -74,14 +75,14 @@ fn statements_of(settings: &BucketSettings) -> Vec<Value> {
     statements::parse(settings.policy.as_ref().map(Policy::text))
 }
 
-/// The statements that a replica named `bucket` gets.
+/// The Denies that a replica named `bucket` gets.
 fn incoming(
     source: &SourceSettings,
     settings: &BucketSettings,
     bucket: &ContainerName,
 ) -> Vec<Value> {
     let mut all = statements_of(settings);
-    all.retain(|statement| source.container.is_some() || statements::is_deny(statement));
+    all.retain(statements::is_deny);
     if source.bucket != *bucket {
         all.iter_mut().for_each(|statement| statements::rename(statement, bucket.as_str()));
     }
@@ -95,12 +96,14 @@ pub fn merge(
     site: &BucketSite,
     mut source: SourceSettings,
 ) -> Result<MergedSettings, String> {
-    let is_whole = source.container.is_some();
-    source.documents.retain(|kind, _| is_whole || RESTRICTING.contains(kind));
+    if source.container.is_some() {
+        return account::copy(replica, stored, site, source);
+    }
+    source.documents.retain(|kind, _| RESTRICTING.contains(kind));
     let local = load(stored).map_err(|why| format!("at the replica, {why}"))?;
     let mut theirs = load(&source.documents).map_err(|why| format!("of the source, {why}"))?;
     let previous = site.source.as_ref().and_then(|previous| load(&previous.documents).ok());
-    let mut previous = previous.unwrap_or_default();
+    let previous = previous.unwrap_or_default();
     let encode = |config: S3BucketConfig| {
         config.to_stored_form(&replica.account).map_err(|error| error.message.into_owned())
     };
@@ -112,11 +115,9 @@ pub fn merge(
         source.documents.extend(bytes.map(|bytes| (Kind::PublicAccess, bytes)));
         warnings.push("the replica has public grants of its own, which are blocked".to_owned());
     }
-    let (policy, mut shared_denies) = merge_policy(&local, site, &source, &theirs, &replica.name)?;
-    if is_whole {
-        keep_own_switches(&local, &mut previous, &theirs, site, &mut shared_denies);
-    }
-    let encryption = merge_encryption(&local, &previous, &theirs, is_whole);
+    let (policy, shared_denies) = merge_policy(&local, site, &source, &theirs, &replica.name)?;
+    let is_inherited = local.encryption == previous.encryption;
+    let encryption = stronger(local.encryption.as_ref(), theirs.encryption.as_ref(), is_inherited);
     if encryption.as_ref().is_some_and(|config| config.by_default) && !theirs.encrypts_by_default()
     {
         warnings.push(
@@ -125,12 +126,13 @@ pub fn merge(
                 .to_owned(),
         );
     }
-    let public_access = merge_public_access(&local, &previous, &theirs, is_whole);
-    let is_own_rule = !is_whole || (!local.uses_acls() && previous.uses_acls());
-    let ownership = match (theirs.uses_acls(), is_own_rule) {
-        (false, _) => Some(ObjectOwnership::BucketOwnerEnforced),
-        (true, true) => local.ownership,
-        (true, false) => theirs.ownership,
+    let block = union(local.public_access_block(), theirs.public_access_block());
+    let public_access =
+        if block == PublicAccess::default() { local.public_access } else { Some(block) };
+    let ownership = if theirs.uses_acls() {
+        local.ownership
+    } else {
+        Some(ObjectOwnership::BucketOwnerEnforced)
     };
     let restrictions = [
         policy.map(S3BucketConfig::Policy),
@@ -138,43 +140,13 @@ pub fn merge(
         ownership.map(S3BucketConfig::Ownership),
         encryption.map(S3BucketConfig::Encryption),
     ];
-    let mut documents = if is_whole { source.documents.clone() } else { stored.clone() };
+    let mut documents = stored.clone();
     documents.retain(|kind, _| !RESTRICTING.contains(kind));
     for config in restrictions.into_iter().flatten() {
         let kind = config.kind();
         documents.extend(encode(config)?.map(|bytes| (kind, bytes)));
     }
-    source.documents.retain(|kind, _| RESTRICTING.contains(kind));
     Ok(MergedSettings { documents, source, shared_denies, warnings })
-}
-
-/// A flag of the public access block, or the disabling of ACLs, stays the replica's own while the source has it too. Each
-/// such switch gets an id in `ids`, and is taken out of the `previous` settings of the source.
-fn keep_own_switches(
-    local: &BucketSettings,
-    previous: &mut BucketSettings,
-    theirs: &BucketSettings,
-    site: &BucketSite,
-    ids: &mut BTreeSet<StatementId>,
-) {
-    let switches = |settings: &BucketSettings| {
-        let [a, b, c, d] = flags(settings.public_access_block());
-        [a, b, c, d, !settings.uses_acls()]
-    };
-    let mut inherited = switches(previous);
-    for (index, is_inherited) in inherited.iter_mut().enumerate() {
-        let id = statements::id(&Value::from(index));
-        *is_inherited &= !site.shared_denies.contains(&id);
-        if switches(local)[index] && switches(theirs)[index] && !*is_inherited {
-            ids.insert(id);
-        }
-    }
-    let [block_acls, ignore_acls, block_policy, restrict_buckets, disables_acls] = inherited;
-    previous.public_access =
-        Some(PublicAccess { block_acls, ignore_acls, block_policy, restrict_buckets });
-    if !disables_acls {
-        previous.ownership = Some(ObjectOwnership::ObjectWriter);
-    }
 }
 
 /// The block that takes the effect from a replica's own public grants, if its source is private.
@@ -189,8 +161,7 @@ fn block_of_own_grants(
             || is_public_in_swift(&replica.properties),
         ..PublicAccess::default()
     };
-    let keeps_own_grants = source.container.is_none();
-    (keeps_own_grants && !source.is_public && block != PublicAccess::default()).then_some(block)
+    (!source.is_public && block != PublicAccess::default()).then_some(block)
 }
 
 fn merge_policy(
@@ -204,12 +175,6 @@ fn merge_policy(
     let before = statements_of(local);
     let mut own = before.clone();
     own.retain(|statement| !site.shared_denies.contains(&statements::id(statement)));
-    if source.container.is_some() {
-        own.retain(statements::is_deny);
-        if own.is_empty() {
-            return Ok((theirs.policy.clone(), deny_ids(theirs)));
-        }
-    }
     let added: Vec<_> = incoming.into_iter().filter(|it| !own.contains(it)).collect();
     let shared = added.iter().filter(|it| statements::is_deny(it)).map(statements::id).collect();
     let all = [own, added].concat();
@@ -227,52 +192,28 @@ fn flags(block: PublicAccess) -> [bool; 4] {
     [block.block_acls, block.ignore_acls, block.block_policy, block.restrict_buckets]
 }
 
-fn combine(a: PublicAccess, b: PublicAccess, rule: fn(bool, bool) -> bool) -> PublicAccess {
-    let [block_acls, ignore_acls, block_policy, restrict_buckets] =
-        std::array::from_fn(|index| rule(flags(a)[index], flags(b)[index]));
+fn block_of(flags: [bool; 4]) -> PublicAccess {
+    let [block_acls, ignore_acls, block_policy, restrict_buckets] = flags;
     PublicAccess { block_acls, ignore_acls, block_policy, restrict_buckets }
 }
 
-fn union(a: PublicAccess, b: PublicAccess) -> PublicAccess {
-    combine(a, b, |a, b| a || b)
+/// The block with the flags of either.
+pub fn union(a: PublicAccess, b: PublicAccess) -> PublicAccess {
+    block_of(std::array::from_fn(|index| flags(a)[index] || flags(b)[index]))
 }
 
-fn merge_public_access(
-    local: &BucketSettings,
-    previous: &BucketSettings,
-    theirs: &BucketSettings,
-    is_whole: bool,
-) -> Option<PublicAccess> {
-    let mut own = local.public_access_block();
-    if is_whole {
-        own = combine(own, previous.public_access_block(), |now, inherited| now && !inherited);
-    }
-    let block = union(own, theirs.public_access_block());
-    if block != PublicAccess::default() {
-        return Some(block);
-    }
-    if is_whole { theirs.public_access } else { local.public_access }
-}
-
-fn merge_encryption(
-    local: &BucketSettings,
-    previous: &BucketSettings,
-    theirs: &BucketSettings,
-    is_whole: bool,
+/// The stronger of two encryptions. Of equally strong ones, the source's wins if `prefers_source`.
+fn stronger(
+    own: Option<&EncryptionConfig>,
+    source: Option<&EncryptionConfig>,
+    prefers_source: bool,
 ) -> Option<EncryptionConfig> {
-    let is_inherited = local.encryption == previous.encryption;
-    if is_inherited && is_whole {
-        return theirs.encryption.clone();
-    }
-    let (Some(own), Some(source)) = (&local.encryption, &theirs.encryption) else {
-        return local.encryption.clone().or_else(|| theirs.encryption.clone());
-    };
+    let (Some(own), Some(source)) = (own, source) else { return own.or(source).cloned() };
     let strength = |config: &EncryptionConfig| (config.by_default, config.kms_key().is_some());
-    let prefers_source = is_whole || is_inherited;
     let takes_source =
         strength(source) > strength(own) || (prefers_source && strength(source) == strength(own));
     let mut merged = if takes_source { source.clone() } else { own.clone() };
-    if local.blocks_customer_keys() || theirs.blocks_customer_keys() {
+    if [own, source].iter().any(|config| config.blocks_customer_keys == Some(true)) {
         merged.blocks_customer_keys = Some(true);
     }
     Some(merged)
@@ -289,16 +230,15 @@ pub fn permits(
     let mut new = BucketSettings::default();
     new.load(kind, stored);
     let Ok(theirs) = load(&source.documents) else { return false };
-    let is_whole = source.container.is_some();
+    if source.container.is_some() {
+        return account::permits(&theirs, kind, &new);
+    }
     let publishes = new.is_public() && !source.is_public;
     match kind {
         Kind::Policy => {
             let incoming = incoming(source, &theirs, bucket);
             let all = statements_of(&new);
-            let adds_only_denies =
-                all.iter().all(|it| statements::is_deny(it) || incoming.contains(it));
-            let keeps_incoming = incoming.iter().all(|statement| all.contains(statement));
-            keeps_incoming && if is_whole { adds_only_denies } else { !publishes }
+            incoming.iter().all(|statement| all.contains(statement)) && !publishes
         }
         Kind::PublicAccess => {
             let block = new.public_access_block();
@@ -312,7 +252,7 @@ pub fn permits(
             };
             rules(&theirs).into_iter().zip(rules(&new)).all(|(needed, kept)| kept || !needed)
         }
-        _ => !is_whole && !publishes,
+        _ => !publishes,
     }
 }
 

@@ -119,3 +119,44 @@ fn an_edited_allow_keeps_what_both_texts_grant() {
     conditional["Condition"] = json!({"Bool": {"aws:SecureTransport": "true"}});
     assert!(statements::narrower(std::slice::from_ref(&old), vec![conditional]).is_empty());
 }
+
+#[test]
+fn what_a_former_source_has_sent_is_not_its_own() {
+    let block = S3BucketConfig::PublicAccess(block_of([true; 4]));
+    let block = (Kind::PublicAccess, block.to_stored_form(&replica().account).unwrap().unwrap());
+    let mut sent = source("replica", &[statement("Deny", "replica/sent")], true);
+    sent.documents.extend([block.clone()]);
+    let mut site =
+        BucketSite { shared_denies: account::sent_ids(&sent).unwrap(), ..Default::default() };
+    let unsent = statement("Deny", "replica/unsent");
+    let mut stored = with_policy(&[statement("Deny", "replica/sent"), unsent.clone()]);
+    stored.extend([block]);
+
+    assert_eq!(
+        apply(&mut stored, &mut site, source("replica", &[], true)),
+        std::slice::from_ref(&unsent)
+    );
+    assert!(!stored.contains_key(&Kind::PublicAccess));
+    assert_eq!(
+        account::own(&replica(), &load(&stored).unwrap(), &site),
+        [account::Restriction::Deny(unsent)]
+    );
+}
+
+#[test]
+fn the_own_flags_that_release_4_recorded_stay_and_the_inherited_ones_go() {
+    let block = S3BucketConfig::PublicAccess(block_of([true, true, false, false]));
+    let mut stored = StoredConfigs::from([(
+        Kind::PublicAccess,
+        block.to_stored_form(&replica().account).unwrap().unwrap(),
+    )]);
+    let previous = SourceSettings { documents: stored.clone(), ..source("replica", &[], true) };
+    let own_flag = statements::id(&json!(1));
+    let mut site = BucketSite {
+        source: Some(previous),
+        shared_denies: [own_flag].into(),
+        ..Default::default()
+    };
+    apply(&mut stored, &mut site, source("replica", &[], true));
+    assert_eq!(load(&stored).unwrap().public_access_block(), block_of([false, true, false, false]));
+}

@@ -20,15 +20,19 @@ pub(crate) struct ChangePointer {
     /// Added in format 2.
     #[serde(skip)]
     pub(crate) changed: Option<u64>,
+    /// The lowest version that has changed since the name was queued; `None` if any may differ. Added in format 3.
+    #[serde(skip)]
+    pub(crate) lowest: Option<Version>,
 }
 
 impl Record for ChangePointer {
-    const FORMAT: u8 = 2;
+    const FORMAT: u8 = 3;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
-        match self.changed {
-            Some(changed) => postcard::to_extend(&(self, changed), vec![2]),
-            None => postcard::to_extend(self, vec![1]),
+        match (self.changed, self.lowest) {
+            (Some(changed), Some(lowest)) => postcard::to_extend(&(self, changed, lowest), vec![3]),
+            (Some(changed), None) => postcard::to_extend(&(self, changed), vec![2]),
+            (None, _) => postcard::to_extend(self, vec![1]),
         }
     }
 
@@ -38,6 +42,11 @@ impl Record for ChangePointer {
         }
         let (changed, rest) = postcard::take_from_bytes(bytes)?;
         self.changed = Some(changed);
+        if format == 2 {
+            return Ok(rest);
+        }
+        let (lowest, rest) = postcard::take_from_bytes(rest)?;
+        self.lowest = Some(lowest);
         Ok(rest)
     }
 }
@@ -156,12 +165,12 @@ impl Queue {
     }
 }
 
-/// Records that the command with log index `stamp` changed an object. A queued name keeps its time, and a failed one
-/// becomes pending again.
+/// Records that the command with log index `stamp` changed a `version` of an object, or any. A queued name keeps its
+/// time, and a failed one becomes pending again.
 pub(crate) fn push(
     txn: &mut Txn,
-    id: &ContainerId,
-    name: &ObjectName,
+    (id, name): (&ContainerId, &ObjectName),
+    version: Option<Version>,
     now: u64,
     stamp: u64,
     level: u32,
@@ -169,7 +178,12 @@ pub(crate) fn push(
     let before = pointer(txn, id, name)?;
     let (since, sent) = before.as_ref().map_or((now, None), |before| (before.since, before.sent));
     let changed = (level >= model::level::HEALING).then_some(now);
-    let after = ChangePointer { since, stamp, sent, failure: None, changed };
+    let mut lowest = version.filter(|_| level >= model::level::CHANGED_VERSIONS);
+    if let Some(before) = &before {
+        // `None` sorts first.
+        lowest = lowest.min(before.lowest);
+    }
+    let after = ChangePointer { since, stamp, sent, failure: None, changed, lowest };
     if before.as_ref().is_some_and(|before| before.failure.is_none()) {
         return kv::put(txn, pointer_key(id, name), &after);
     }

@@ -11,14 +11,14 @@ use crate::{
     kv::{
         containers::{container::ContainerRecord, irreversible::ChangeKind},
         objects::version::{LaterRetention, VersionRecord},
-        replication::source,
+        replication::{replica, source},
     },
     machine::{ApplyContext, containers::container},
     reason::Reason,
 };
 use model::{
     BlobId, ContainerId, ContainerLock, Lock, LockMode, Method, ObjectName, PolicyName, Retention,
-    Rules, Version, clock::is_future, level,
+    Rules, Version, clock::is_future, level, sites::is_site_user,
 };
 use std::collections::BTreeSet;
 
@@ -220,6 +220,13 @@ fn set_container_lock(
 ) -> Result<(), ApplyError> {
     let mut container = container::configurable(cx, id)?;
     if container.lock != Some(lock) {
+        let has_default = container.lock.is_some_and(|old| old.default.is_some());
+        if has_default
+            && cx.partition.feature_level >= level::ONE_WRITER
+            && replica::read(&cx.txn, id)?.is_some_and(|replica| is_site_user(&replica.user))
+        {
+            return Err(Reason::AccountIsCopy { account: container.account }.into());
+        }
         // Replication must send the new setting before any later object.
         source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
     }

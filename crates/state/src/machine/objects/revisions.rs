@@ -169,8 +169,8 @@ pub(crate) struct ObjectRevisions<'a> {
     pub(crate) pointer: Option<Version>,
     /// The alias of the revision that was removed last, for its event.
     pub(crate) removed_alias: Option<String>,
-    /// Whether this command has queued the name for replication.
-    is_queued: bool,
+    /// The lowest version with which this command has queued the name for replication.
+    queued: Option<Version>,
     newest: Option<StoredRevision>,
     /// False only if the newest revision is the only one, so that removing it needs no second scan.
     may_have_older: bool,
@@ -198,7 +198,7 @@ impl<'a> ObjectRevisions<'a> {
             modifies: false,
             pointer: None,
             removed_alias: None,
-            is_queued: false,
+            queued: None,
             newest,
             may_have_older,
             newest_when_opened,
@@ -367,7 +367,7 @@ impl<'a> ObjectRevisions<'a> {
         cx.txn.delete(properties::object_key(container, name, version).into_bytes());
         self.index_expiry(cx, version, record.due(), None)?;
         self.index_alias(cx, version, record.foreign.id.as_deref(), None)?;
-        self.queue_change(cx)?;
+        self.queue_change(cx, version)?;
         if self.newest_version() == Some(version) {
             self.newest =
                 if self.may_have_older { version::latest(&cx.txn, container, name)? } else { None };
@@ -431,7 +431,7 @@ impl<'a> ObjectRevisions<'a> {
         record: VersionRecord,
     ) -> Result<(), Fatal> {
         extents::write_version(cx, self.object.at(version), &record)?;
-        self.queue_change(cx)?;
+        self.queue_change(cx, version)?;
         if self.newest_version().is_none_or(|newest| newest <= version) {
             self.newest = Some((version, record));
         }

@@ -42,7 +42,7 @@ pub(super) fn record_range(
 ) -> Result<(), Fatal> {
     let now = cx.now();
     for name in &range.differing {
-        queue::push(&mut cx.txn, id, name, now, cx.index, cx.partition.feature_level)?;
+        queue::push(&mut cx.txn, (id, name), None, now, cx.index, cx.partition.feature_level)?;
         // The name is queued only now, but the target may lack much older changes.
         record.unproven = now;
     }

@@ -27,7 +27,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{Hash, Method, Rules};
+use model::{Hash, Method, Rules, level};
 use std::slice;
 
 /// Replaces the data of a version without parts, or of one part of a version.
@@ -213,7 +213,8 @@ fn has_less_parity(command: &HealData, old: Option<Method>) -> bool {
     old.is_some_and(|old| command.extent.method.parity() < old.parity())
 }
 
-/// The state machine cannot know that the old data is lost, so healing must not weaken a locked version either.
+/// From feature level 14 on, the gateway has found the old data unreadable, so any code is better. Earlier gateways did
+/// not check that, and must not weaken a locked version.
 fn permit_new_code(
     cx: &ApplyContext,
     command: &HealData,
@@ -221,6 +222,7 @@ fn permit_new_code(
     weakens: bool,
 ) -> Result<(), Reason> {
     let at = &command.at;
+    let weakens = weakens && cx.partition.feature_level < level::ONE_WRITER;
     lock::permit_conversion(cx, &at.object, at.version, record, &command.extent.policy, weakens)
 }
 

@@ -66,6 +66,9 @@ pub(crate) fn set(
                 }
             })?;
         }
+        BucketChange::AddLostHistory(periods) => {
+            periods.iter().for_each(|period| container.lost_history.add(period.clone()));
+        }
     }
     if let Some(order) = command.order {
         sites::update_bucket(&mut cx.txn, id, |site| site.order = order)?;

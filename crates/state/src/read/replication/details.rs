@@ -104,7 +104,12 @@ impl PageBuilder<'_> {
         let pairs_from =
             |from: &[u8]| view.range(Bound::Included(from), Bound::Excluded(&keys.end), false);
         let mut pairs = pairs_from(&keys.start);
+        let end = self.page.versions.len() + self.query.per_name as usize;
+        let has_limit = self.query.per_name > 0 && !self.query.names.is_empty();
         while let Some(pair) = pairs.next() {
+            if has_limit && self.page.versions.len() >= end {
+                break;
+            }
             let (key, value) = pair?;
             let (_, name, version) = version::parse(&key)?;
             // The first visit of an object finds its current version, so its other revisions are skipped.

@@ -10,8 +10,8 @@ use crate::{
         sites::{self as records, MarkRecord, MirrorRecord, RemoteRecord},
     },
     read::{
-        cursor::all_records, find_identity, find_user, list_access_keys, list_identities,
-        user_suspension,
+        cursor::all_records, find_identity, find_user, is_account_suspended, list_access_keys,
+        list_identities, user_suspension,
     },
     reason::Reason,
 };
@@ -19,9 +19,11 @@ use kvstore::Read;
 use model::{
     AccessKeyId, AccountName, AccountNumber, ContainerId, Error, ErrorKind, Hash, IdentityKind,
     IdentityName, Sealed, Subject,
+    iam::built_in_policy,
     sites::{
-        AccountMirror, BucketSite, MAX_SHARED, SharedItem, SharedKey, SharedName, SharedState,
-        SiteList, account_remote, is_site_user,
+        AccountMirror, BucketSite, MAX_SHARED, MirrorRole, SharedItem, SharedKey, SharedMark,
+        SharedName, SharedState, SiteList, account_remote, is_site_user,
+        restriction::{self, Effects, Restriction},
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -165,8 +167,109 @@ pub fn shared_source(
     account: &AccountName,
     name: &SharedName,
 ) -> Result<Option<SharedItem>, Failure> {
-    let record = kv::get::<MarkRecord>(view, records::mark_key(account, name).as_bytes())?;
-    Ok(record.map(|record| record.source))
+    Ok(records::mark(view, account, name)?.map(|record| record.source))
+}
+
+/// What a group or a named policy of an account does. One that is missing does nothing.
+pub fn effects(
+    view: &dyn Read,
+    account: &AccountName,
+    kind: IdentityKind,
+    name: &str,
+) -> Result<Effects, Failure> {
+    let mut effects = Effects::default();
+    let mut names = vec![IdentityName::new(Some(account.clone()), kind, name)];
+    while let Some(name) = names.pop() {
+        if let (IdentityKind::Policy, Some(text)) = (name.kind, built_in_policy(&name.name)) {
+            effects.add(text);
+        } else if let Some(identity) = find_identity(view, &name)? {
+            identity.inline_policies.values().for_each(|text| effects.add(text));
+            identity.document().into_iter().for_each(|text| effects.add(text));
+            names.extend(identity.policies.iter().map(|it| name.sibling(IdentityKind::Policy, it)));
+        }
+    }
+    Ok(effects)
+}
+
+/// The restrictions that this site has added to its copy of an item.
+pub fn restrictions(
+    view: &dyn Read,
+    account: &AccountName,
+    name: &SharedName,
+) -> Result<Vec<Restriction>, Failure> {
+    let Some((mark, local)) =
+        records::mark(view, account, name)?.zip(shared_item(view, account, name)?)
+    else {
+        return Ok(Vec::new());
+    };
+    let effects = |kind, name: &str| effects(view, account, kind, name);
+    restriction::between(&mark.source, &local.item, &mark.restrictions, &effects)
+}
+
+/// A sentence on each thing that a site has beyond its copy of an account: restrictions first, then its own logins.
+pub fn local_changes(view: &dyn Read, account: &AccountName) -> Result<Vec<String>, Failure> {
+    let mut restricted = Vec::new();
+    let mut own = Vec::new();
+    let Some(MirrorRecord(_, suspension)) = records::mirror_record(view, account)? else {
+        return Ok(Vec::new());
+    };
+    if suspension.is_local(is_account_suspended(view, account)?) {
+        restricted.push("the account is suspended".to_owned());
+    }
+    for SharedState { name, .. } in shared_states(view, account)? {
+        let is_marked = records::mark(view, account, &name)?.is_some();
+        match shared_item(view, account, &name)? {
+            None => restricted.push(format!("{name} is deleted")),
+            Some(_) if is_marked => {
+                let all = restrictions(view, account, &name)?;
+                restricted.extend(all.iter().map(|restriction| format!("{name} {restriction}")));
+            }
+            Some(local) if is_key_of_mirrored_user(view, account, &local.item)? => {
+                restricted
+                    .push(format!("{name} of a mirrored user exists, which the mirror disables"));
+            }
+            Some(_) if name.is_attachment() || matches!(name, SharedName::Key(_)) => {}
+            Some(_) => own.push(format!("{name} exists")),
+        }
+    }
+    restricted.dedup();
+    Ok([restricted, own].concat())
+}
+
+fn is_key_of_mirrored_user(
+    view: &dyn Read,
+    account: &AccountName,
+    item: &SharedItem,
+) -> Result<bool, Fatal> {
+    let Some(user) = item.user_of_key() else { return Ok(false) };
+    Ok(records::mark(view, account, &user)?.is_some())
+}
+
+/// The mirrors whose site was just replaced, so that their buckets may still lack the fence.
+pub fn unsettled_fences(view: &dyn Read) -> Result<Vec<AccountMirror>, Failure> {
+    let records: Vec<MirrorRecord> = all_records(view, &records::mirrors())?;
+    let mirrors = records.into_iter().map(|record| record.0);
+    Ok(mirrors.filter(|mirror| mirror.role == MirrorRole::Fenced && !mirror.is_settled).collect())
+}
+
+/// Rejects a write to a container that the order of its account's `mirror` is about to fence.
+pub fn check_not_being_fenced(
+    view: &dyn Read,
+    id: &ContainerId,
+    mirrors: &[AccountMirror],
+) -> Result<(), Failure> {
+    let Some(container) = container::read(view, id)? else { return Ok(()) };
+    let Some(mirror) = mirrors.iter().find(|mirror| mirror.account == container.account) else {
+        return Ok(());
+    };
+    let is_mirrored = match source::read(view, id)? {
+        Some(rule) => account_remote(&rule.remote).is_some(),
+        None => container.created >= mirror.term || records::bucket(view, id)?.order > 0,
+    };
+    if is_mirrored && !container.role.replica {
+        return Err(Reason::ContainerFenced { container: container.name }.to_error().into());
+    }
+    Ok(())
 }
 
 /// Whether the ID of an access key is in use outside an account, or was until the key was deleted.
@@ -191,18 +294,49 @@ pub fn shared_states(view: &dyn Read, account: &AccountName) -> Result<Vec<Share
     let mut marks = BTreeMap::new();
     for pair in kv::scan(view, &records::marks(account)) {
         let (key, value) = pair?;
-        let MarkRecord { name, mark, .. } = kv::decode(&key, &value)?;
+        let record: MarkRecord = kv::decode(&key, &value)?;
         // A name may have a mark although its item is gone.
-        names.insert(name.clone());
-        marks.insert(name, mark);
+        names.insert(record.name.clone());
+        marks.insert(record.name.clone(), record);
     }
+    let is_replica =
+        records::mirror(view, account)?.is_some_and(|it| it.role == MirrorRole::Replica);
     let mut states = Vec::new();
     for name in names {
-        let digest = shared_item(view, account, &name)?.map(|item| item.digest);
-        let mark = marks.remove(&name);
-        states.push(SharedState { name, digest, mark });
+        let local = shared_item(view, account, &name)?;
+        let record = marks.remove(&name);
+        let mut mark = record.as_ref().map(|record| record.mark);
+        if let Some(local) = local.as_ref().filter(|_| is_replica)
+            && needs_source(view, account, &local.item, record)?
+        {
+            let source = mark.map_or(SharedMark::UNKNOWN, |mark| mark.source);
+            mark = Some(SharedMark { source, local: SharedMark::UNKNOWN });
+        }
+        states.push(SharedState { name, digest: local.map(|local| local.digest), mark });
     }
     Ok(states)
+}
+
+/// Whether a replica's item must be written again although it has not changed. Either it is an enabled key that the source
+/// has never given to its user, or its restrictions name a group or a policy that has changed.
+fn needs_source(
+    view: &dyn Read,
+    account: &AccountName,
+    local: &SharedItem,
+    mark: Option<MarkRecord>,
+) -> Result<bool, Failure> {
+    let Some(MarkRecord { source, restrictions, .. }) = mark else {
+        let is_enabled = matches!(local, SharedItem::Key(key) if key.enabled);
+        return Ok(is_enabled && is_key_of_mirrored_user(view, account, local)?);
+    };
+    let names_other =
+        |it: &Restriction| matches!(it, Restriction::Attached(..) | Restriction::Detached(..));
+    if !restrictions.iter().any(names_other) {
+        return Ok(false);
+    }
+    let effects = |kind, name: &str| effects(view, account, kind, name);
+    let wanted = restriction::restrict(source, &restrictions, &effects)?;
+    Ok(!restriction::have_same_rights(&wanted, local))
 }
 
 /// Adds the names of an account's identities of one kind, and for users also those of their access keys.

@@ -50,7 +50,7 @@ fn a_locked_version_gets_new_chunks_and_keeps_its_entry() {
 }
 
 #[test]
-fn other_bytes_less_parity_and_a_missing_version_are_rejected() {
+fn other_bytes_and_a_missing_version_are_rejected_but_less_parity_is_not() {
     let (mut partition, version) = with_held_version();
     let other_hash = partition.build_heal(version, 100, Hash([8; 32]));
     assert_eq!(partition.expect_error(other_hash).kind, ErrorKind::Conflict);
@@ -61,7 +61,7 @@ fn other_bytes_less_parity_and_a_missing_version_are_rejected() {
         unreachable!()
     };
     weaker.extent.method = Method::Erasure { data: 3, parity: 1 };
-    assert_eq!(partition.expect_error(Command::HealData(weaker)).kind, ErrorKind::Denied);
+    partition.apply_ok(Command::HealData(weaker));
 }
 
 impl TestPartition {

@@ -43,6 +43,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
         partition.apply_ok(users::init_cluster());
         partition.apply_ok(users::create("a:u", model::Role::Writer));
     }
+    if level == level::ONE_WRITER {
+        super::sites::prepare_one_writer(&mut partition);
+    }
     if level == level::QUOTAS {
         partition.apply_ok(users::create("a:u", model::Role::Writer));
         partition.apply_ok(partition.build_small_store("p", 5));
@@ -85,18 +88,22 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             vec![Command::ConfirmClock],
         ]
         .concat(),
-        14 => vec![
-            Command::NoteRecovery(model::RecoveryNote {
-                era: 5,
-                losses: model::Losses::Droppable,
-                salvaged: Some([model::VolumeId(1)].into()),
-            }),
-            crate::tests::quotas::mark(7, true, true),
-            Command::MarkVolume {
-                volume: model::VolumeId(1),
-                mark: crate::VolumeMark::Identify("other".into()),
-            },
-        ],
+        14 => [
+            vec![
+                Command::NoteRecovery(model::RecoveryNote {
+                    era: 5,
+                    losses: model::Losses::Droppable,
+                    salvaged: Some([model::VolumeId(1)].into()),
+                }),
+                crate::tests::quotas::mark(7, true, true),
+                Command::MarkVolume {
+                    volume: model::VolumeId(1),
+                    mark: crate::VolumeMark::Identify("other".into()),
+                },
+            ],
+            super::sites::commands_of_one_writer(),
+        ]
+        .concat(),
         _ => panic!("level {level} needs samples"),
     }
 }

@@ -1,9 +1,14 @@
-//! The commands of feature level 13 for a second site.
+//! The commands of feature levels 13 and 14 for a second site.
 
-use crate::{Command, SetBucketSite, SetSite, Share, read, tests::objects::container};
+use crate::{
+    Command, SetBucketSite, SetSite, Share, read,
+    tests::{harness::TestPartition, objects::container, users},
+};
 use model::{
     AccountName, IdentityKind, ReplicationMode, Sealed, level,
-    sites::{AccountMirror, BucketChange, MirrorRole, Remote, SharedName},
+    sites::{
+        AccountMirror, BucketChange, MirrorRole, Remote, SharedName, restriction::Restriction,
+    },
 };
 
 /// They must come before the other samples change the user `a:t`.
@@ -49,5 +54,41 @@ pub(super) fn commands() -> Vec<Command> {
         bucket(BucketChange::Unfence),
         site(SetSite::DeleteMirror(account)),
         site(SetSite::DeleteRemote("b".into())),
+    ]
+}
+
+pub(super) fn prepare_one_writer(partition: &mut TestPartition) {
+    partition.apply_ok(users::create("a:t", model::Role::Writer));
+    let mut mirror = AccountMirror::new("a".parse().unwrap(), "b".into(), MirrorRole::Replica);
+    mirror.order = 7;
+    partition.apply_ok(Command::SetSite(Box::new(SetSite::PutMirror(mirror))));
+}
+
+pub(super) fn commands_of_one_writer() -> Vec<Command> {
+    let partition = super::partition_at(level::ONE_WRITER);
+    let account: AccountName = "a".parse().unwrap();
+    let name = SharedName::Identity(IdentityKind::User, "t".into());
+    let user = read::shared_item(&partition.memory, &account, &name).unwrap().unwrap();
+    let share = Share {
+        account: account.clone(),
+        order: 7,
+        name,
+        expected: Some(user.digest),
+        commands: Vec::new(),
+        source: Some((user.item, user.digest)),
+    };
+    let site = |change| Command::SetSite(Box::new(change));
+    let container = container();
+    let incarnation = partition.incarnation(&container);
+    let change = BucketChange::AddLostHistory(vec![1..2, 5..9]);
+    vec![
+        site(SetSite::ShareRestricted(Box::new(share), vec![Restriction::Suspended])),
+        site(SetSite::FollowSuspension { account, order: 7, is_suspended: true }),
+        Command::SetBucketSite(Box::new(SetBucketSite {
+            container,
+            incarnation,
+            order: None,
+            change,
+        })),
     ]
 }

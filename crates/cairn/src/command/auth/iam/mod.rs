@@ -6,6 +6,7 @@ mod lookup;
 mod policies;
 mod view;
 
+use crate::command::common::local_changes::LocalChanges;
 use crate::{
     arguments::{
         GroupAction, IamAction, IamCommand, IdentityArg, NamedPolicyAction, RoleAction,
@@ -24,6 +25,7 @@ pub async fn run(command: IamCommand, output: Output) -> anyhow::Result<Exit> {
         session::wait_for_credentials(&command.connection.access).await;
     }
     let client = &session::open_for_users(&command.connection)?.client;
+    let before = LocalChanges::read(client).await;
     match command.action {
         IamAction::Policy(action) => match action {
             NamedPolicyAction::Put { policy, file } => {
@@ -64,6 +66,7 @@ pub async fn run(command: IamCommand, output: Output) -> anyhow::Result<Exit> {
             view::report("revoked", "the sessions of ", &name, output)
         }
     }?;
+    before.warn(client, output).await;
     Ok(Exit::Ok)
 }
 

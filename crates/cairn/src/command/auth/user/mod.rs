@@ -2,6 +2,7 @@
 
 pub mod key;
 
+use crate::command::common::local_changes::LocalChanges;
 use crate::{
     arguments::{UserAction, UserCommand, UserSelector},
     command::common::{input, session},
@@ -77,6 +78,9 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
     let session::AdminSession { client, addresses, public_key } =
         session::open_for_users(&command.connection)?;
     let users = client.users();
+    let is_change = matches!(command.action, UserAction::Set { .. } | UserAction::Delete { .. });
+    let before =
+        if is_change { LocalChanges::read(&client).await } else { LocalChanges::default() };
     match command.action {
         UserAction::Create { selector, role, key, out, if_missing } => {
             let name = parse_user_name(&selector)?;
@@ -150,6 +154,7 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
             output.show(&view, |d| format!("deleted user {}", printable(&d.user.to_string())))?;
         }
     }
+    before.warn(&client, output).await;
     Ok(())
 }
 

@@ -1,11 +1,34 @@
 //! Comparing a page of the source with the same range of the replica.
 
-use crate::sites::bucket::target::{JobError, PageResult, Source};
-use model::{DetailsPage, VersionPosition};
+use crate::{
+    objects::error::Error,
+    sites::bucket::target::{JobError, PageResult, Source},
+};
+use model::{DetailsPage, FailureReason, VersionPosition};
 use replication::{Entry, Page, ReplicaLocks, Session, differences, digest};
 
-/// Compares digests. Only if they differ, it lists a page of the replica's entries.
+/// A version that the source cannot decrypt differs too, whatever the replica has.
 pub async fn compare(
+    source: &Source,
+    session: &Session,
+    after: Option<&VersionPosition>,
+    page: &DetailsPage,
+) -> Result<PageResult, JobError> {
+    let mut result = compare_with_replica(source, session, after, page).await?;
+    let failed = |error: Error| JobError::retry(FailureReason::Unreadable, &error.to_string());
+    for details in &page.versions {
+        if let Some(sealed) = &details.protection.encryption
+            && result.stopped_at.as_ref().is_none_or(|end| details.position() <= *end)
+            && source.gateway.has_lost_key(sealed).await.map_err(failed)?
+        {
+            result.differing.push(details.entry.name.clone());
+        }
+    }
+    Ok(result)
+}
+
+/// Compares digests. Only if they differ, it lists a page of the replica's entries.
+async fn compare_with_replica(
     source: &Source,
     session: &Session,
     after: Option<&VersionPosition>,

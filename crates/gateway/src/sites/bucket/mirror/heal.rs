@@ -162,6 +162,9 @@ impl ReplicaWriter<'_> {
                 }
             }
         }
+        if site == Site::Source {
+            stored.check_key_of(&object).await?;
+        }
         Ok(())
     }
 

@@ -11,13 +11,13 @@ use super::target::{JobError, Losses, PageResult, SendOutcome, Source, Target};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture, stream::BoxStream};
 use model::{
     Change, DetailsPage, FailureReason, Peer, ReplicationMode, ReplicationStatus, ReplicationStep,
-    VersionPosition,
+    VersionPosition, Versioning,
 };
 use parking_lot::Mutex;
 use provider::api::ApiClient;
 use replication::{ErrorKind, Open, Session};
 use s3::replication::ReplicationConfig;
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 use transfer::ReplicaWriter;
 
 /// A session at a replica.
@@ -26,6 +26,8 @@ pub struct Mirror {
     session: Session,
     /// Set while the replica holds back settings: the date up to which it must be complete first.
     held_until: Mutex<Option<u64>>,
+    /// The periods without a history that the replica knows of.
+    lost_history: Mutex<Vec<Range<u64>>>,
 }
 
 impl Mirror {
@@ -48,7 +50,21 @@ impl Mirror {
         source.record_leased(ReplicationStep::Opened { peer, checkpoints }).await?;
         let held_until = Mutex::new(settings::send(&source, &session, false).await?);
         settings::unfence_if_followed(&source, &session).await?;
-        Ok(Self { source, session, held_until })
+        Ok(Self { source, session, held_until, lost_history: Mutex::default() })
+    }
+
+    /// The replica has never seen a version that was deleted before its transfer, and would rewind to an older one.
+    async fn send_lost_history(&self) -> Result<(), JobError> {
+        let Source { client, account, container, status, .. } = &*self.source;
+        if status.versioning == Versioning::OFF {
+            return Ok(());
+        }
+        let periods = client.lost_history(account, container).await?;
+        if periods != *self.lost_history.lock() {
+            self.session.lost_history(periods.clone()).await.map_err(reconnect_if_stale)?;
+            *self.lost_history.lock() = periods;
+        }
+        Ok(())
     }
 
     fn writer(&self) -> ReplicaWriter<'_> {
@@ -58,6 +74,13 @@ impl Mirror {
     /// The replica's identity.
     pub fn peer(&self) -> Peer {
         self.session.replica()
+    }
+}
+
+fn reconnect_if_stale(error: replication::Error) -> JobError {
+    match error.kind {
+        ErrorKind::StaleSession => JobError::Reconnect,
+        _ => error.into(),
     }
 }
 
@@ -104,12 +127,12 @@ impl Target for Mirror {
             Some(_) => earlier,
             None => status.complete_up_to.min(status.connected_date).or(earlier),
         };
-        let progress = self.session.progress(complete_up_to, status.connected.unwrap_or(0));
-        let to_job_error = |error: replication::Error| match error.kind {
-            ErrorKind::StaleSession => JobError::Reconnect,
-            _ => error.into(),
-        };
-        progress.map_err(to_job_error).boxed()
+        let checkpoint = status.connected.unwrap_or(0);
+        async move {
+            self.send_lost_history().await?;
+            self.session.progress(complete_up_to, checkpoint).await.map_err(reconnect_if_stale)
+        }
+        .boxed()
     }
 
     fn release_settings<'a>(

@@ -2,20 +2,22 @@
 
 use crate::{
     objects::cluster_access::ClusterAccess,
-    sites::bucket::target::{JobError, SendError, Source},
+    sites::{
+        bucket::target::{JobError, SendError, Source},
+        source_settings::CurrentSettings,
+    },
 };
-use client::Frozen;
 use model::{
-    DocumentKind, FailureReason, ReplicationMode, level,
-    sites::{AccountMirror, BucketChange, ContainerSettings, SourceSettings, account_remote},
+    FailureReason, ReplicationMode, level,
+    sites::{AccountMirror, BucketChange, account_remote},
 };
 use provider::api::ApiClient;
-use replication::{Entry, ErrorKind, HELD_SETTINGS, Session};
+use replication::{Entry, ErrorKind, HELD_SETTINGS, Session, wire::LACKS_POLICY};
 use s3::{
     access::acl,
     settings::{
         BucketSettings,
-        mirror::{self, RESTRICTING},
+        mirror::{self, account::Restriction},
     },
 };
 
@@ -36,26 +38,19 @@ pub async fn send(
 ) -> Result<Option<u64>, JobError> {
     let is_whole = account_remote(&source.status.rule.remote).is_some();
     let container = source.client.show_container(&source.account, &source.container).await?;
-    let is_wanted =
-        |kind: DocumentKind| is_whole || kind == DocumentKind::Acl || RESTRICTING.contains(&kind);
     let access = ClusterAccess::of_gateway(&source.gateway);
-    let mut documents = access.stored_configs(&container, is_wanted).await?;
-    let settings =
-        mirror::load(&documents).map_err(|why| JobError::retry(FailureReason::Unreadable, &why))?;
-    documents.retain(|kind, _| is_whole || RESTRICTING.contains(kind));
-    let is_restricted = !documents.is_empty();
-    let message = SourceSettings {
-        bucket: container.name,
-        documents,
-        is_public: settings.is_public() || mirror::is_public_in_swift(&container.properties),
-        container: is_whole.then(|| ContainerSettings {
-            properties: container.properties,
-            policy: container.policy,
-            quota: container.quota,
-            is_frozen: container.frozen == Frozen::Forever,
-        }),
-    };
-    let denies = is_whole.then(|| mirror::deny_ids(&settings));
+    let unreadable = |why: String| JobError::retry(FailureReason::Unreadable, &why);
+    let CurrentSettings { message, parsed: settings, id } =
+        match CurrentSettings::read(&access, container, is_whole).await {
+            Err(error) if error.kind() == client::ErrorKind::Invalid => {
+                return Err(unreadable(error.to_string()));
+            }
+            current => current?,
+        };
+    let is_restricted = !message.documents.is_empty();
+    let mut sent_ids =
+        is_whole.then(|| mirror::account::sent_ids(&message)).transpose().map_err(unreadable)?;
+    let policy = message.container.as_ref().and_then(|record| record.policy.clone());
     // Read after the settings, so that every earlier change of an object is in the queue.
     let status = source.leased_status().await?;
     let is_new_replica = status.peer != Some(session.replica());
@@ -68,10 +63,18 @@ pub async fn send(
         }
         Err(error) => return Err(error.into()),
     };
-    // After a switch, these Denies are no longer this site's own.
+    // After a switch, these restrictions are no longer this site's own.
+    if let Some(ids) = &mut sent_ids {
+        ids.insert(id);
+        if let Some(policy) =
+            policy.filter(|_| warnings.iter().any(|it| it.starts_with(LACKS_POLICY)))
+        {
+            ids.remove(&Restriction::StoragePolicy(policy).id());
+        }
+    }
     let replication = source.client.replication(&source.account, &source.container);
-    let shared_denies = match denies {
-        Some(denies) if denies != replication.site().await?.shared_denies => Some(denies),
+    let shared_denies = match sent_ids {
+        Some(ids) if ids != replication.site().await?.shared_denies => Some(ids),
         _ => None,
     };
     let is_held = is_behind && warnings.iter().any(|warning| warning == HELD_SETTINGS);

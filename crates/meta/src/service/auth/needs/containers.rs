@@ -17,6 +17,7 @@ use std::any::Any;
 
 const PUT_TAGS: &str = "s3:PutBucketTagging";
 const PUT_VERSIONING: &str = "s3:PutBucketVersioning";
+const PUT_LOCK: &str = "s3:PutBucketObjectLockConfiguration";
 const PUT_WEBSITE: &str = "s3:PutBucketWebsite";
 const PUT_CORS: &str = "s3:PutBucketCORS";
 const SET_QUOTA: &str = "cairn:SetQuota";
@@ -50,9 +51,12 @@ impl<'a> Needs<'a> {
             self.add("s3:ListBucketVersions", Scope::Listing(""));
             return true;
         }
-        // The session will remove versions in spite of holds and governance retentions.
+        // The session will remove versions in spite of holds and governance retentions, and set the bucket's versioning and
+        // default retention.
         if message.is::<v1::AcceptReplicaRequest>() {
             self.add(PUT_REPLICATION, Scope::Bucket);
+            let settings = [PUT_VERSIONING, PUT_LOCK];
+            self.actions.extend(settings.map(|action| Need::not_denied(action, Scope::Bucket)));
             self.add_all(&[DELETE_VERSION, DELETE, BYPASS], Scope::All(""));
             self.actions.push(Need { right: Right::Manage, ..Need::new(PUT_HOLD, Scope::All("")) });
             return true;
@@ -94,7 +98,7 @@ impl<'a> Needs<'a> {
                     self.create(new.versioning, &new.properties);
                     self.storage(new.policy.is_some(), new.quota.is_some());
                 }
-                self.add("s3:PutBucketObjectLockConfiguration", Scope::Bucket);
+                self.add(PUT_LOCK, Scope::Bucket);
             },
             UpdateContainerRequest => {
                 self.add_if(m.properties.iter().any(changes_grants), &[PUT_ACL], Scope::Bucket);

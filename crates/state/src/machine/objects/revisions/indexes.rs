@@ -47,14 +47,19 @@ impl ObjectRevisions<'_> {
         kv::put(&mut cx.txn, alias::key(container, name, after), &version)
     }
 
-    /// Queues the object's name once, if its container has a replication rule.
-    pub(super) fn queue_change(&mut self, cx: &mut ApplyContext) -> Result<(), Fatal> {
-        if self.container.role.rule.is_none() || self.is_queued {
+    /// Queues the object's name for the change of a revision, if its container has a replication rule.
+    pub(super) fn queue_change(
+        &mut self,
+        cx: &mut ApplyContext,
+        version: Version,
+    ) -> Result<(), Fatal> {
+        if self.container.role.rule.is_none() || self.queued.is_some_and(|lowest| lowest <= version)
+        {
             return Ok(());
         }
-        self.is_queued = true;
-        let now = cx.now();
-        let level = cx.partition.feature_level;
-        queue::push(&mut cx.txn, self.object.container, self.object.name, now, cx.index, level)
+        self.queued = Some(version);
+        let ObjectAddress { container, name } = self.object;
+        let (now, level) = (cx.now(), cx.partition.feature_level);
+        queue::push(&mut cx.txn, (container, name), Some(version), now, cx.index, level)
     }
 }

@@ -4,10 +4,13 @@ use super::{ApplyContext, NextCurrent, ObjectRevisions};
 use crate::{
     Fatal,
     error::ApplyError,
-    kv::objects::version::{CurrentLink, RevisionLinks, StoredRevision, VersionRecord},
+    kv::objects::version::{self, CurrentLink, RevisionLinks, StoredRevision, VersionRecord},
     reason::Reason,
 };
-use model::{CurrentVersion, Description, Version};
+use model::{CurrentVersion, Description, Version, level, sites::SET_ASIDE};
+
+/// Below this many versions that were set aside, a removal leaves no version current.
+const MAX_SET_ASIDE: usize = 1000;
 
 /// The link that says that no version is current from now on.
 fn no_current_version(cx: &ApplyContext) -> CurrentLink {
@@ -191,8 +194,7 @@ impl ObjectRevisions<'_> {
         if removes_current {
             current = match next {
                 NextCurrent::None => Some(no_current_version(cx)),
-                // Without a link, the newest revision is current.
-                NextCurrent::Newest => None,
+                NextCurrent::Newest => self.link_to_newest_without(cx, removed)?,
             };
         }
         let null_revision = match self.null(cx)? {
@@ -200,6 +202,33 @@ impl ObjectRevisions<'_> {
             _ => None,
         };
         Ok(RevisionLinks { null_revision, current })
+    }
+
+    /// The link that makes the newest remaining revision current, unless a mirror has set that one aside.
+    fn link_to_newest_without(
+        &self,
+        cx: &ApplyContext,
+        removed: Version,
+    ) -> Result<Option<CurrentLink>, Fatal> {
+        // Without a link, the newest revision is current.
+        if self.container.lock.is_none() || cx.partition.feature_level < level::ONE_WRITER {
+            return Ok(None);
+        }
+        let mut has_skipped = false;
+        let mut next = self.newest.clone();
+        for _ in 0..MAX_SET_ASIDE {
+            let Some((version, record)) = next else { break };
+            if version != removed {
+                if record.is_marker() || record.delete_at != Some(SET_ASIDE) {
+                    let link =
+                        CurrentLink { version: Some(version), until: None, since: record.created };
+                    return Ok(has_skipped.then_some(link));
+                }
+                has_skipped = true;
+            }
+            next = version::before(&cx.txn, self.object.container, self.object.name, version)?;
+        }
+        Ok(has_skipped.then(|| no_current_version(cx)))
     }
 
     /// Changes the links of the newest revision. A record of format 1 has none, and stays as it is.

@@ -1,6 +1,6 @@
 //! The state of an account's mirror, as text and JSON.
 
-use super::super::view::StatusView;
+use super::view::StatusView;
 use crate::output::{printable, time::rfc3339};
 use client::Replications;
 use model::{
@@ -26,19 +26,18 @@ pub struct AccountView {
     problems: Vec<String>,
     notes: Vec<String>,
     /// The buckets of the system account with changes that were never sent.
-    saved: Vec<ContainerName>,
+    pub saved: Vec<ContainerName>,
+    /// Those of them in which a version has a legal hold or a retention.
+    pub saved_with_locks: Vec<ContainerName>,
+    /// At a replica or a fenced site: what holds only there.
+    pub local_changes: Vec<String>,
     /// What the command has done, or with --plan would do.
     steps: Vec<String>,
     buckets: Vec<StatusView>,
 }
 
 impl AccountView {
-    pub fn new(
-        mirror: &AccountMirror,
-        buckets: &Replications,
-        saved: Vec<ContainerName>,
-        steps: Vec<String>,
-    ) -> Self {
+    pub fn new(mirror: &AccountMirror, buckets: &Replications, steps: Vec<String>) -> Self {
         let sources = buckets.sources.iter().map(StatusView::of_source);
         let is_replica = mirror.role == MirrorRole::Replica;
         Self {
@@ -51,7 +50,9 @@ impl AccountView {
             pause_seconds: mirror.pause.map(|micros| micros as f64 / 1e6),
             problems: mirror.problems.clone(),
             notes: mirror.notes.clone(),
-            saved,
+            saved: Vec::new(),
+            saved_with_locks: Vec::new(),
+            local_changes: Vec::new(),
             steps,
             buckets: sources.chain(buckets.replicas.iter().map(StatusView::of_replica)).collect(),
         }
@@ -74,13 +75,26 @@ impl AccountView {
         }
         lines.extend(self.problems.iter().map(|problem| format!("problem: {problem}")));
         lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
+        // A failover has them among its steps.
+        if self
+            .steps
+            .iter()
+            .all(|step| self.local_changes.iter().all(|change| !step.starts_with(change)))
+        {
+            let changes = AccountMirror::bounded(self.local_changes.clone());
+            lines.extend(changes.iter().map(|change| format!("only at this site: {change}")));
+        }
         let is_saving = self.role == MirrorRole::Replica && !self.settled;
         let state = if is_saving { "are NOT all saved yet" } else { "are saved" };
-        for bucket in &self.saved {
-            let bucket = model::text::shell_word(bucket.as_str());
+        for store in &self.saved {
+            let bucket = model::text::shell_word(store.as_str());
             lines.push(format!(
                 "unsent changes {state}: `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --versions`"
             ));
+            if self.saved_with_locks.contains(store) {
+                let text = "  only these copies keep an unsent legal hold or retention: set it again at the source";
+                lines.push(text.to_owned());
+            }
         }
         let mut text: String = lines.iter().map(|line| printable(line) + "\n").collect();
         if self.steps.is_empty() && !self.buckets.is_empty() {

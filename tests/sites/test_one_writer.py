@@ -1,0 +1,260 @@
+"""Only its source changes a mirrored account, and no change of roles loses or revives anything without an order."""
+
+import json
+import os
+import shutil
+from datetime import UTC, datetime
+
+import pytest
+from accounts import ACCOUNT, add_remote, at, catch_up, is_rejected, replication, set_up, soon
+
+from support.build import released
+from support.sites import two_sites
+from support.store import raises_s3_error
+from support.waiting import eventually
+
+ACCEPT = "accept", "--all", "--from", "other"
+SWITCH = "switch", "--max-pause", "1m"
+PUBLIC = json.dumps({"Version": "2012-10-17", "Statement": [
+    {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::data/*"}]})
+
+
+@pytest.fixture
+def mirrored(sites, tmp_path):
+    a, b = sites
+    admin = a.user(f"{ACCOUNT}:admin")
+    admin.s3.create_bucket(Bucket="data")
+    admin.s3.put_object(Bucket="data", Key="first", Body=b"1")
+    set_up(a, b, tmp_path / "sites.toml")
+    catch_up(a)
+    return a, b, admin
+
+
+def saved(site, ending):
+    [store] = [name for name in replication(site, "status", "--all")["saved"] if name.endswith(ending)]
+    return store
+
+
+def test_a_replica_takes_only_restrictions_and_names_them(mirrored):
+    a, b, admin = mirrored
+    user = a.user(f"{ACCOUNT}:app", "reader")
+    catch_up(a)
+    for grant in ("key", "create", user.name), ("user", "set", user.name, "--role", "admin"):
+        assert b"source" in b.cairn(*grant, code=6)
+    assert "failover" in replication(b, "promote", "data", code=6)
+    with raises_s3_error(409):
+        at(b, admin).s3.put_bucket_policy(Bucket="data", Policy=PUBLIC)
+
+    b.cairn("user", "set", user.name, "--disable")
+    a.cairn("user", "set", user.name, "--role", "writer")
+    verdict = replication(a, "verify", "--all")
+    assert verdict["equal"] and "at the replica's site, user app is suspended" in verdict["notes"]
+    assert replication(b, "status", "--all")["local_changes"] == ["user app is suspended"]
+    eventually(lambda: is_rejected(at(b, user)))
+    b.cairn("user", "set", user.name, "--enable")
+    assert b.json("user", "show", user.name)["role"] == "writer"
+    assert replication(b, "status", "--all")["local_changes"] == []
+
+
+def test_a_suspended_account_is_suspended_at_both_sites(mirrored):
+    a, b, admin = mirrored
+    admin.s3.put_bucket_policy(Bucket="data", Policy=PUBLIC)
+    a.cairn("account", "set", ACCOUNT, "--disable")
+    catch_up(a)
+    b.cairn("account", "set", ACCOUNT, "--enable", code=6)
+    replication(a, *SWITCH)
+    eventually(lambda: is_rejected(at(b, admin)))
+    assert b.fetch("GET", f"{b.url}/data/first").status == 403
+    b.cairn("account", "set", ACCOUNT, "--enable")
+    catch_up(b)
+    for site in a, b:
+        assert soon(lambda site=site: at(site, admin).keys("data")) == ["first"]
+
+
+def test_a_rebuilt_site_does_not_empty_the_survivor(mirrored, tmp_path):
+    a, b, admin = mirrored
+    a.kill()
+    replication(b, "failover")
+    shutil.rmtree(a.data)
+    a.start()
+    a.cairn("bucket", "create", "data", "-a", ACCOUNT)
+    add_remote(a, b, tmp_path / "sites.toml")
+    refusal = replication(b, *ACCEPT, code=6)
+    assert "bucket data" in refusal and "user admin" in refusal
+
+    # The replica checks again, because `accept` also works while the other site is away.
+    a.stop()
+    replication(b, *ACCEPT)
+    a.start()
+    assert "It would lose: user admin" in replication(a, "start", "--all", "--to", "other", code=1)
+    replication(b, "failover")
+    at(b, admin).s3.put_object(Bucket="data", Key="second")
+    assert at(b, admin).keys("data") == ["first", "second"]
+
+
+@pytest.mark.long
+def test_a_restored_site_revives_no_key_by_a_failover(mirrored):
+    a, b, admin = mirrored
+    b.back_up()
+    replication(a, *SWITCH)
+    b.cairn("key", "delete", admin.access_key)
+    later = b.user(f"{ACCOUNT}:later")
+    catch_up(b)
+    b.restore()
+    replication(b, "failover")
+    refusal = replication(b, "start", "--all", "--to", "other", code=1)
+    assert "user later" in refusal and f"the deletion of access key {admin.access_key}" in refusal
+    is_rejected(admin)
+    assert at(a, later).keys("data") == ["first"]
+
+
+def test_a_failback_saves_unsent_settings_and_locks_and_brings_the_latest_settings(mirrored):
+    a, b, admin = mirrored
+    s3, leaver = admin.s3, a.user(f"{ACCOUNT}:leaver")
+    rule = {"ID": "old", "Status": "Enabled", "Filter": {}, "Expiration": {"Days": 10}}
+    s3.put_bucket_lifecycle_configuration(Bucket="data", LifecycleConfiguration={"Rules": [rule]})
+    a.cairn("bucket", "set", "data", "--policy", "SINGLE", "--quota", "10MiB", "-a", ACCOUNT)
+    s3.create_bucket(Bucket="books", ObjectLockEnabledForBucket=True)
+    s3.put_object(Bucket="books", Key="evidence", Body=b"2")
+    catch_up(a)
+    b.stop()
+    s3.delete_bucket_lifecycle(Bucket="data")
+    s3.put_object_legal_hold(Bucket="books", Key="evidence", LegalHold={"Status": "ON"})
+    a.kill()
+    b.start()
+    assert "lifecycle rules of 1 bucket" in str(replication(b, "failover")["steps"])
+    # This stands for the rule.
+    at(b, admin).s3.delete_object(Bucket="data", Key="first")
+    b.cairn("bucket", "set", "data", "--policy", "EC42", "--quota", "1GiB", "-a", ACCOUNT)
+    b.cairn("key", "delete", leaver.access_key)
+    a.start()
+    eventually(lambda: is_rejected(leaver), 90)
+
+    accepted = replication(a, *ACCEPT)
+    assert "the settings of bucket data" in str(accepted["notes"])
+    assert accepted["saved_with_locks"] == [saved(a, "-books")]
+    replication(b, *SWITCH)
+    assert a.cairn("object", "get", saved(a, "-data"), "first", "-", "-a", ".cairn") == b"1"
+    assert b"SINGLE" in a.cairn("object", "get", saved(a, ".settings"), "buckets/data/bucket", "-", "-a", ".cairn")
+    shown = a.json("bucket", "show", "data", "-a", ACCOUNT)
+    assert (shown["policy"], shown["quota"]) == ("EC42", 1 << 30)
+
+
+def test_a_bucket_that_is_created_again_is_mirrored_and_its_old_replica_is_saved(mirrored):
+    a, b, admin = mirrored
+    b.stop()
+    admin.s3.delete_object(Bucket="data", Key="first")
+    admin.s3.delete_bucket(Bucket="data")
+    admin.s3.create_bucket(Bucket="data")
+    admin.s3.put_object(Bucket="data", Key="new", Body=b"2")
+    b.start()
+    catch_up(a)
+    assert soon(lambda: at(b, admin).keys("data")) == ["new"]
+    assert b.cairn("object", "get", saved(b, "-data"), "first", "-", "-a", ".cairn") == b"1"
+    assert replication(b, "status", "--all")["local_changes"] == []
+
+
+def test_a_proof_asks_what_a_client_would_get(mirrored):
+    a, b, admin = mirrored
+    for site in a, b:
+        site.cairn("kms", "create", f"{ACCOUNT}:key")
+    admin.s3.put_object(Bucket="data", Key="secret", Body=b"2", ServerSideEncryption="aws:kms", SSEKMSKeyId="key")
+    assert replication(a, "verify", "--all", "--read-data")["equal"]
+    b.cairn("kms", "disable", f"{ACCOUNT}:key")
+    assert "is disabled" in replication(a, "switch", "--plan", code=1)
+    eventually(lambda: a.cairn("replication", "verify", "data", "--read-data", "-a", ACCOUNT, code=1))
+    b.cairn("kms", "enable", f"{ACCOUNT}:key")
+
+    b.user("other:admin").s3.create_bucket(Bucket="assets")
+    admin.s3.create_bucket(Bucket="assets")
+    assert "another account has the bucket name assets" in str(catch_up(a)["notes"])
+    admin.s3.put_bucket_policy(Bucket="assets", Policy=PUBLIC.replace("data", "assets"))
+    assert "bucket name assets" in replication(a, *SWITCH, code=1)
+
+
+@pytest.mark.long
+def test_a_replica_that_has_lost_its_secret_gets_its_keys_and_objects_again(mirrored, tmp_path):
+    a, b, admin = mirrored
+    admin.s3.put_object(Bucket="data", Key="secret", Body=b"2" * 300_000, ServerSideEncryption="AES256")
+    catch_up(a)
+    b.stop()
+    os.remove(secret := f"{b.data}/secret")
+    b.cairn("secret", "new", secret)
+    b.start()
+    b.cairn("secret", "reset", secret, "--lose-keys")
+    add_remote(b, a, tmp_path / "sites.toml")
+    catch_up(a)
+    assert soon(lambda: at(b, admin).read("data", "secret")) == b"2" * 300_000
+
+
+@pytest.mark.long
+def test_a_wait_needs_an_answer_of_a_replica_that_still_has_everything(mirrored):
+    a, b, admin = mirrored
+    b.back_up()
+    admin.s3.put_object(Bucket="data", Key="second")
+    catch_up(a)
+    b.restore()
+    catch_up(a)
+    assert at(b, admin).keys("data") == ["first", "second"]
+    b.stop()
+    a.cairn("replication", "status", "data", "--wait", "3s", "-a", ACCOUNT, code=1)
+
+
+@pytest.mark.long
+def test_a_rewind_knows_neither_a_drill_nor_less_than_the_source(mirrored):
+    a, b, admin = mirrored
+    a.cairn("bucket", "create", "books", "--lock", "--retention-mode", "compliance", "--retention-days", "1",
+            "-a", ACCOUNT)
+    a.cairn("bucket", "create", "notes", "--versioning", "unlimited", "-a", ACCOUNT)
+    admin.s3.put_object(Bucket="books", Key="page", Body=b"real")
+    admin.s3.put_object(Bucket="notes", Key="page", Body=b"old")
+    catch_up(a)
+    replication(b, "failover", "--drill")
+    s3 = at(b, admin).s3
+    soon(lambda: s3.put_object(Bucket="books", Key="page", Body=b"drill"))
+    version = admin.s3.put_object(Bucket="notes", Key="page", Body=b"good")["VersionId"]
+    good = datetime.now(UTC).strftime("%FT%T.%fZ")
+    admin.s3.put_object(Bucket="notes", Key="page", Body=b"garbage")
+    admin.s3.delete_object(Bucket="notes", Key="page", VersionId=version)
+    replication(b, *ACCEPT, "--discard")
+    catch_up(a)
+    replication(a, *SWITCH)
+
+    s3.delete_object(Bucket="books", Key="page", VersionId=s3.delete_object(Bucket="books", Key="page")["VersionId"])
+    assert at(b, admin).read("books", "page") == b"real"
+    b.cairn("bucket", "rewind", "notes", "--apply", "--to", good, "-a", ACCOUNT, code=6)
+
+
+def test_a_user_that_both_sites_declare_with_one_key_is_mirrored(sites, tmp_path):
+    a, b = sites
+    secret = tmp_path / "secret"
+    secret.touch(0o600)
+    secret.write_text("the-same-at-both-sites")
+    for site in a, b:
+        site.cairn("account", "create", ACCOUNT)
+        site.cairn("user", "create", f"{ACCOUNT}:root", "--role", "admin")
+        site.cairn("key", "create", f"{ACCOUNT}:root", "--access-key", "ROOT", "--secret-key-file", secret)
+    set_up(a, b, tmp_path / "sites.toml")
+    a.cairn("user", "set", f"{ACCOUNT}:root", "--role", "reader")
+    catch_up(a)
+    assert b.json("user", "show", f"{ACCOUNT}:root")["role"] == "reader"
+
+
+@pytest.mark.long
+@pytest.mark.needs("git")
+@pytest.mark.parametrize("old", ["source", "replica"])
+def test_an_account_is_switched_to_and_from_the_last_release(old, tmp_path):
+    release = str(released("2f7a978"))
+    with two_sites(binaries=(release, None) if old == "source" else (None, release)) as (a, b):
+        admin = a.user(f"{ACCOUNT}:admin")
+        admin.s3.create_bucket(Bucket="data")
+        set_up(a, b, tmp_path / "sites.toml")
+        catch_up(a)
+        replication(a, *SWITCH)
+        later = b.user(f"{ACCOUNT}:later")
+        later.s3.put_object(Bucket="data", Key="from B")
+        catch_up(b)
+        replication(a, "failover")
+        replication(b, *ACCEPT)
+        catch_up(a)
+        assert soon(lambda: at(a, later).keys("data")) == at(b, admin).keys("data") == ["from B"]
