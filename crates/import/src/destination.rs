@@ -10,7 +10,10 @@ use crate::{
     error::{self, at_cluster, at_gateway},
     report::BucketReport,
     retry::{Backoff, Cause},
-    rights::names::{FINISHED, STARTED},
+    rights::{
+        exemption::USER,
+        names::{FINISHED, STARTED},
+    },
     settings::{self, BECOMES_SSE_S3, Settings},
     source::{Bucket, Store},
 };
@@ -26,9 +29,6 @@ use provider::{
 };
 use s3::settings::S3BucketConfig;
 use std::cell::RefCell;
-
-/// The admin that exists in the account while an import runs. Nobody learns its password or secret key.
-const USER: &str = "cairn-import";
 
 /// The prefix of the internal properties that mark the documents and properties that came from the source. Only those
 /// are removed when the source lacks them; the operator's own settings stay.

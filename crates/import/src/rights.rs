@@ -6,6 +6,7 @@ pub mod bucket_arns;
 mod bucket_policy;
 mod calls;
 pub mod compare;
+pub mod exemption;
 pub mod minio;
 pub mod names;
 pub mod pattern;

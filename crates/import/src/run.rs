@@ -115,6 +115,8 @@ struct SelectedBucket {
     existing: Existing,
     /// Names to look up, because the source's listing omits them.
     unlisted: BTreeSet<String>,
+    /// The bucket's policy, while one that exempts the import stands in for it.
+    policy: Option<bytes::Bytes>,
 }
 
 /// A bucket that cannot be imported, with the reason.
@@ -189,7 +191,7 @@ impl Import<'_> {
         }
         let unlisted = self.config.hidden.get(&old).cloned().unwrap_or_default();
         let source = Bucket::new(self.source.clone(), old, false);
-        Ok(SelectedBucket { source, identity, name, existing, unlisted })
+        Ok(SelectedBucket { source, identity, name, existing, unlisted, policy: None })
     }
 
     async fn run(

@@ -9,6 +9,7 @@ use crate::{
     pass::{Depth, Pass},
     report::{BucketState, Phase},
     retry::{Backoff, Cause},
+    rights::exemption,
     settings::{Settings, encrypts_by_default},
     source::{Bucket, Dialect, Store},
     transfer::Transfers,
@@ -29,6 +30,18 @@ pub(super) struct Passed {
 impl Import<'_> {
     /// A plan has no gateway.
     pub(super) async fn import_bucket(
+        &self,
+        bucket: &mut SelectedBucket,
+        gateway: Option<&Store>,
+    ) -> Result<Ending, Error> {
+        let ending = Box::pin(self.run_passes(bucket, gateway)).await;
+        let Some((policy, gateway)) = bucket.policy.take().zip(gateway) else { return ending };
+        let restored =
+            exemption::put_policy(gateway, &bucket.name, policy).await.map_err(at_gateway);
+        ending.and_then(|ending| restored.map(|()| ending))
+    }
+
+    async fn run_passes(
         &self,
         bucket: &mut SelectedBucket,
         gateway: Option<&Store>,
@@ -193,7 +206,7 @@ impl Import<'_> {
         gateway: &Store,
         depth: Depth,
     ) -> Result<Passed, Error> {
-        let (report, SelectedBucket { source, identity, name, existing, unlisted }) =
+        let (report, SelectedBucket { source, identity, name, existing, unlisted, policy }) =
             (&self.report, bucket);
         report.borrow_mut().begin(if depth == Depth::Proof {
             Phase::Comparing
@@ -213,8 +226,16 @@ impl Import<'_> {
             self.target.accept(name, *identity, discard).await.map_err(at_cluster)?;
             *existing = Existing::Importing;
         }
+        if let Some(policy) = policy.take() {
+            exemption::put_policy(gateway, name, policy).await.map_err(at_gateway)?;
+        }
         self.target.configure(name, &settings, gateway, report).await?;
         self.add_findings(&Box::pin(rights.secure(gateway)).await?);
+        // At MinIO, a Deny binds only those whom no policy lets in.
+        if self.source.dialect == Dialect::S3 {
+            *policy =
+                exemption::exempt(gateway, &self.config.account, name).await.map_err(at_gateway)?;
+        }
         let open = Open {
             source: *identity,
             discard: false,
