@@ -348,8 +348,13 @@ impl Pass<'_> {
         {
             entry.modified = listed.modified_micros;
         }
-        let is_unchanged =
-            || Attributes::listing_matches(listed, stored).unwrap_or(self.depth == Depth::Listing);
+        // MinIO lists tags only since March 2023, so a listing without any proves nothing.
+        let trusts_listing = listed.tags.is_some() || self.depth == Depth::Listing;
+        let is_unchanged = || {
+            trusts_listing
+                && Attributes::listing_matches(listed, stored)
+                    .unwrap_or(self.depth == Depth::Listing)
+        };
         if !listed.is_marker && (entry.modified != stored.modified || !is_unchanged()) {
             let response = self.transfers.source.read(Method::HEAD, listed).await?;
             entry = self.transfers.attributes(listed, &response).await?.applied_to(entry);
