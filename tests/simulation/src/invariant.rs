@@ -49,6 +49,7 @@ pub mod spare_voters;
 pub mod switched;
 pub mod timely_denial;
 pub mod true_verdict;
+pub mod two_writers;
 pub mod uninterrupted_reads;
 pub mod whole_objects;
 
@@ -147,6 +148,14 @@ pub enum Invariant {
     ReportedLosses = 44,
     /// 45: the partitions of a restored cluster agree with each other.
     PartitionsAgree = 45,
+    /// 46: no command of replication loses an acknowledged object, lock or user without an order.
+    KeptByMirror = 46,
+    /// 47: a deleted key never returns unannounced.
+    StaysRevoked = 47,
+    /// 48: sites that reach each other do not both take writes.
+    OneWriter = 48,
+    /// 49: after EQUAL, each mirrored key gets the same answers at both sites.
+    SameAnswers = 49,
 }
 
 impl fmt::Display for Invariant {

@@ -36,6 +36,7 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --rights with either: an operator denies what a user keeps requesting
        --clocks with either: short runs in which all metadata clocks are wrong, and then right again
        --replication with either: short runs with two sites, lost disks, restores, failovers, switches and rewinds
+         --variant NAME: the incident, in place of the seed's choice
        --network with either: short runs with three partitions, a quota, faulty links, and a host that may stop
        --sets with either: short runs in which a partition moves to another replica set, and a node loses power
          --variant NAME: what else happens, in place of the seed's choice
@@ -121,6 +122,10 @@ fn main() -> ExitCode {
 fn choose(options: &mut Options, flag: &str, name: &str) -> Result<(), String> {
     if let Some(disasters) = options.disasters.as_mut().filter(|_| flag == "--plant") {
         disasters.mistake = Some(find_named(&Mistake::ALL, name)?);
+        return Ok(());
+    }
+    if options.replication && flag == "--variant" {
+        options.incident = Some(find_named(&simulation::sites::Incident::ALL, name)?);
         return Ok(());
     }
     let sets = options.sets.as_mut().ok_or("needs --sets")?;

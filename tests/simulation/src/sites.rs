@@ -1,5 +1,6 @@
 //! Two clusters that replicate one bucket.
 
+mod account_commands;
 mod account_switch;
 pub mod bucket;
 pub mod data;
@@ -76,6 +77,8 @@ pub enum Incident {
     LostDisks,
     /// The whole account is mirrored, and switched under load.
     AccountSwitch,
+    /// The whole account is mirrored, and the operator gives any command at either site.
+    AccountCommands,
 }
 
 impl Incident {
@@ -97,7 +100,7 @@ impl Incident {
             LostDisks,
             LostDisks,
             AccountSwitch,
-            AccountSwitch,
+            AccountCommands,
         ]
     };
 }

@@ -116,6 +116,8 @@ pub struct ClientBugs {
     pub denies_another_bucket: bool,
     /// Lets a restored source overwrite its replica without recording that decision.
     pub discards_unasked: bool,
+    /// Lifts a fence without recording that decision.
+    pub unfences_unasked: bool,
     /// Rewinds to an earlier time than it records.
     pub rewinds_too_far: bool,
     /// Claims that a comparison has read the data, but does not request that.

@@ -1,7 +1,4 @@
 //! The incident in which a whole account is mirrored, and switched under load and faults.
-//!
-//! The commands of `cairn replication` only order a role, and the gateways carry it out. The operator gives the same
-//! orders through the client library.
 
 use super::{
     Site::{self, A, B},
@@ -18,18 +15,22 @@ use crate::{
 };
 use bytes::Bytes;
 use futures::future::{join_all, join3};
+use gateway::orders::{Accept, Account};
 use model::{
     AccountName, ContainerName, ReplicationMode, Sealed,
     sites::{AccountMirror, MirrorRole, Remote},
 };
-use std::cell::Cell;
+use std::{cell::Cell, time::Duration};
 use transport::BoxError;
 
 /// The name under which each site stores the other.
-const REMOTE: &str = "other";
+pub(super) const REMOTE: &str = "other";
 
-/// The default of `--max-pause`, in microseconds.
-const MAX_PAUSE: u64 = 8_000_000;
+/// The default of `--max-pause`.
+pub(super) const MAX_PAUSE: Duration = Duration::from_secs(8);
+
+/// The `--wait` of the commands.
+pub(super) const WAIT: Duration = Duration::from_secs(60);
 
 /// The longest pause of a client between two writes. A fence must meet writes in flight.
 const WRITE_PAUSE_MILLIS: usize = 500;
@@ -48,27 +49,44 @@ const MAX_WRITES: usize = 20;
 const LATE_OBJECT: &str = "late";
 
 impl Operator {
-    /// As `remote add` at both sites, `accept --all` at the second, and `start --all` at the first.
-    pub(super) async fn mirror_account(&self) -> Outcome {
+    /// The procedures of `cairn replication` at a site.
+    pub(super) fn commands(&self, site: Site) -> Outcome<Account<'static>> {
+        Ok(Account {
+            client: self.at(site).client.clone(),
+            name: ACCOUNT.parse()?,
+            on_wait: &|_| {},
+        })
+    }
+
+    /// As `remote add`.
+    pub(super) async fn add_remote(&self, site: Site) -> Outcome {
         let account: AccountName = ACCOUNT.parse()?;
-        self.at(B).client.create_account(&account).await?;
-        for (site, role) in [(B, MirrorRole::Replica), (A, MirrorRole::Source)] {
-            let remote = Remote {
-                name: REMOTE.to_owned(),
-                url: site_url(site.other()),
-                region: "us-east-1".to_owned(),
-                mode: ReplicationMode::Mirror,
-                accounts: vec![account.clone()],
-                certificates: None,
-                tags: true,
-                encrypt: true,
-                key_id: REMOTE.to_owned(),
-                secret: Sealed(Vec::new()),
-            };
-            let sites = self.at(site).client.sites();
-            sites.put_remote(&remote, SECRET).await?;
-            sites.put_mirror(AccountMirror::new(account.clone(), remote.name, role)).await?;
-        }
+        let client = &self.at(site).client;
+        retry("creating the account", || client.create_account(&account)).await?;
+        let remote = Remote {
+            name: REMOTE.to_owned(),
+            url: site_url(site.other()),
+            region: "us-east-1".to_owned(),
+            mode: ReplicationMode::Mirror,
+            accounts: vec![account],
+            certificates: None,
+            tags: true,
+            encrypt: true,
+            key_id: REMOTE.to_owned(),
+            secret: Sealed(Vec::new()),
+        };
+        let sites = client.sites();
+        retry("remote add", || sites.put_remote(&remote, SECRET)).await
+    }
+
+    /// The first set-up, with the first site as the source.
+    pub(super) async fn mirror_account(&self) -> Outcome {
+        self.add_remote(B).await?;
+        self.commands(B)?
+            .accept(Accept { remote: REMOTE, discard: false, plan: false, wait: WAIT })
+            .await?;
+        self.add_remote(A).await?;
+        self.commands(A)?.start(REMOTE, Duration::ZERO).await?;
         self.until("a session", A, |source, target| source.is_mirrored_to(target)).await
     }
 
@@ -104,35 +122,29 @@ impl Operator {
         Ok(())
     }
 
-    /// As `switch`, which is repeated after each error and whenever the switch is called off.
+    /// Runs `switch`, also after each error and whenever the switch is called off.
     async fn switch_from(&self, source: Site) -> Outcome {
-        let sites = self.at(source).client.sites();
-        let account = ACCOUNT.parse()?;
+        let account = &self.commands(source)?;
         // A short limit has the switch called off while the writes are stopped.
         let max_pause = Cell::new(if self.one_in(4) { MAX_PAUSE / 8 } else { MAX_PAUSE });
         let step = || async {
-            let mirror = sites.mirror(&account).await?.ok_or("the mirror is gone")?;
-            if mirror.role == MirrorRole::Replica && mirror.is_settled {
-                return Ok(());
+            let mirror = account.mirror().await?;
+            if mirror.role == MirrorRole::Replica {
+                return Ok(mirror
+                    .is_settled
+                    .then_some(())
+                    .ok_or("the buckets are no replicas yet")?);
             }
-            if mirror.role == MirrorRole::Source && mirror.is_settled {
-                if mirror.refusal.is_some() {
-                    self.observer.count("switches called off");
-                }
-                let max_pause = max_pause.replace(MAX_PAUSE);
-                let skips_drain = self.options.bugs.skips_drain;
-                let role =
-                    if skips_drain { MirrorRole::HandingOver } else { MirrorRole::Preparing };
-                let prepare = move |mirror: &mut AccountMirror| {
-                    mirror.set_role(role);
-                    mirror.max_pause = max_pause;
-                    mirror.pause = None;
-                    mirror.refusal = None;
-                };
-                sites.update_ordered(&mirror, &prepare).await?;
+            if mirror.role == MirrorRole::Source && mirror.refusal.is_some() {
+                self.observer.count("switches called off");
             }
-            let AccountMirror { role, refusal, problems, .. } = mirror;
-            Err(BoxError::from(format!("the role is {role:?}: {refusal:?}, {problems:?}")))
+            if self.options.bugs.skips_drain && mirror.role == MirrorRole::Source {
+                let hand_over =
+                    |mirror: &mut AccountMirror| mirror.set_role(MirrorRole::HandingOver);
+                account.client.sites().update_ordered(&mirror, &hand_over).await?;
+            }
+            Box::pin(account.switch(max_pause.replace(MAX_PAUSE), WAIT)).await?;
+            Ok::<_, BoxError>(())
         };
         retry("the switch", step).await
     }

@@ -33,6 +33,9 @@ impl Operator {
             matches!(incident, Incident::LostDisks | Incident::AccountSwitch);
         self.prepare(incident).await?;
         self.order(Order::Hook(RunPhase::Up)).await;
+        if incident == Incident::AccountCommands {
+            return Box::pin(self.give_any_commands()).await;
+        }
         self.write(A, 2, 0).await;
         if incident == Incident::AccountSwitch {
             self.mirror_account().await?;
@@ -62,7 +65,7 @@ impl Operator {
             Incident::Switch => self.switch().await?,
             Incident::Rewind => self.rewind_and_undo().await?,
             Incident::LostDisks => return self.lose_disks().await,
-            Incident::AccountSwitch => self.switch_account().await?,
+            Incident::AccountSwitch | Incident::AccountCommands => self.switch_account().await?,
         }
         let is_reversed = self.state(A).replica.is_some();
         self.prove_equal(if is_reversed { B } else { A }, mode, &BTreeSet::new()).await
@@ -70,7 +73,8 @@ impl Operator {
 
     /// Creates the buckets, and chooses the kinds of writes.
     async fn prepare(&mut self, incident: Incident) -> Outcome {
-        let mirrors_account = incident == Incident::AccountSwitch;
+        let mirrors_account =
+            matches!(incident, Incident::AccountSwitch | Incident::AccountCommands);
         let loses_disks = incident == Incident::LostDisks;
         // Neither a rewind nor a backup of the metadata brings back deleted data.
         let only_adds = matches!(incident, Incident::Rewind | Incident::SourceRestored)

@@ -38,6 +38,7 @@ struct State {
     rng: Rng,
     /// One in this many writes gets a fault, and fewer of the other requests; with 0, none does.
     fault_odds: u64,
+    is_cut: bool,
     /// The requests that will arrive late, with their times.
     late: Vec<(u64, Request<Bytes>)>,
     /// The number of late requests that have no response yet.
@@ -77,8 +78,14 @@ impl SiteLink {
             compare_every: Duration::from_secs(if rng.one_in(5) { 5 } else { 24 * 3600 }),
             page: [2, 3, 7, 1000][rng.below(4) as usize],
         };
-        let state =
-            State { rng, fault_odds: 0, late: Vec::new(), unanswered: 0, late_tags: Vec::new() };
+        let state = State {
+            rng,
+            fault_odds: 0,
+            is_cut: false,
+            late: Vec::new(),
+            unanswered: 0,
+            late_tags: Vec::new(),
+        };
         Self { tuning, observer: observer.clone(), state: Arc::new(Mutex::new(state)) }
     }
 
@@ -111,6 +118,11 @@ impl SiteLink {
     pub fn set_faulty(&self, is_faulty: bool) {
         let state = &mut *self.state.lock();
         state.fault_odds = if is_faulty { state.rng.within(2..5) } else { 0 };
+    }
+
+    /// Fails every request in either direction, or none.
+    pub fn set_cut(&self, is_cut: bool) {
+        self.state.lock().is_cut = is_cut;
     }
 
     /// Whether a late request may still take effect.
@@ -153,6 +165,9 @@ impl SiteLink {
     }
 
     async fn relay(self, request: Request<Incoming>) -> Result<Response<Bytes>, BoxError> {
+        if self.state.lock().is_cut {
+            return Err("the link is cut".into());
+        }
         let (head, body) = request.into_parts();
         let request = Request::from_parts(head, body.collect().await?.to_bytes());
         let Some((fault, delay)) = self.draw_fault(&request) else {

@@ -256,3 +256,25 @@ fn detects_a_switch_that_trusts_an_incomplete_queue() {
     let options = Options { hook, ..without_faults(Incident::AccountSwitch) };
     assert_fires_with("is missing at the new source", Invariant::Switched, options);
 }
+
+#[test]
+fn detects_what_an_unrecorded_discard_loses_and_revives() {
+    let bugs = ClientBugs { discards_unasked: true, ..ClientBugs::default() };
+    let options = Options { bugs, ..without_faults(Incident::AccountCommands) };
+    assert_fires_with("is gone at both sites", Invariant::KeptByMirror, options.clone());
+    assert_fires_with("is back at site", Invariant::StaysRevoked, options);
+}
+
+#[test]
+fn detects_two_sites_that_take_writes() {
+    let bugs = ClientBugs { unfences_unasked: true, ..ClientBugs::default() };
+    let options = Options { bugs, ..without_faults(Incident::AccountCommands) };
+    assert_fires_with("both sites take writes", Invariant::OneWriter, options);
+}
+
+#[test]
+fn detects_a_restriction_that_a_verdict_leaves_out() {
+    let bugs = ClientBugs { ignores_differences: true, ..ClientBugs::default() };
+    let options = Options { bugs, ..without_faults(Incident::AccountCommands) };
+    assert_fires_with("after EQUAL", Invariant::SameAnswers, options);
+}

@@ -106,6 +106,8 @@ impl ScenarioRunner<'_, '_> {
             match outcome.try_recv() {
                 // A cluster with lost data never finishes its repairs.
                 Ok(Ok(())) if incident == Incident::LostDisks => break,
+                // The checkers of idle clusters do not know the buckets with saved objects.
+                Ok(Ok(())) if incident == Incident::AccountCommands => break,
                 Ok(Ok(())) => return self.check_idle_sites(&sites),
                 Ok(Err(fault)) => {
                     observer.report_violation(Invariant::CaughtUp, fault);
