@@ -258,3 +258,44 @@ def test_an_account_is_switched_to_and_from_the_last_release(old, tmp_path):
         replication(b, *ACCEPT)
         catch_up(a)
         assert soon(lambda: at(a, later).keys("data")) == at(b, admin).keys("data") == ["from B"]
+
+
+def test_a_drill_leaves_no_change_of_users_and_no_default_retention(mirrored):
+    a, b, admin = mirrored
+    users = deleted, demoted, restricted = [a.user(f"{ACCOUNT}:{name}", "writer") for name in ("one", "two", "three")]
+    catch_up(a)
+    b.cairn("user", "set", restricted.name, "--disable")
+    b.cairn("bucket", "set", "data", "--versioning", "unlimited", "--lock", "-a", ACCOUNT, code=6)
+    replication(b, "failover", "--drill")
+    b.cairn("user", "delete", deleted.name)
+    b.cairn("user", "set", demoted.name, "--role", "reader", "--new-key")
+    b.cairn("user", "set", restricted.name, "--role", "admin")
+    b.cairn("bucket", "set", "data", "--versioning", "unlimited", "-a", ACCOUNT)
+    b.cairn("bucket", "set", "data", "--lock", "--retention-mode", "compliance", "--retention-days", "1", "-a", ACCOUNT)
+    replication(b, *ACCEPT, "--discard")
+    admin.s3.put_object(Bucket="data", Key="first", Body=b"2")
+    assert replication(a, "verify", "--all")["equal"]
+    changes = replication(b, "status", "--all")["local_changes"]
+    assert changes == ["user three is suspended", "bucket data has object lock, and so keeps versions"]
+    assert [b.json("user", "show", user.name)["role"] for user in users] == ["writer"] * 3
+    assert soon(lambda: at(b, deleted).read("data", "first")) == b"2"
+    assert "Rule" not in at(b, admin).s3.get_object_lock_configuration(Bucket="data")["ObjectLockConfiguration"]
+
+    b.cairn("account", "set", ACCOUNT, "--disable")
+    assert "has suspended the account" in replication(a, *SWITCH, code=1)
+
+
+@pytest.mark.long
+def test_a_mirror_that_starts_again_the_other_way_names_and_saves_the_changes_in_between(mirrored):
+    a, b, admin = mirrored
+    for site in a, b:
+        replication(site, "stop", "--all")
+    replication(b, "promote", "data")
+    admin.s3.delete_object(Bucket="data", Key="first")
+    a.cairn("user", "set", admin.name, "--role", "writer")
+    a.cairn("account", "set", ACCOUNT, "--property", "temp-url-key=new")
+    assert "the last change of user admin" in str(replication(a, *ACCEPT)["notes"])
+    assert "changes that were never sent" in str(replication(b, "start", "--all", "--to", "other")["notes"])
+    assert "the account's properties" in str(replication(a, "status", "--all")["notes"])
+    for name, text in ("identities/user-admin", b"writer"), ("properties", b"new"):
+        assert text in a.cairn("object", "get", saved(a, ".settings"), name, "-", "-a", ".cairn")

@@ -28,6 +28,9 @@ const ACCOUNT_RULE_SUFFIX: &str = "+account";
 /// of its object's history, and goes when the lock ends.
 pub const SET_ASIDE: u64 = 1;
 
+/// The first of a site's local changes, if it has suspended its copy of an account.
+pub const SUSPENDED_HERE: &str = "the account is suspended";
+
 /// No user can take this name, and the session of an IAM role has one more slash.
 const SITE_USER: &str = "assumed-role/site";
 

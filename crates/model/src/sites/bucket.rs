@@ -61,7 +61,7 @@ pub struct BucketSite {
     /// The ids of the bucket's restrictions that follow the source, such as the Denies of its policy. All others are this
     /// site's own.
     pub shared_denies: BTreeSet<StatementId>,
-    /// Of a source: what its replica could not take over.
+    /// Of a source: what its replica could not take over. Of a replica: why it cannot follow its source in everything.
     pub warnings: Vec<String>,
 }
 

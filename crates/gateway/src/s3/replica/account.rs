@@ -20,6 +20,7 @@ use crate::{
         replica::{
             replicas::{Replicas, note_without_source},
             roles::MirroredBuckets,
+            unsent,
         },
     },
 };
@@ -44,6 +45,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How often the contact is recorded, in microseconds. It is longer than a gateway's lease, which each write seems to renew.
 const CONTACT_INTERVAL: u64 = 30_000_000;
+
+/// The note of a replica from its new source's first call until the end of that source's first pass.
+const UNCOMPARED_PROPERTIES: &str =
+    "the account's properties have not been compared with the source's yet";
 
 /// Answers a request whose signature is that of the mirror of `account`.
 pub async fn serve(call: &mut S3Call, account: &AccountName) -> S3Result {
@@ -127,8 +132,7 @@ impl SiteCall<'_> {
             }
             AccountCall::Inspect => {
                 self.admit().await?;
-                let report =
-                    Box::pin(report::of_this_site(&self.call.gateway, &self.mirror.account)).await;
+                let report = Box::pin(report::of_this_site(&self.call.gateway, &self.mirror)).await;
                 // The source would take a rejection for the answer of an older release.
                 let failed = |error| ReplicaError::new(ErrorKind::Unavailable, format!("{error}"));
                 return Ok(AccountReply::Report(report.map_err(failed)?));
@@ -154,11 +158,12 @@ impl SiteCall<'_> {
                 self.admit().await?;
                 let deleted = self.replicas().fence_deleted(buckets).await?;
                 let note = |name| note_without_source(&self.mirror.account, name);
-                let mut notes = self.mirror.notes.clone();
+                let replaced = self.set_properties(properties).await?;
+                let mut notes = Vec::from_iter(replaced);
+                notes.extend(self.mirror.notes.clone());
                 notes.retain(|note| is_on_partial_change(note) || note.starts_with(UNSENT));
                 notes.extend(deleted.iter().map(note));
                 let notes = AccountMirror::bounded(notes);
-                self.set_properties(properties).await?;
                 self.update(|mirror| {
                     mirror.discards = false;
                     mirror.notes.clone_from(&notes);
@@ -228,6 +233,12 @@ impl SiteCall<'_> {
             mirror.peer = Some(sender.cluster);
             if is_new_source {
                 mirror.problems.clear();
+                if !mirror.discards
+                    && !mirror.notes.iter().any(|note| note == UNCOMPARED_PROPERTIES)
+                {
+                    mirror.notes.insert(0, UNCOMPARED_PROPERTIES.to_owned());
+                    mirror.notes = AccountMirror::bounded(std::mem::take(&mut mirror.notes));
+                }
             }
             if mirror.contact.is_none_or(|contact| now.abs_diff(contact) >= CONTACT_INTERVAL) {
                 mirror.contact = Some(now);
@@ -367,8 +378,8 @@ impl SiteCall<'_> {
         self.update(|mirror| mirror.notes.clone_from(&notes)).await
     }
 
-    /// Each site has its own quotas.
-    async fn set_properties(&self, mut theirs: Properties) -> Result<()> {
+    /// Each site has its own quotas. Returns a note if a new source replaces properties, which are saved first.
+    async fn set_properties(&self, mut theirs: Properties) -> Result<Option<String>> {
         let account = &self.mirror.account;
         let mut own = self.client.show_account(account).await?.properties;
         for properties in [&mut own, &mut theirs] {
@@ -377,7 +388,17 @@ impl SiteCall<'_> {
             });
         }
         if own == theirs {
-            return Ok(());
+            return Ok(None);
+        }
+        // Nothing records which site has changed them last. A former source may also have removed its last one.
+        let may_be_newer = !own.is_empty() || self.mirror.former_term.is_some();
+        let mut note = None;
+        if may_be_newer && self.mirror.notes.iter().any(|note| note == UNCOMPARED_PROPERTIES) {
+            let text = format!("{:#}\n", serde_json::json!(own));
+            Box::pin(unsent::save_text(self.client, account, "properties", text)).await?;
+            note = Some(format!(
+                "{UNSENT} the last change of the account's properties, such as a new temp URL key: compare them there"
+            ));
         }
         let mut update = self.client.update_account(account);
         for key in own.into_keys().filter(|key| !theirs.contains_key(key)) {
@@ -386,7 +407,7 @@ impl SiteCall<'_> {
         self.call.gateway.note_change("the properties of the account");
         update.set_all(theirs).await?;
         self.call.gateway.invalidate_account(account);
-        Ok(())
+        Ok(note)
     }
 }
 

@@ -37,11 +37,13 @@ pub struct Passes {
     with_rules: Option<Vec<ContainerName>>,
     bucket_problems: Vec<String>,
     bucket_notes: Vec<String>,
+    /// The account's properties in the last full pass.
+    sent_properties: client::Properties,
     /// The suspension that the replica knows of.
     sent_suspension: Option<bool>,
     /// Whether the account is suspended, and the replica's release cannot follow.
     is_suspended_alone: bool,
-    findings: Findings,
+    pub findings: Findings,
     /// When the replica's site is next asked for its report; `None` for the next pass.
     next_report: Option<Instant>,
     /// The items that a fenced site has got.
@@ -131,7 +133,13 @@ impl Passes {
         if names.len() > MAX_BUCKETS {
             return Err(Problem(format!("a mirrored account can have {MAX_BUCKETS} buckets")));
         }
-        if listed.as_ref() != Some(&names) || self.held.waits_for_rules || self.waits_for_replica()
+        let details = job.client.show_account_details(&job.mirror.account).await?;
+        let is_changed = details.account.properties != self.sent_properties
+            || self.sent_suspension.is_some_and(|sent| sent != details.suspended);
+        if is_changed
+            || listed.as_ref() != Some(&names)
+            || self.held.waits_for_rules
+            || self.waits_for_replica()
         {
             Box::pin(self.send_buckets(job, names.clone())).await?;
         }
@@ -202,6 +210,7 @@ impl Passes {
         self.mirrored = buckets.into_iter().map(|(name, ..)| name).collect();
         let details = job.client.show_account_details(&job.mirror.account).await?;
         let properties = details.account.properties;
+        self.sent_properties.clone_from(&properties);
         peer.state(AccountCall::Finish { buckets: self.mirrored.clone(), properties }).await?;
         self.with_rules = Some(with_rules);
         let is_followed =

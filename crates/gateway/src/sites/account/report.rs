@@ -5,13 +5,13 @@ use crate::{
     objects::{cluster_access::ClusterAccess, error::Error as GatewayError, gateway::Gateway},
     sites::{replica::roles::for_buckets, stored_data::StoredData},
 };
-use client::{AccountName, ContainerName, Error};
+use client::{ContainerName, Error};
 use diagnosis::Verdict;
 use model::{
     DetailsQuery, VersionPosition,
-    sites::{AccountMirror, MAX_MESSAGES, is_site_user},
+    sites::{AccountMirror, MAX_MESSAGES, SUSPENDED_HERE, is_site_user},
 };
-use replication::account::{MAX_BUCKETS, SiteReport};
+use replication::account::{MAX_BUCKETS, SiteReport, UNSENT};
 use s3::settings::mirror;
 use std::collections::BTreeSet;
 
@@ -27,6 +27,8 @@ pub struct Findings {
     /// Why the replica could not take over.
     pub problems: Vec<String>,
     pub notes: Vec<String>,
+    /// Whether the replica's site has suspended the account by itself.
+    pub is_suspended: bool,
     /// The buckets whose comparison was started to repair the replica.
     compared: BTreeSet<ContainerName>,
 }
@@ -34,8 +36,9 @@ pub struct Findings {
 /// The report of a replica's site.
 pub async fn of_this_site(
     gateway: &Gateway,
-    account: &AccountName,
+    mirror: &AccountMirror,
 ) -> std::result::Result<SiteReport, GatewayError> {
+    let account = &mirror.account;
     let access = ClusterAccess::of_gateway(gateway);
     let client = access.client();
     let mut report = SiteReport::default();
@@ -47,6 +50,11 @@ pub async fn of_this_site(
         report.notes.push("some data lacks chunks: run `cairn cluster health` there".to_owned());
     }
     report.notes.extend(client.sites().local_changes(account, None).await?);
+    if mirror.notes.iter().any(|note| note.starts_with(UNSENT)) {
+        report.notes.push(format!(
+            "`cairn replication status --all -a {account}` names changes that were never sent"
+        ));
+    }
     for key in client.iam().kms_keys(Some(account)).await? {
         report.unusable_keys.extend(gateway.unusable_kms_key(&key).map(|why| (key.name, why)));
     }
@@ -152,7 +160,8 @@ impl Findings {
                 replication.verify().await?;
             }
         }
-        *self = Self { problems, notes, compared: damaged };
+        let is_suspended = report.notes.iter().any(|note| note == SUSPENDED_HERE);
+        *self = Self { problems, notes, is_suspended, compared: damaged };
         Ok(())
     }
 }

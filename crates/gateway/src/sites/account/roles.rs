@@ -95,7 +95,13 @@ async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
             job.update(|mirror| mirror.problems.clear()).await
         }
         MirrorRole::Replica => {
-            if !job.mirror.discards {
+            let AccountMirror { discards, former_term, peer, .. } = job.mirror;
+            // No fence has come first if the mirror was stopped, and is set up again.
+            if !discards && former_term.is_none() && peer.is_none() && job.mirror.notes.is_empty() {
+                let notes = Box::pin(unsent_settings::save_identities(job)).await?;
+                job.update(|mirror| mirror.notes.clone_from(&notes)).await?;
+            }
+            if !discards {
                 Box::pin(unsent_settings::save_buckets(job)).await?;
             }
             job.buckets().rejoin_all().await?;

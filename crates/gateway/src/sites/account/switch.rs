@@ -162,6 +162,12 @@ async fn full_pass(job: &mut AccountJob) -> Result<Vec<ContainerName>> {
         }
         sleep(job.gateway.config.s3.replication.poll).await;
     }
+    if passes.findings.is_suspended {
+        return Err(Problem(format!(
+            "the replica's site has suspended the account: run `cairn account set {} --enable` there",
+            job.mirror.account
+        )));
+    }
     passes.problems().into_iter().next().map_or(Ok(passes.mirrored), |why| Err(Problem(why)))
 }
 

@@ -12,11 +12,11 @@ use crate::{
     },
 };
 use client::{ContainerName, Error};
-use model::sites::{AccountMirror, SharedItem, SharedMark, account_remote, site_user};
+use model::sites::{AccountMirror, MirrorRole, SharedItem, SharedMark, account_remote, site_user};
 use replication::account::UNSENT;
 use serde_json::json;
 
-/// Saves the identities of a site that was just fenced, and returns a note on each unsent change.
+/// Saves the identities of a site that was just fenced, or whose mirror was stopped. Returns a note on each unsent change.
 pub async fn save_identities(job: &AccountJob) -> Result<Vec<String>> {
     let AccountJob { client, mirror, .. } = job;
     let mut changed = Vec::new();
@@ -24,7 +24,8 @@ pub async fn save_identities(job: &AccountJob) -> Result<Vec<String>> {
         let is_sent = |mark: SharedMark| {
             Some(mark.local) == state.digest && mark.source != SharedMark::UNKNOWN
         };
-        if state.mark.is_some_and(is_sent) {
+        // Only a former source was to send the items without a mark.
+        if state.mark.map_or(mirror.role != MirrorRole::Fenced, is_sent) {
             continue;
         }
         changed.push(state.name.to_string());
@@ -47,9 +48,7 @@ pub async fn save_identities(job: &AccountJob) -> Result<Vec<String>> {
         changed.push(format!("the settings of bucket {name}"));
     }
     let note = |what| {
-        format!(
-            "{UNSENT} the last change of {what}: repeat it there; here only its restrictions stay"
-        )
+        format!("{UNSENT} the last change of {what}: repeat it there, also if it was a revocation")
     };
     Ok(AccountMirror::bounded(changed.into_iter().map(note).collect()))
 }

@@ -228,6 +228,7 @@ fn switch_plan(mirror: &AccountMirror, buckets: &Replications, max_pause: Durati
             format_duration(max_pause.as_secs())
         ),
         format!("would make remote {remote} the source, and this site its replica"),
+        "any restrictions of that site, which the notes list, would then hold at both".to_owned(),
         "open multipart uploads and temporary credentials would have to start over".to_owned(),
     ];
     let is_failing = |it: &&ReplicationStatus| it.error.is_some() || it.failed > 0;

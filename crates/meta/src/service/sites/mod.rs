@@ -190,6 +190,9 @@ impl Services {
         changes.extend(
             (container.frozen == Frozen::Forever).then(|| format!("bucket {name} is frozen")),
         );
+        let is_retired = read::container_role(&*view, &id).map_err(read_failed)?.fenced;
+        let warnings = site.warnings.iter().filter(|_| !is_retired);
+        changes.extend(warnings.map(|warning| format!("bucket {name} {warning}")));
         changes.dedup();
         respond(&changes)
     }

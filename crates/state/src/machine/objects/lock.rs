@@ -220,9 +220,7 @@ fn set_container_lock(
 ) -> Result<(), ApplyError> {
     let mut container = container::configurable(cx, id)?;
     if container.lock != Some(lock) {
-        let has_default = container.lock.is_some_and(|old| old.default.is_some());
-        if has_default
-            && cx.partition.feature_level >= level::ONE_WRITER
+        if cx.partition.feature_level >= level::ONE_WRITER
             && replica::read(&cx.txn, id)?.is_some_and(|replica| is_site_user(&replica.user))
         {
             return Err(Reason::AccountIsCopy { account: container.account }.into());

@@ -29,7 +29,7 @@ use crate::{
 use model::{
     Checkpoints, ContainerId, ContainerLock, Frozen, JobId, PauseReason, Peer, ReplicaAction,
     ReplicationMode, UserName, Versioning, level,
-    sites::{Contents, Promotion},
+    sites::{Contents, Promotion, is_site_user},
 };
 
 pub(crate) fn set(
@@ -46,7 +46,17 @@ pub(crate) fn set(
         }
         ReplicaAction::Open { source, discard, versioning, lock } => {
             let session = open_session(cx, id, &container, source, discard)?;
-            set_versioning_and_lock(&mut container, versioning, lock)?;
+            if lock.is_none() && container.lock.is_some() && follows_account(cx, id)? {
+                keep_only_object_lock(cx, id, &mut container, versioning)?;
+            } else {
+                set_versioning_and_lock(&mut container, versioning, lock)?;
+                if lock.is_some()
+                    && !sites::bucket(&cx.txn, id)?.warnings.is_empty()
+                    && follows_account(cx, id)?
+                {
+                    sites::update_bucket(&mut cx.txn, id, |site| site.warnings.clear())?;
+                }
+            }
             session
         }
         ReplicaAction::Progress { session, complete_up_to, checkpoint } => {
@@ -72,6 +82,29 @@ pub(crate) fn set(
     };
     kv::put(&mut cx.txn, containers::key(id), &container)?;
     Ok(response)
+}
+
+fn follows_account(cx: &ApplyContext, id: &ContainerId) -> Result<bool, ApplyError> {
+    let is_of_account =
+        replica::read(&cx.txn, id)?.is_some_and(|record| is_site_user(&record.user));
+    Ok(is_of_account && cx.partition.feature_level >= level::ONE_WRITER)
+}
+
+/// A drill, an earlier bucket or an unsent change has left object lock on a replica whose source has none. The lock stays,
+/// because it may guard versions, but without a default retention. The replica's warning lists that as its own.
+fn keep_only_object_lock(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    container: &mut ContainerRecord,
+    versioning: Versioning,
+) -> Result<(), ApplyError> {
+    container::check_versioning(versioning)?;
+    container.lock = Some(ContainerLock { default: None });
+    if versioning.keeps_versions() {
+        container.versioning = versioning;
+    }
+    let warning = "has object lock, and so keeps versions".to_owned();
+    Ok(sites::update_bucket(&mut cx.txn, id, |site| site.warnings = vec![warning])?)
 }
 
 /// Gives a replica the versioning and the object lock of its source. Once object lock is on, it stays on.

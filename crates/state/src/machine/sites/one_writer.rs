@@ -19,6 +19,8 @@ use model::{
     sites::{MirrorRole, SharedItem, SharedMark, SharedName, restriction::is_restricted_copy},
 };
 
+type Run = fn(&mut ApplyContext, &Command) -> Result<CommandResponse, ApplyError>;
+
 /// The item that a command changes.
 struct Target {
     account: AccountName,
@@ -29,7 +31,7 @@ struct Target {
 pub(crate) fn execute(
     cx: &mut ApplyContext,
     command: &Command,
-    run: fn(&mut ApplyContext, &Command) -> Result<CommandResponse, ApplyError>,
+    run: Run,
 ) -> Result<CommandResponse, ApplyError> {
     if cx.partition.feature_level < level::ONE_WRITER {
         return run(cx, command);
@@ -37,21 +39,16 @@ pub(crate) fn execute(
     check_suspension_stays(cx, command)?;
     let Some(target) = Target::of(cx, command)? else { return run(cx, command) };
     let role = sites::mirror(&cx.txn, &target.account)?.map(|mirror| mirror.role);
-    let is_drill = role == Some(MirrorRole::Drill);
-    if !is_drill && !role.is_some_and(MirrorRole::follows) {
+    if role == Some(MirrorRole::Drill) {
+        return target.run_in_drill(cx, command, run);
+    }
+    if !role.is_some_and(MirrorRole::follows) {
         return run(cx, command);
     }
     let before = target.read(cx)?;
     let response = run(cx, command)?;
-    let after = target.read(cx)?;
-    if target.permits(cx, before.as_ref(), after.as_ref())? {
-        return Ok(response);
-    }
-    if !is_drill {
+    if !target.permits(cx, before.as_ref(), target.read(cx)?.as_ref())? {
         return Err(Reason::AccountIsCopy { account: target.account }.into());
-    }
-    if let (None, Some(after)) = (before, after) {
-        target.mark_as_of_drill(cx, after)?;
     }
     Ok(response)
 }
@@ -80,6 +77,8 @@ impl Target {
             Command::PutUser(put) => Self::of_identity(&IdentityName::of_user(&put.name)),
             Command::PutIdentity(put) => Self::of_identity(&put.identity.name),
             Command::DeleteIdentity { name, .. } => Self::of_identity(name),
+            Command::DeleteUser { name } => Self::of_identity(&IdentityName::of_user(name)),
+            Command::DeleteAccessKey(key) => Self::of_stored_key(cx, &key.id)?,
             Command::SetSuspended(set) => match &set.target {
                 SuspensionTarget::User(user) => Self::of_identity(&IdentityName::of_user(user)),
                 SuspensionTarget::Account(_) | SuspensionTarget::Grants(_) => None,
@@ -142,7 +141,7 @@ impl Target {
                 Ok(!grants || !self.has_mirrored_holder(cx, &identity.name)?)
             }
             // A mirrored user must get no other login here, which would outlast its revocation at the source.
-            _ => Ok(self.mirrored_sender(cx)?.is_none()),
+            _ => Ok(!self.has_mirrored_sender(cx)?),
         }
     }
 
@@ -157,10 +156,11 @@ impl Target {
         if before.secret != after.secret {
             return Ok(false);
         }
+        // With a new password, the holder of a leaked key would outlast that key's revocation.
         if let (SharedItem::User { password: old, .. }, SharedItem::User { password, .. }) =
             (&before.item, &after.item)
             && password != old
-            && self.mirrored_sender(cx)?.is_some_and(|sender| sender != self.name)
+            && self.has_mirrored_sender(cx)?
         {
             return Ok(false);
         }
@@ -173,16 +173,16 @@ impl Target {
         Ok(false)
     }
 
-    /// The sender, if it is of the account, and no user of this site's own.
-    fn mirrored_sender(&self, cx: &ApplyContext) -> Result<Option<SharedName>, ApplyError> {
+    /// Whether the sender is of the account, and no user of this site's own.
+    fn has_mirrored_sender(&self, cx: &ApplyContext) -> Result<bool, ApplyError> {
         let user = cx.writer.as_ref().and_then(|writer| writer.user());
         let user =
             user.and_then(|user| user.strip_prefix(self.account.as_str())?.strip_prefix(':'));
-        let Some(user) = user else { return Ok(None) };
+        let Some(user) = user else { return Ok(false) };
         let name = SharedName::Identity(IdentityKind::User, user.to_owned());
         let exists = read::shared_item(&cx.txn, &self.account, &name)?.is_some();
         let is_own = exists && !self.is_marked(cx, &name)?;
-        Ok((!is_own).then_some(name))
+        Ok(!is_own)
     }
 
     /// Whether a mirrored identity has a group or a policy, also through a group.
@@ -203,18 +203,41 @@ impl Target {
         Ok(false)
     }
 
-    /// With a mark, the source deletes the item when the drill ends.
-    fn mark_as_of_drill(&self, cx: &mut ApplyContext, item: LocalItem) -> Result<(), ApplyError> {
-        if self.is_marked(cx, &self.name)? {
-            return Ok(());
+    /// A drill may change anything. The marks then make the source undo that change, which is no restriction of this site.
+    fn run_in_drill(
+        &self,
+        cx: &mut ApplyContext,
+        command: &Command,
+        run: Run,
+    ) -> Result<CommandResponse, ApplyError> {
+        let before = self.read(cx)?;
+        let restrictions = read::restrictions(&cx.txn, &self.account, &self.name)?;
+        let mut with_keys = vec![self.name.clone()];
+        if let Some(user) =
+            before.as_ref().and_then(|before| before.item.identity()?.name.user_name())
+        {
+            let (keys, _) = read::list_access_keys(&cx.txn, Some(&user), None)?;
+            with_keys.extend(keys.into_iter().map(|details| SharedName::Key(details.key.id)));
         }
-        let mark = SharedMark { source: SharedMark::UNKNOWN, local: item.digest };
-        let record = MarkRecord {
-            name: self.name.clone(),
-            mark,
-            source: item.item,
-            restrictions: Vec::new(),
+        let response = run(cx, command)?;
+        let Some(after) = self.read(cx)? else {
+            // Without a mark, the source sends an item as a new one.
+            for name in with_keys.iter().filter(|_| before.is_some()) {
+                cx.txn.delete(sites::mark_key(&self.account, name).into_bytes());
+            }
+            return Ok(response);
         };
-        Ok(kv::put(&mut cx.txn, sites::mark_key(&self.account, &self.name), &record)?)
+        let is_mirrored = match before {
+            Some(_) => self.is_marked(cx, &self.name)?,
+            // With a mark, the source deletes an item that this site could not have of its own.
+            None => self.is_marked(cx, &self.name)? || !self.permits(cx, None, Some(&after))?,
+        };
+        if is_mirrored {
+            let mark = SharedMark { source: SharedMark::UNKNOWN, local: after.digest };
+            let record =
+                MarkRecord { name: self.name.clone(), mark, source: after.item, restrictions };
+            kv::put(&mut cx.txn, sites::mark_key(&self.account, &self.name), &record)?;
+        }
+        Ok(response)
     }
 }

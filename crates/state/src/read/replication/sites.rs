@@ -214,7 +214,7 @@ pub fn local_changes(view: &dyn Read, account: &AccountName) -> Result<Vec<Strin
         return Ok(Vec::new());
     };
     if suspension.is_local(is_account_suspended(view, account)?) {
-        restricted.push("the account is suspended".to_owned());
+        restricted.push(model::sites::SUSPENDED_HERE.to_owned());
     }
     for SharedState { name, .. } in shared_states(view, account)? {
         let is_marked = records::mark(view, account, &name)?.is_some();
