@@ -5,12 +5,13 @@ import os
 import shutil
 from datetime import UTC, datetime
 
+import boto3
 import pytest
-from accounts import ACCOUNT, add_remote, at, catch_up, is_rejected, replication, set_up, soon
+from accounts import ACCOUNT, add_remote, at, catch_up, is_rejected, put_policy, replication, set_up, soon
 
-from support.build import released
+from support.build import binary, released
 from support.sites import two_sites
-from support.store import raises_s3_error
+from support.store import REGION, User, raises_s3_error
 from support.waiting import eventually
 
 ACCEPT = "accept", "--all", "--from", "other"
@@ -299,3 +300,44 @@ def test_a_mirror_that_starts_again_the_other_way_names_and_saves_the_changes_in
     assert "the account's properties" in str(replication(a, "status", "--all")["notes"])
     for name, text in ("identities/user-admin", b"writer"), ("properties", b"new"):
         assert text in a.cairn("object", "get", saved(a, ".settings"), name, "-", "-a", ".cairn")
+
+
+def test_a_mirrored_user_gets_no_password_at_the_replica(mirrored, tmp_path):
+    a, b, admin = mirrored
+    put_policy(a, tmp_path, "all", ("Allow", "*"))
+    a.cairn("iam", "user", "set", admin.name, "--attach", "all")
+    catch_up(a)
+    iam = boto3.client("iam", endpoint_url=b.url, region_name=REGION, aws_access_key_id=admin.access_key,
+                       aws_secret_access_key=admin.secret_key)
+    soon(lambda: iam.get_user(UserName="admin"))
+    with raises_s3_error(409):
+        iam.create_login_profile(UserName="admin", Password="Another-pass-1234")
+
+
+@pytest.mark.long
+@pytest.mark.needs("git")
+def test_what_the_last_release_has_merged_keeps_its_restrictions_and_grants_nothing(tmp_path):
+    release = str(released("2f7a978"))
+    with two_sites(binaries=(release, release)) as (a, b):
+        admin, app, leaver = (a.user(f"{ACCOUNT}:{name}") for name in ("admin", "app", "leaver"))
+        admin.s3.create_bucket(Bucket="data")
+        set_up(a, b, tmp_path / "sites.toml")
+        catch_up(a)
+        key = b.json("key", "create", app.name)
+        stray = User(b, app.name, app.password, key["access_key"], key["secret_key"])
+        b.cairn("user", "set", leaver.name, "--disable")
+        at(b, admin).s3.put_public_access_block(Bucket="data", PublicAccessBlockConfiguration={"BlockPublicAcls": True})
+        catch_up(a)
+        for site in b, a:
+            site.stop()
+            site.binary = binary()
+            site.start()
+        a.cairn("user", "set", leaver.name, "--role", "reader")
+        admin.s3.put_bucket_tagging(Bucket="data", Tagging={"TagSet": [{"Key": "after", "Value": "upgrade"}]})
+        catch_up(a)
+        assert replication(a, "verify", "--all")["equal"]
+        changes = replication(b, "status", "--all")["local_changes"]
+        assert {"user leaver is suspended", "bucket data has a stricter public access block"} <= set(changes)
+        for user in stray, at(b, leaver):
+            eventually(lambda user=user: is_rejected(user))
+        assert at(b, app).keys("data") == []

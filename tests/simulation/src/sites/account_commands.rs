@@ -218,11 +218,7 @@ impl Run<'_> {
                 }
             }
             _ => {
-                _ = self
-                    .bucket(site)?
-                    .update_container()
-                    .quota(Some((1 << 30) + number as u64))
-                    .await?
+                self.bucket(site)?.update_container().quota(Some((1 << 30) + number as u64)).await?
             }
         }
         Ok(())
