@@ -385,6 +385,16 @@ impl Run<'_> {
             self.give(Command::Start, source, WAIT).await?;
             if discards {
                 account.resume(true, WAIT).await.ok();
+                // A rollback may have made a copy of a user the replica's own.
+                for problem in account.mirror().await?.problems {
+                    let own = problem
+                        .split_once("has its own user ")
+                        .and_then(|(_, rest)| rest.split_once(':'));
+                    if let Some((user, _)) = own {
+                        let user = format!("{ACCOUNT}:{user}").parse()?;
+                        self.operator.at(replica).client.users().delete(&user).await.ok();
+                    }
+                }
                 // The source may have only a leftover replica of a bucket.
                 for bucket in [BUCKET, super::BUCKET] {
                     account
