@@ -5,8 +5,9 @@ The objects have 100 bytes and random names, in 256 folders. Between the rows th
 under load. The deletion takes the first nine tenths of each folder, so that every listing has to pass them. The floor
 of the listings is a fresh store with the remaining objects. Any failed request, wrong byte or lost object ends the run.
 
-The last of the metadata goes when the packs are compacted, at twice their age. So after the deletion, the run waits
-about as long again. Use a release build and an idle machine. The defaults take five hours, and at most 60 GB in TMPDIR.
+The last of the metadata goes when the packs are compacted, within a day. The run skips that day with libfaketime, so
+begin with `eval "$(tests/run --tools faketime)"`. Use a release build and an idle machine. The defaults take two and a
+half hours, and at most 60 GB in TMPDIR.
 """
 
 import argparse
@@ -14,6 +15,7 @@ import base64
 import contextlib
 import hashlib
 import hmac
+import os
 import random
 import re
 import shutil
@@ -22,6 +24,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
@@ -30,12 +33,14 @@ import traffic
 from subject import UNSIGNED, Subject, allocated, positive, run, started
 
 from support import waiting
+from support.clocks import wrong_clock
 from support.signer import Request
 from support.waiting import TimedOut, expect, wait_until
 
 BUCKET = "/growth"
 OBJECT_BYTES = 100
 CLIENTS = 64
+DELETING_CLIENTS = 4
 PARTS = "state", "log", "snapshots"
 
 # The growth ends early if the store, and a second copy of its metadata for a compaction, exceed this.
@@ -257,18 +262,26 @@ def listing_cost(subject: Subject, entries: int, query: str = "") -> float:
 
 def delete_most(subject: Subject, total: int) -> list[str]:
     """Deletes page by page, as `aws s3 rm --recursive` does. Returns the remaining names."""
-    kept: list[str] = []
-    began, cpu, slowest = time.monotonic(), subject.server.daemon.cpu_seconds(), 0.0
-    for page in pages(subject):
-        kept += filter(is_kept, page)
-        if doomed := "".join(f"<Object><Key>{name}</Key></Object>" for name in page if not is_kept(name)):
-            sent = time.monotonic()
-            ask(subject, "POST", "?delete", f"<Delete><Quiet>true</Quiet>{doomed}</Delete>".encode())
-            slowest = max(slowest, time.monotonic() - sent)
-    cpu_ms = 1000 * (subject.server.daemon.cpu_seconds() - cpu) / (total - len(kept))
-    say(f"{total - len(kept):,} objects deleted in {time.monotonic() - began:.0f} s, {cpu_ms:.3f} CPU ms each with "
-        f"their listing; the slowest DeleteObjects took {slowest:.2f} s")
-    return kept
+    durations: list[float] = []
+
+    def delete_in(folder: int) -> list[str]:
+        kept: list[str] = []
+        for page in pages(subject, f"&prefix={folder:02x}%2F"):
+            kept += filter(is_kept, page)
+            if doomed := "".join(f"<Object><Key>{name}</Key></Object>" for name in page if not is_kept(name)):
+                sent = time.monotonic()
+                ask(subject, "POST", "?delete", f"<Delete><Quiet>true</Quiet>{doomed}</Delete>".encode())
+                durations.append(time.monotonic() - sent)
+        return kept
+
+    began, cpu = time.monotonic(), subject.server.daemon.cpu_seconds()
+    with ThreadPoolExecutor(DELETING_CLIENTS) as pool:
+        remaining = [name for kept in pool.map(delete_in, range(256)) for name in kept]
+    deleted = total - len(remaining)
+    cpu_ms = 1000 * (subject.server.daemon.cpu_seconds() - cpu) / deleted
+    say(f"{deleted:,} objects deleted in {time.monotonic() - began:.0f} s, {cpu_ms:.3f} CPU ms each with "
+        f"their listing; the slowest DeleteObjects took {max(durations):.2f} s")
+    return remaining
 
 
 def wait_until_quiet(subject: Subject, seconds: float) -> None:
@@ -286,22 +299,19 @@ def report_size(subject: Subject, when: str) -> int:
     return sum(sizes)
 
 
-def shrink(subject: Subject, total: int, patience: int, outcomes: list[Outcome]) -> list[str]:
-    """Returns the remaining names, in the order in which they were written."""
-    wait_until_quiet(subject, patience)
-    say(f"a listing of all names: {1000 * listing_cost(subject, total) / total:.1f} CPU ms for 1,000")
-    before = report_size(subject, "before the deletion")
-    listed = delete_most(subject, total)
-    deleted_at = time.monotonic()
-    report_size(subject, "right after it")
+def skip_a_day(subject: Subject, goal: int, patience: int) -> int:
+    """Restarts with the clock a day ahead, and waits for the metadata to shrink to `goal`. Returns its bytes."""
+    daemon = subject.server.daemon
+    right_clock = daemon.environment
+    daemon.stop()
+    daemon.environment = right_clock | wrong_clock(timedelta(days=1))
+    subject.start_again()
+    daemon.environment = right_clock
+    began = time.monotonic()
     with contextlib.suppress(TimedOut):
-        wait_until("the metadata shrinks", lambda: 4 * sum(part_sizes(subject)) <= before, 1, patience)
+        wait_until("the metadata shrinks", lambda: sum(part_sizes(subject)) <= goal, 1, patience)
     wait_until_quiet(subject, patience)
-    after = report_size(subject, f"{time.monotonic() - deleted_at:.0f} s later")
-    outcomes.append(Outcome("metadata after the deletion, to before", after / before, 0.25))
-    kept = list(filter(is_kept, map(name_of, range(total))))
-    expect(sorted(kept) == listed, "the listing has other names than were written")
-    return kept
+    return report_size(subject, f"a day later, after {time.monotonic() - began:.0f} s and {daemon.cpu_seconds():.0f} CPU s")
 
 
 def compare_listings(aged: Subject, fresh: Subject, kept: list[str], outcomes: list[Outcome]) -> None:
@@ -333,9 +343,10 @@ def main() -> None:
     parser.add_argument("--objects", type=positive, default=10_000_000, help="and at least so large (%(default)s)")
     parser.add_argument("--row-objects", type=positive, default=1_000_000, help="of each row (%(default)s)")
     parser.add_argument("--pause", type=positive, default=30, help="seconds of each pause (%(default)s)")
-    parser.add_argument("--patience", type=positive, default=10_800,
+    parser.add_argument("--patience", type=positive, default=900,
                         help="seconds to wait for the metadata to shrink, or for a server to be quiet (%(default)s)")
     options = parser.parse_args()
+    expect("CAIRN_TEST_FAKETIME" in os.environ, 'libfaketime is missing: run eval "$(tests/run --tools faketime)"')
     expect(options.row_objects >= 8 * CLIENTS, f"--row-objects must be at least {8 * CLIENTS}")
     expect(options.objects >= 2 * options.row_objects, "--objects must be at least twice --row-objects")
     # A start without the state store loads the whole snapshot.
@@ -343,12 +354,22 @@ def main() -> None:
     outcomes: list[Outcome] = []
     with new_store(options.binary) as aged:
         total = grow(aged, options, outcomes)
-        kept = shrink(aged, total, options.patience, outcomes)
+        wait_until_quiet(aged, options.patience)
+        say(f"a listing of all names: {1000 * listing_cost(aged, total) / total:.1f} CPU ms for 1,000")
+        before = report_size(aged, "before the deletion")
+        listed = delete_most(aged, total)
+        deleted_at = time.monotonic()
+        report_size(aged, "right after it")
+        kept = list(filter(is_kept, map(name_of, range(total))))
+        expect(sorted(kept) == listed, "the listing has other names than were written")
         with new_store(options.binary) as fresh:
             fresh.send(UNSIGNED, puts(fresh, kept))
             wait_until_quiet(fresh, options.patience)
             report_size(fresh, f"a fresh store with the remaining {len(kept):,} objects")
+            report_size(aged, f"{time.monotonic() - deleted_at:.0f} s after the deletion")
             compare_listings(aged, fresh, kept, outcomes)
+        after = skip_a_day(aged, before // 4, options.patience)
+        outcomes.append(Outcome("metadata a day after the deletion, to before", after / before, 0.25))
         aged.server.daemon.kill()
         shutil.rmtree(aged.data / "meta/state")
         say(f"a start without the state store, after the deletion: {time_start(aged):.1f} s")
