@@ -50,10 +50,13 @@ fn dependencies() -> BTreeMap<String, Vec<String>> {
 }
 
 #[test]
-fn only_tests_enable_the_simulated_disk() {
+fn only_tests_enable_the_simulated_disk_and_the_planted_faults() {
     for package in packages() {
-        for disk in normal_dependencies(&package).filter(|dependency| name(dependency) == "disk") {
-            assert!(list(&disk["features"]).is_empty(), "{}", name(&package));
+        assert!(package["features"]["default"].is_null(), "{}", name(&package));
+        for dependency in normal_dependencies(&package) {
+            if ["disk", "meta"].contains(&name(dependency).as_str()) {
+                assert!(list(&dependency["features"]).is_empty(), "{}", name(&package));
+            }
         }
     }
 }

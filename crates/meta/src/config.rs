@@ -156,13 +156,28 @@ type LogObserver = Arc<dyn Fn(PartitionId, LogEvent) + Send + Sync>;
 #[doc(hidden)]
 #[derive(Clone, Default)]
 pub struct TestHooks {
+    #[cfg(feature = "planted-faults")]
     pub fault: Option<PlantedFault>,
     pub on_log: Option<LogObserver>,
 }
 
+impl TestHooks {
+    #[cfg(feature = "planted-faults")]
+    pub(crate) fn is_planted(&self, fault: PlantedFault) -> bool {
+        self.fault == Some(fault)
+    }
+
+    /// Only the simulation enables the feature, so the compiler removes every fault from a release.
+    #[cfg(not(feature = "planted-faults"))]
+    #[inline(always)]
+    pub(crate) const fn is_planted(&self, _: PlantedFault) -> bool {
+        false
+    }
+}
+
 impl fmt::Debug for TestHooks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TestHooks").field("fault", &self.fault).finish_non_exhaustive()
+        f.debug_struct("TestHooks").finish_non_exhaustive()
     }
 }
 

@@ -144,5 +144,5 @@ async fn begin_export_or_skip(node: &Node, id: PartitionId) -> Result<ExportStre
 }
 
 fn skips_silent_sets(node: &Node) -> bool {
-    matches!(node.config.hooks.fault, Some(PlantedFault::SkipSilentSet))
+    node.config.hooks.is_planted(PlantedFault::SkipSilentSet)
 }

@@ -198,7 +198,7 @@ impl Node {
         freshness: Freshness,
     ) -> Result<Vec<PartitionView>, Error> {
         let mut outcomes = self.read_each(reads, freshness).await;
-        if matches!(self.config.hooks.fault, Some(PlantedFault::SkipSilentSet)) {
+        if self.config.hooks.is_planted(PlantedFault::SkipSilentSet) {
             outcomes.retain(Result::is_ok);
         }
         outcomes.into_iter().collect()

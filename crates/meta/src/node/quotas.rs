@@ -142,7 +142,7 @@ impl Node {
     }
 
     fn counts_other_sets(&self) -> bool {
-        self.has_sets() && !matches!(self.config.hooks.fault, Some(PlantedFault::LocalUsage))
+        self.has_sets() && !self.config.hooks.is_planted(PlantedFault::LocalUsage)
     }
 
     /// The usage in all partitions but one. With a cache, a single writer could fill the quota once in each set.

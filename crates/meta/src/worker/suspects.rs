@@ -72,7 +72,7 @@ impl Node {
     }
 
     fn hides_losses(&self) -> bool {
-        matches!(self.config.hooks.fault, Some(PlantedFault::LocalLosses))
+        self.config.hooks.is_planted(PlantedFault::LocalLosses)
     }
 
     fn must_report_losses(&self, volumes: &BTreeSet<VolumeId>) -> Result<bool, Error> {

@@ -148,7 +148,7 @@ impl Node {
     }
 
     fn planted_change(&self, id: PartitionId, assignment: &Assignment) -> Option<ReplicaChange> {
-        let is_planted = matches!(self.config.hooks.fault, Some(PlantedFault::DiscardEarly));
+        let is_planted = self.config.hooks.is_planted(PlantedFault::DiscardEarly);
         let is_source = assignment.moving.is_some() && assignment.home.set == self.set;
         let is_open = self.partitions.get(&id).is_some();
         (is_planted && is_source && is_open).then_some(ReplicaChange::Discard)

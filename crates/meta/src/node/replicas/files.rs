@@ -48,7 +48,7 @@ impl ReplicaOpener<'_> {
             created.map_err(|source| Error::Io { action: "create", path, source })
         };
         disk::offload(&*self.seams.disk, create).await?;
-        let drops_vote = matches!(self.config.hooks.fault, Some(PlantedFault::DropVote));
+        let drops_vote = self.config.hooks.is_planted(PlantedFault::DropVote);
         if let Some(vote) = vote
             && !drops_vote
         {

@@ -82,7 +82,7 @@ impl Services {
                 self.node.id()
             )));
         }
-        let accepts_any = matches!(self.node.config.hooks.fault, Some(PlantedFault::NoFence));
+        let accepts_any = self.node.config.hooks.is_planted(PlantedFault::NoFence);
         match self.node.partitions.get(&PartitionId(partition)) {
             Some(replica) if replica.incarnation() == incarnation || accepts_any => Ok(replica),
             _ => Err(Error::unavailable(format!(

@@ -4,7 +4,11 @@ use super::{
     reports::GroupReports,
     rules::{check_target, conflict},
 };
-use crate::{config::PlantedFault, consensus::raft::SNAPSHOT_DEADLINE, node::Node};
+use crate::{
+    config::{PlantedFault, TestHooks},
+    consensus::raft::SNAPSHOT_DEADLINE,
+    node::Node,
+};
 use diagnosis::words::format_bytes;
 use model::{ClusterMap, Error, ErrorKind, Goals, PartitionId, SetId, Subject};
 use std::{collections::BTreeMap, sync::Arc};
@@ -25,7 +29,7 @@ pub(super) struct MovePlanner<'a> {
     pub(super) reports: &'a GroupReports,
     pub(super) map: Arc<ClusterMap>,
     pub(super) goals: Arc<Goals>,
-    pub(super) fault: Option<PlantedFault>,
+    pub(super) hooks: TestHooks,
 }
 
 impl Node {
@@ -34,7 +38,7 @@ impl Node {
             reports,
             map: self.registry.logged_map()?,
             goals: self.registry.goals()?,
-            fault: self.config.hooks.fault,
+            hooks: self.config.hooks.clone(),
         })
     }
 }
@@ -136,7 +140,7 @@ impl MovePlanner<'_> {
         let layout = &self.reports.layout;
         let bytes = layout.assignments.keys().map(|id| (*id, self.bytes(*id))).collect();
         let mut moves = placement::plan_partition_moves(layout, &bytes, room)?;
-        if moves.is_empty() && self.fault == Some(PlantedFault::NoMargin) {
+        if moves.is_empty() && self.hooks.is_planted(PlantedFault::NoMargin) {
             moves.extend(self.move_without_margin());
         }
         moves.retain(|(id, _)| !layout.settings.paused || self.is_draining(*id));

@@ -197,7 +197,7 @@ fn a_drain_needs_room_but_not_all_of_its_own_nodes() {
             reports: &reports,
             map: map_with(&[]).into(),
             goals: Arc::default(),
-            fault: None,
+            hooks: Default::default(),
         };
         assert_eq!(planner.check_drains().is_ok(), fits);
         assert_eq!(planner.planned_moves()[0].obstacle.is_none(), fits);
@@ -309,8 +309,13 @@ fn a_set_that_is_too_small_for_a_goal_takes_no_partition() {
             epoch: 1,
         };
         let goals = Arc::new(Goals { goals: vec![goal], ..Goals::default() });
-        MovePlanner { reports: &reports, map: map_with(&[]).into(), goals, fault: None }
-            .check_move(PARTITION, TARGET.set)
+        MovePlanner {
+            reports: &reports,
+            map: map_with(&[]).into(),
+            goals,
+            hooks: Default::default(),
+        }
+        .check_move(PARTITION, TARGET.set)
     };
     assert_eq!(check(1), Ok(()));
     assert!(check(2).unwrap_err().message.contains("needs 5 voters in set 1"));
@@ -329,7 +334,7 @@ fn three_copies_must_fit_in_half_of_the_snapshot_deadline() {
             reports: &reports,
             map: map_with(&[]).into(),
             goals: Arc::default(),
-            fault: None,
+            hooks: Default::default(),
         };
         planner.check_move(PARTITION, TARGET.set)
     };
