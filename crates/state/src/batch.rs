@@ -1,7 +1,7 @@
 //! Several entries in one write.
 
 use crate::{
-    Entry, Fatal, Reply, StateHash,
+    Entry, Fatal, Reply, StateHash, Underflow,
     kv::{self, partition::digest_key},
     machine,
     txn::{Changes, Txn},
@@ -35,9 +35,16 @@ impl<'a> EntryBatch<'a> {
 
     /// Applies an entry and returns its reply.
     pub fn apply(&mut self, entry: &Entry) -> Result<Reply, Fatal> {
-        let (changes, reply) = machine::run(self, entry)?;
+        let mut underflows = Vec::new();
+        let (changes, reply) = machine::run(self, entry, &mut underflows)?;
+        self.changes.underflows.extend(underflows);
         self.changes.extend(changes);
         Ok(reply)
+    }
+
+    /// The counters that the entries so far have found to be wrong.
+    pub fn underflows(&self) -> &[Underflow] {
+        &self.changes.underflows
     }
 
     /// Adds changes that no entry has made.

@@ -24,6 +24,7 @@ mod answer;
 mod batch;
 mod command;
 mod compat;
+mod counter;
 mod digest;
 mod entry;
 mod error;
@@ -61,6 +62,7 @@ pub use command::{
 pub use command::{HealData, MarkQuotas, PutExpiringKey, SetSuspended, SuspensionTarget};
 pub use command::{SetBucketSite, SetSite, Share};
 pub use compat::format1::{VERSIONS_ENABLED, pointed_version};
+pub use counter::Underflow;
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};
 pub use error::{Failure, Fatal};

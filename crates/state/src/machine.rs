@@ -19,6 +19,7 @@ pub(crate) mod validate;
 
 use crate::{
     Command, CommandResponse, Conversion, Entry, EntryBatch, Fatal, RatedConversion, Reply,
+    Underflow,
     compat::commands,
     error::ApplyError,
     kv::partition::PartitionRecord,
@@ -52,6 +53,8 @@ pub struct AppliedEntry {
     pub changes: Vec<Change>,
     /// The reply to return.
     pub reply: Reply,
+    /// The counters that turned out to be wrong.
+    pub underflows: Vec<Underflow>,
 }
 
 /// The state that commands work on.
@@ -125,11 +128,16 @@ impl ApplyContext<'_> {
 pub fn apply(view: &dyn Read, entry: &Entry) -> Result<AppliedEntry, Fatal> {
     let mut batch = EntryBatch::new(view);
     let reply = batch.apply(entry)?;
-    Ok(AppliedEntry { changes: batch.into_changes()?, reply })
+    let underflows = batch.underflows().to_vec();
+    Ok(AppliedEntry { changes: batch.into_changes()?, reply, underflows })
 }
 
-/// As [`apply`], but the hash of the state is left as it is.
-pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fatal> {
+/// As [`apply`], but the hash of the state is left as it is. Adds the entry's underflows to `underflows`.
+pub(crate) fn run(
+    view: &dyn Read,
+    entry: &Entry,
+    underflows: &mut Vec<Underflow>,
+) -> Result<(Changes, Reply), Fatal> {
     let mut partition = PartitionRecord::read(view)?;
     let (needed, level) = (entry.command.level(), partition.feature_level);
     if needed > level {
@@ -173,6 +181,7 @@ pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fa
     blob::expire(&mut cx)?;
     staging::expire(&mut cx)?;
     cx.partition.write(&mut cx.txn)?;
+    underflows.append(&mut cx.txn.underflows);
     Ok((cx.txn.into_changes(), reply))
 }
 

@@ -1,5 +1,6 @@
 //! Changes on top of a view, readable before they are written.
 
+use crate::Underflow;
 use kvstore::{
     Error, Pair, Pairs, Read,
     gaps::{self, GapCache, KeyRange},
@@ -19,11 +20,12 @@ pub(crate) struct Txn<'a> {
     view: &'a dyn Read,
     changes: Changes,
     gaps: GapCache,
+    pub(crate) underflows: Vec<Underflow>,
 }
 
 impl<'a> Txn<'a> {
     pub(crate) fn new(view: &'a dyn Read) -> Self {
-        Self { view, changes: BTreeMap::new(), gaps: GapCache::default() }
+        Self { view, changes: BTreeMap::new(), gaps: GapCache::default(), underflows: Vec::new() }
     }
 
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {

@@ -80,7 +80,7 @@ pub(super) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
         }
         cx.txn.delete(key);
         cx.txn.delete(request::key(&id).into_bytes());
-        cx.partition.requests = cx.partition.requests.saturating_sub(1);
+        cx.txn.decrease("partition.requests", &mut cx.partition.requests, 1);
     }
     cx.partition.oldest_request = next_start;
     Ok(())

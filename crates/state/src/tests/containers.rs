@@ -233,6 +233,27 @@ fn wrong_counters_are_corrected_despite_concurrent_writes() {
 }
 
 #[test]
+fn a_counter_that_is_too_low_stops_at_zero_and_is_reported() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    let commit = partition.build_commit(&c, "a", 10);
+    partition.put_commit(commit);
+    partition.apply_ok(Command::CorrectCounters(CorrectCounters {
+        container: c,
+        incarnation: read::show_container(&partition.memory, &c).unwrap().incarnation,
+        corrections: 0,
+        objects: 0,
+        bytes: 0,
+        live_objects: 0,
+        live_bytes: -3,
+    }));
+    partition.underflows = Some(Vec::new());
+    partition.apply_ok(delete(&c, "a", None));
+    let underflow = crate::Underflow { counter: "container.live_bytes", missing: 3 };
+    assert_eq!(partition.underflows, Some(vec![underflow]));
+    assert_eq!(read::show_container(&partition.memory, &c).unwrap().live_bytes, 0);
+}
+
+#[test]
 fn policies_in_use_are_those_of_writable_containers() {
     let mut partition = TestPartition::new();
     for (name, policy) in

@@ -99,6 +99,8 @@ pub(super) struct TestPartition {
     pub(super) expires: Option<u64>,
     /// The sender of the next entry.
     pub(super) writer: Option<model::Writer>,
+    /// Collects the underflows, once a test has planted a wrong counter. Until then, an underflow fails the test.
+    pub(super) underflows: Option<Vec<crate::Underflow>>,
 }
 
 impl TestPartition {
@@ -111,6 +113,7 @@ impl TestPartition {
             jump: None,
             expires: None,
             writer: None,
+            underflows: None,
         }
     }
 
@@ -142,6 +145,10 @@ impl TestPartition {
         let bytes = entry.encode(read::status(&self.memory).unwrap().feature_level).unwrap();
         assert_eq!(Entry::decode(entry.index, &bytes).unwrap(), entry);
         let applied = apply(&OnlyPlannedScans(&self.memory, &entry.command), &entry)?;
+        match &mut self.underflows {
+            Some(collected) => collected.extend(applied.underflows),
+            None => assert_eq!(applied.underflows, []),
+        }
         self.memory.write(applied.changes);
         Ok(applied.reply)
     }

@@ -292,6 +292,7 @@ fn account_totals_are_recomputed_while_containers_change() {
     partition.run(deliver(states)).unwrap();
     assert_eq!(totals(&partition), (2500, 2500, 5000));
     // Corrupt the counters.
+    partition.underflows = Some(Vec::new());
     let key = crate::kv::accounts::account::key(&account()).into_bytes();
     let mut record: AccountRecord = crate::kv::get(&partition.memory, &key).unwrap().unwrap();
     record.totals =

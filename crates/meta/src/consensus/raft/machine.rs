@@ -371,6 +371,7 @@ impl StateMachine {
             EntryPayload::Normal(batch) => Some(decode_all(log_id.index, batch)?),
         };
         Ok(EntryWrite {
+            partition: self.partition,
             store: self.store.clone(),
             applied_state: self.applied_state.clone(),
             log_id,

@@ -4,6 +4,7 @@
 use crate::{
     ContainerCounters,
     kv::{Record, RecordKey, RecordKind},
+    txn::Txn,
 };
 use model::{AccountName, ContainerName};
 use serde::{Deserialize, Serialize};
@@ -37,21 +38,20 @@ pub(crate) struct AccountTotals {
 impl AccountTotals {
     /// Adds one container to the totals.
     pub(crate) fn add(&mut self, counters: &ContainerCounters) {
-        self.apply(counters, u64::saturating_add);
+        self.containers = self.containers.saturating_add(1);
+        self.objects = self.objects.saturating_add(counters.objects);
+        self.bytes = self.bytes.saturating_add(counters.bytes);
+        self.live_objects = self.live_objects.saturating_add(counters.live_objects);
+        self.live_bytes = self.live_bytes.saturating_add(counters.live_bytes);
     }
 
     /// Subtracts one container from the totals.
-    pub(crate) fn remove(&mut self, counters: &ContainerCounters) {
-        self.apply(counters, u64::saturating_sub);
-    }
-
-    fn apply(&mut self, counters: &ContainerCounters, change: fn(u64, u64) -> u64) {
-        let ContainerCounters { objects, bytes, live_objects, live_bytes, modified: _ } = counters;
-        self.containers = change(self.containers, 1);
-        self.objects = change(self.objects, *objects);
-        self.bytes = change(self.bytes, *bytes);
-        self.live_objects = change(self.live_objects, *live_objects);
-        self.live_bytes = change(self.live_bytes, *live_bytes);
+    pub(crate) fn remove(&mut self, txn: &mut Txn, counters: &ContainerCounters) {
+        txn.decrease("account.containers", &mut self.containers, 1);
+        txn.decrease("account.objects", &mut self.objects, counters.objects);
+        txn.decrease("account.bytes", &mut self.bytes, counters.bytes);
+        txn.decrease("account.live_objects", &mut self.live_objects, counters.live_objects);
+        txn.decrease("account.live_bytes", &mut self.live_bytes, counters.live_bytes);
     }
 }
 

@@ -143,7 +143,7 @@ impl Queue {
         let Some(pointer) = pointer(txn, id, name)? else { return Ok(None) };
         let failed = pointer.failure.is_some();
         let list = self.list(failed);
-        list.length = list.length.saturating_sub(1);
+        txn.decrease("replication queue.length", &mut list.length, 1);
         list.is_stale |= list.oldest == Some(pointer.since);
         txn.delete(entry_key(id, failed, pointer.since, name).into_bytes());
         txn.delete(pointer_key(id, name).into_bytes());

@@ -96,12 +96,12 @@ fn apply_state(
 
     // The first state of a container creates its account if necessary.
     let mut account = find(cx, &state.account)?.unwrap_or_else(|| empty_account(cx));
-    replace_counters(&mut account.totals, listed.as_ref(), state);
+    replace_counters(cx, &mut account.totals, listed.as_ref(), state);
     // If the totals are being recomputed, this container may already have been counted.
     if let Some(refresh) = &mut account.refresh
         && state.container <= refresh.upto
     {
-        replace_counters(&mut refresh.totals, listed.as_ref(), state);
+        replace_counters(cx, &mut refresh.totals, listed.as_ref(), state);
     }
     kv::put(&mut cx.txn, account::key(&state.account), &account)?;
 
@@ -113,12 +113,13 @@ fn apply_state(
 }
 
 fn replace_counters(
+    cx: &mut ApplyContext,
     totals: &mut AccountTotals,
     old: Option<&ListedContainer>,
     new: &ContainerState,
 ) {
     if let Some(old) = old {
-        totals.remove(&old.counters);
+        totals.remove(&mut cx.txn, &old.counters);
     }
     if let Some(counters) = &new.counters {
         totals.add(counters);

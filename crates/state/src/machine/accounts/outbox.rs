@@ -72,7 +72,7 @@ pub(crate) fn delivered(
         let container = ContainerId::of(&state.account, &state.container);
         cx.txn.delete(key.into_bytes());
         cx.txn.delete(outbox::pointer_key(&container).into_bytes());
-        cx.partition.outbox = cx.partition.outbox.saturating_sub(1);
+        cx.txn.decrease("partition.outbox", &mut cx.partition.outbox, 1);
     }
     Ok(CommandResponse::Done)
 }

@@ -53,7 +53,10 @@ fn count_change(
 ) -> Result<(), ApplyError> {
     let account = &container.account;
     let account_before = usage::read(&cx.txn, account)?;
-    let account_after = account_before - before + after;
+    let mut others = account_before;
+    cx.txn.decrease("usage.objects", &mut others.objects, before.objects);
+    cx.txn.decrease("usage.bytes", &mut others.bytes, before.bytes);
+    let account_after = others + after;
     usage::write(&mut cx.txn, account, account_after)?;
 
     let is_write = command.growth().is_some();

@@ -61,7 +61,7 @@ pub(crate) fn flush(
     let page = read_page(cx, name, None)?;
     for (container, counters) in page.containers {
         cx.txn.delete(listing::key(name, &container).into_bytes());
-        account.totals.remove(&counters);
+        account.totals.remove(&mut cx.txn, &counters);
     }
     if page.is_last {
         account.totals = AccountTotals::default();

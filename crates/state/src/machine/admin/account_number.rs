@@ -13,13 +13,14 @@ use crate::{
     },
     machine::ApplyContext,
     reason::Reason,
+    txn::Txn,
 };
 use model::{AccountName, AccountNumber};
 use std::collections::BTreeSet;
 
 /// Reserves the account's number. Rejected if another account has it.
 pub(super) fn reserve(cx: &mut ApplyContext, account: &AccountName) -> Result<(), ApplyError> {
-    update_counts(cx, account, |_| {})?;
+    update_counts(cx, account, |_, _| {})?;
     Ok(())
 }
 
@@ -28,7 +29,7 @@ pub(super) fn reserve(cx: &mut ApplyContext, account: &AccountName) -> Result<()
 pub(super) fn update_counts(
     cx: &mut ApplyContext,
     account: &AccountName,
-    change: fn(&mut NumberedAccount),
+    change: fn(&mut Txn, &mut NumberedAccount),
 ) -> Result<NumberedAccount, ApplyError> {
     let key = iam::numbers().u64(AccountNumber::of(account).get());
     let mut record = match kv::get::<NumberedAccount>(&cx.txn, key.as_bytes())? {
@@ -38,7 +39,7 @@ pub(super) fn update_counts(
             NumberedAccount { name: account.clone(), identities: 0, kms_keys: 0, reserved: None }
         }
     };
-    change(&mut record);
+    change(&mut cx.txn, &mut record);
     kv::put(&mut cx.txn, key, &record)?;
     Ok(record)
 }

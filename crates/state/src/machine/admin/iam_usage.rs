@@ -90,8 +90,9 @@ fn update(
         return Ok(0);
     }
     let key = iam::bytes_key(account);
-    let before = kv::get::<IamBytes>(&cx.txn, key.as_bytes())?.map_or(0, |record| record.0);
-    let total = before.saturating_sub(removed) + added;
+    let mut total = kv::get::<IamBytes>(&cx.txn, key.as_bytes())?.map_or(0, |record| record.0);
+    cx.txn.decrease("account.iam_bytes", &mut total, removed);
+    total += added;
     if total == 0 {
         cx.txn.delete(key.into_bytes());
     } else {

@@ -57,7 +57,8 @@ fn create(
     let bytes = iam_usage::of_identity(&identity);
     iam_usage::resize(cx, name.account.as_ref(), 0, bytes, StorageLimit::Enforced)?;
     if let Some(account) = &name.account {
-        let counts = account_number::update_counts(cx, account, |counts| counts.identities += 1)?;
+        let counts =
+            account_number::update_counts(cx, account, |_, counts| counts.identities += 1)?;
         if counts.identities > MAX_IDENTITIES {
             return Err(Reason::TooManyIdentities { account: account.clone() }.into());
         }
@@ -85,7 +86,7 @@ fn replace(cx: &mut ApplyContext, mut identity: Identity) -> Result<CommandRespo
     iam_usage::resize(cx, name.account.as_ref(), bytes_before, bytes, limit)?;
     if let Some(account) = &name.account {
         // The count is not limited here: an existing user can always be restricted, even if that takes a new record.
-        account_number::update_counts(cx, account, |counts| counts.identities += 1)?;
+        account_number::update_counts(cx, account, |_, counts| counts.identities += 1)?;
     }
     add_links(cx, &identity)?;
     Ok(write(cx, identity)?)
@@ -162,8 +163,8 @@ fn remove_record(cx: &mut ApplyContext, name: &IdentityName) -> Result<u64, Appl
         cx.txn.delete(iam::link_key(&target, name).into_bytes());
     }
     if let Some(account) = &name.account {
-        account_number::update_counts(cx, account, |counts| {
-            counts.identities = counts.identities.saturating_sub(1);
+        account_number::update_counts(cx, account, |txn, counts| {
+            txn.decrease("account.identities", &mut counts.identities, 1);
         })?;
     }
     Ok(iam_usage::of_identity(&identity))

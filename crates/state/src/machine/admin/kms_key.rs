@@ -69,7 +69,7 @@ pub(crate) fn delete(
 }
 
 fn assign_number(cx: &mut ApplyContext, key: &KmsKey) -> Result<u32, ApplyError> {
-    let counts = account_number::update_counts(cx, &key.account, |counts| counts.kms_keys += 1)?;
+    let counts = account_number::update_counts(cx, &key.account, |_, counts| counts.kms_keys += 1)?;
     let number = counts.kms_keys;
     if number > KmsKey::MAX_KEYS {
         return Err(Reason::TooManyKmsKeys { account: key.account.clone() }.into());

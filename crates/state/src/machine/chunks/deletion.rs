@@ -68,7 +68,7 @@ fn remove_entry(cx: &mut ApplyContext, at: DeletionKey) -> Result<Option<Deletio
     let record = kv::get(&cx.txn, key.as_bytes())?;
     if record.is_some() {
         cx.txn.delete(key.into_bytes());
-        cx.partition.deletions = cx.partition.deletions.saturating_sub(1);
+        cx.txn.decrease("partition.deletions", &mut cx.partition.deletions, 1);
     }
     Ok(record)
 }

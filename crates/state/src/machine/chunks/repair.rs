@@ -129,7 +129,7 @@ pub(crate) fn forget(cx: &mut ApplyContext, blob: &BlobId, from: u32) -> Result<
         let pointer: repair::RepairPointer = kv::decode(&key, &value)?;
         cx.txn.delete(key);
         cx.txn.delete(repair::key(pointer.0).into_bytes());
-        cx.partition.repairs = cx.partition.repairs.saturating_sub(1);
+        cx.txn.decrease("partition.repairs", &mut cx.partition.repairs, 1);
     }
     Ok(())
 }
@@ -183,7 +183,7 @@ fn remove_entry(
     let record: Option<RepairRecord> = kv::get(&cx.txn, key.as_bytes())?;
     cx.txn.delete(pointer_key.into_bytes());
     cx.txn.delete(key.into_bytes());
-    cx.partition.repairs = cx.partition.repairs.saturating_sub(1);
+    cx.txn.decrease("partition.repairs", &mut cx.partition.repairs, 1);
     Ok(record.map(|record| (pointer.0, record)))
 }
 

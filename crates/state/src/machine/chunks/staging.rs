@@ -125,7 +125,7 @@ pub(crate) fn forget(cx: &mut ApplyContext, blob: &BlobId) -> Result<(), Fatal> 
 fn unstage(cx: &mut ApplyContext, blob: &BlobId, record: &StagedRecord) {
     cx.txn.delete(staged::expiry_key(record.staged_at, blob).into_bytes());
     cx.txn.delete(staged::key(blob).into_bytes());
-    cx.partition.staged = cx.partition.staged.saturating_sub(1);
+    cx.txn.decrease("partition.staged", &mut cx.partition.staged, 1);
 }
 
 /// Removes the oldest staged chunk map, if it has expired without a commit.

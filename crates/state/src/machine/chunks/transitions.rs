@@ -27,7 +27,7 @@ pub(crate) fn remove(cx: &mut ApplyContext, at: &VersionKey) -> Result<(), Fatal
     let key = transition::key(at).into_bytes();
     if cx.has(&key)? {
         cx.txn.delete(key);
-        cx.partition.transitions = cx.partition.transitions.saturating_sub(1);
+        cx.txn.decrease("partition.transitions", &mut cx.partition.transitions, 1);
     }
     Ok(())
 }

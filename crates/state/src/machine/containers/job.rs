@@ -268,7 +268,7 @@ fn remove_events(
     for removed in oldest {
         cx.txn.delete(event::key(id, *removed).into_bytes());
         record.removed = Some(*removed);
-        record.job.waiting = record.job.waiting.saturating_sub(1);
+        cx.txn.decrease("job.waiting", &mut record.job.waiting, 1);
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn close(
     open: &UploadLayout,
 ) {
     cx.txn.delete(upload::key(&open.container, open.object.as_str(), id).into_bytes());
-    container.uploading = container.uploading.saturating_sub(open.bytes);
+    cx.txn.decrease("container.uploading", &mut container.uploading, open.bytes);
 }
 
 /// Aborts an open upload. Its parts need no grace period, because they were never readable. The caller writes the

@@ -194,8 +194,8 @@ fn make_room_for_part(
 ) -> Result<(), ApplyError> {
     let used_before = commit::quota_bytes(container);
     if let Some(replaced) = part::read(&cx.txn, id)? {
-        layout.bytes = layout.bytes.saturating_sub(replaced.size());
-        container.uploading = container.uploading.saturating_sub(replaced.size());
+        cx.txn.decrease("upload.bytes", &mut layout.bytes, replaced.size());
+        cx.txn.decrease("container.uploading", &mut container.uploading, replaced.size());
         orphan_parts::remove_part(cx, id, &replaced)?;
     } else {
         layout.parts += 1;

@@ -327,8 +327,8 @@ impl<'a> ObjectRevisions<'a> {
         let old_size = old.as_ref().map_or(0, VersionRecord::clear_size);
         let old_due = old.as_ref().and_then(VersionRecord::due);
         let old_alias = old.and_then(|old| old.foreign.id);
-        self.container.bytes =
-            self.container.bytes.saturating_add(record.clear_size()).saturating_sub(old_size);
+        self.container.bytes = self.container.bytes.saturating_add(record.clear_size());
+        cx.txn.decrease("container.bytes", &mut self.container.bytes, old_size);
         self.index_expiry(cx, version, old_due, record.due())?;
         self.index_alias(cx, version, old_alias.as_deref(), record.foreign.id.as_deref())?;
         self.write(cx, version, record)
@@ -375,8 +375,8 @@ impl<'a> ObjectRevisions<'a> {
         if record.is_marker() {
             return Ok(());
         }
-        self.container.objects = self.container.objects.saturating_sub(1);
-        self.container.bytes = self.container.bytes.saturating_sub(record.clear_size());
+        cx.txn.decrease("container.objects", &mut self.container.objects, 1);
+        cx.txn.decrease("container.bytes", &mut self.container.bytes, record.clear_size());
         cx.txn.delete(content::key(container, &record.content).into_bytes());
         inline::release(cx, record, grace)?;
         for extent in record.extents() {

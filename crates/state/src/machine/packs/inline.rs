@@ -64,10 +64,17 @@ pub(crate) fn release(
         Some(SmallPlace::Waiting { number }) => {
             cx.txn.delete(inline::key(number).into_bytes());
             let counters = &mut cx.partition.small;
-            counters.unpacked = counters.unpacked.saturating_sub(1);
-            counters.unpacked_bytes = counters.unpacked_bytes.saturating_sub(record.size);
-            counters.unpacked_weight =
-                counters.unpacked_weight.saturating_sub(record.size.max(MIN_WEIGHT));
+            cx.txn.decrease("partition.small.unpacked", &mut counters.unpacked, 1);
+            cx.txn.decrease(
+                "partition.small.unpacked_bytes",
+                &mut counters.unpacked_bytes,
+                record.size,
+            );
+            cx.txn.decrease(
+                "partition.small.unpacked_weight",
+                &mut counters.unpacked_weight,
+                record.size.max(MIN_WEIGHT),
+            );
         }
     }
     Ok(())

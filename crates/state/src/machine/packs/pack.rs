@@ -228,8 +228,8 @@ pub(crate) fn release(
     let key = pack::use_key(id);
     let before: PackUse = kv::required(&cx.txn, &key)?;
     let counters = &mut cx.partition.small;
-    counters.packed = counters.packed.saturating_sub(1);
-    counters.packed_bytes = counters.packed_bytes.saturating_sub(size);
+    cx.txn.decrease("partition.small.packed", &mut counters.packed, 1);
+    cx.txn.decrease("partition.small.packed_bytes", &mut counters.packed_bytes, size);
     let is_last = before.objects == 1 && before.bytes == size;
     let others_remain = before.objects > 1 && before.bytes > size;
     if is_last {
@@ -278,8 +278,8 @@ fn discard(cx: &mut ApplyContext, id: &BlobId, grace: u64) -> Result<(), ApplyEr
         cx.txn.delete(key.into_bytes());
     }
     let counters = &mut cx.partition.small;
-    counters.packs = counters.packs.saturating_sub(1);
-    counters.pack_bytes = counters.pack_bytes.saturating_sub(extent.bytes);
+    cx.txn.decrease("partition.small.packs", &mut counters.packs, 1);
+    cx.txn.decrease("partition.small.pack_bytes", &mut counters.pack_bytes, extent.bytes);
     remove::extent(cx, &extent, grace)?;
     remove::disown(cx, id)
 }

@@ -7,11 +7,13 @@ use crate::{
     storage::applied_state::AppliedState,
 };
 use kvstore::{Change, Store, SyncNeed};
-use state::Command;
+use model::PartitionId;
+use state::{Command, Underflow};
 use std::{io, sync::Arc};
 
 /// A log entry, with all that applying it needs.
 pub(super) struct EntryWrite {
+    pub(super) partition: PartitionId,
     pub(super) store: Arc<dyn Store>,
     pub(super) applied_state: Arc<AppliedState>,
     pub(super) log_id: LogId,
@@ -46,6 +48,7 @@ impl EntryWrite {
             let view = self.store.snapshot();
             let mut batch = state::EntryBatch::new(&*view);
             replies = apply_all(&mut batch, commands)?;
+            report_underflows(self.partition, batch.underflows());
             status = Some(state::read::status(batch.view()).map_err(io::Error::other)?);
             changes = batch.into_changes().map_err(io::Error::other)?;
             if let Some(changed_keys) = &mut self.changed_keys {
@@ -59,6 +62,21 @@ impl EntryWrite {
         }
         let replies = BatchReplies(replies);
         Ok(AppliedEntry { log_id: self.log_id, changed_keys: self.changed_keys, replies })
+    }
+}
+
+/// Logs and counts each underflow. In the builds of the tests and the simulation, an underflow is also a panic.
+fn report_underflows(partition: PartitionId, underflows: &[Underflow]) {
+    let is_test_build = cfg!(any(debug_assertions, feature = "planted-faults"));
+    for Underflow { counter, missing } in underflows {
+        metrics::counter!("cairn_counter_underflows_total", "counter" => *counter).increment(1);
+        tracing::error!(
+            %partition,
+            counter,
+            missing,
+            "a counter in the metadata was too low, and is now 0; this is a bug in Cairn, so please report this line"
+        );
+        assert!(!is_test_build, "{counter} of partition {partition} was {missing} too low");
     }
 }
 
@@ -80,4 +98,18 @@ pub(super) fn apply_all(
 /// Whether a command may pass the tombstones of all objects that a container once had, or of all parts and packs.
 fn scans_container(command: &Command) -> bool {
     state::scans_container(command) || matches!(command, Command::RecordScan(_))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "container.objects of partition 3 was 2 too low")]
+    fn an_underflow_fails_a_test() {
+        report_underflows(
+            PartitionId(3),
+            &[Underflow { counter: "container.objects", missing: 2 }],
+        );
+    }
 }

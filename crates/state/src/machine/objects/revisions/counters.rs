@@ -34,7 +34,7 @@ impl ObjectRevisions<'_> {
     }
 
     /// Counts the version that is current now, in place of the one that was counted.
-    pub(super) fn update_live_counters(&mut self, cx: &ApplyContext) -> Result<(), Fatal> {
+    pub(super) fn update_live_counters(&mut self, cx: &mut ApplyContext) -> Result<(), Fatal> {
         let before = self.counted;
         let after = self.live_version(cx)?;
         self.counted = after;
@@ -43,13 +43,13 @@ impl ObjectRevisions<'_> {
             && let Some(after) = after
             && before.version == after.version
         {
-            container.live_bytes =
-                container.live_bytes.saturating_add(after.size).saturating_sub(before.size);
+            container.live_bytes = container.live_bytes.saturating_add(after.size);
+            cx.txn.decrease("container.live_bytes", &mut container.live_bytes, before.size);
             return Ok(());
         }
         if let Some(before) = before {
-            container.live_objects = container.live_objects.saturating_sub(1);
-            container.live_bytes = container.live_bytes.saturating_sub(before.size);
+            cx.txn.decrease("container.live_objects", &mut container.live_objects, 1);
+            cx.txn.decrease("container.live_bytes", &mut container.live_bytes, before.size);
         }
         if let Some(after) = after {
             container.live_objects += 1;
