@@ -18,7 +18,7 @@ pub use placement::{BlobPlacer, BlobPurpose};
 pub use redundancy::PackRedundancy;
 pub use reencode::ReencodeTarget;
 pub use state::{
-    MAX_EXTENTS, MAX_METACHUNKS, METACHUNKS_PER_PAGE, PackMove, SmallVersion, VersionKey,
+    LogTime, MAX_EXTENTS, MAX_METACHUNKS, METACHUNKS_PER_PAGE, PackMove, SmallVersion, VersionKey,
     read::{
         ChunkMapCursor, ExtentSource, PackUse, SmallObjectInfo, SmallSource, StoredPack,
         Transition, UnpackedObject, VersionContent,

@@ -1,10 +1,11 @@
 //! The inline objects of one partition, by policy, and when to pack them. No I/O.
 //!
 //! The backlog holds the objects' sequence numbers, not their data. It is not notified of deletions: a pack simply
-//! omits the objects that are gone by then. Times are Raft log timestamps, in microseconds. A *weight* is a size in
+//! omits the objects that are gone by then. A *weight* is a size in
 //! bytes that includes the objects' names; see [`crate::draft::packed_bytes`].
 
-use crate::config::{Config, after};
+use crate::config::Config;
+use meta::packs::LogTime;
 use model::PolicyName;
 use std::collections::BTreeMap;
 
@@ -28,14 +29,14 @@ struct PolicyQueue {
 }
 
 struct QueuedObject {
-    stored_at: u64,
+    stored_at: LogTime,
     weight: u64,
 }
 
 struct PackFailure {
     /// The number of consecutive failures before this one.
     earlier_failures: u32,
-    at: u64,
+    at: LogTime,
     reason: String,
 }
 
@@ -48,11 +49,11 @@ pub(crate) struct PackBatch {
 }
 
 /// When objects with this total `weight` are due, if the oldest was stored at the time `oldest`.
-fn due(config: &Config, weight: u64, oldest: u64) -> u64 {
+fn due(config: &Config, weight: u64, oldest: LogTime) -> LogTime {
     match weight {
         _ if weight >= config.pack_bytes => oldest,
-        _ if weight >= config.early_bytes => after(oldest, config.early_wait),
-        _ => after(oldest, config.longest_wait),
+        _ if weight >= config.early_bytes => oldest + config.early_wait,
+        _ => oldest + config.longest_wait,
     }
 }
 
@@ -62,7 +63,7 @@ impl PackBacklog {
     }
 
     /// Adds an object whose sequence number is above [`Self::last_number`].
-    pub(crate) fn add(&mut self, policy: PolicyName, number: u64, stored_at: u64, weight: u64) {
+    pub(crate) fn add(&mut self, policy: PolicyName, number: u64, stored_at: LogTime, weight: u64) {
         let queue = self.queues.entry(policy).or_default();
         queue.objects.insert(number, QueuedObject { stored_at, weight });
         queue.weight += weight;
@@ -75,18 +76,18 @@ impl PackBacklog {
     }
 
     /// Keeps a clock that was set back from prolonging the backoff after failures.
-    pub(crate) fn clamp_failure_times(&mut self, now: u64) {
+    pub(crate) fn clamp_failure_times(&mut self, now: LogTime) {
         let failures = self.queues.values_mut().filter_map(|queue| queue.failure.as_mut());
         failures.for_each(|failure| failure.at = failure.at.min(now));
     }
 
     /// When the next pack is due.
-    pub(crate) fn next_due(&self, config: &Config) -> Option<u64> {
+    pub(crate) fn next_due(&self, config: &Config) -> Option<LogTime> {
         self.queues.values().filter_map(|queue| queue.due(config)).min()
     }
 
     /// At most `limit` batches that are due at `now`. The policy that has been due longest comes first.
-    pub(crate) fn batches(&self, config: &Config, now: u64, limit: usize) -> Vec<PackBatch> {
+    pub(crate) fn batches(&self, config: &Config, now: LogTime, limit: usize) -> Vec<PackBatch> {
         let mut queues: Vec<_> = self.queues.iter().collect();
         queues.retain(|(_, queue)| queue.due(config).is_some_and(|due| due <= now));
         queues.sort_by_key(|(_, queue)| queue.due(config));
@@ -106,7 +107,7 @@ impl PackBacklog {
     }
 
     /// Records that a pack failed. Its objects stay in the backlog.
-    pub(crate) fn record_failure(&mut self, policy: &PolicyName, at: u64, reason: String) {
+    pub(crate) fn record_failure(&mut self, policy: &PolicyName, at: LogTime, reason: String) {
         let Some(queue) = self.queues.get_mut(policy) else { return };
         let earlier =
             queue.failure.as_ref().map_or(0, |last| last.earlier_failures.saturating_add(1));
@@ -125,10 +126,10 @@ impl PackBacklog {
 }
 
 impl PolicyQueue {
-    fn due(&self, config: &Config) -> Option<u64> {
+    fn due(&self, config: &Config) -> Option<LogTime> {
         Some(match &self.failure {
             Some(PackFailure { earlier_failures: earlier, at, .. }) => {
-                after(*at, config.retry_pause.saturating_mul(1 << MAX_DOUBLINGS.min(*earlier)))
+                *at + config.retry_pause.saturating_mul(1 << MAX_DOUBLINGS.min(*earlier))
             }
             None => due(config, self.weight, self.objects.values().next()?.stored_at),
         })

@@ -10,14 +10,14 @@
 //! | with an eighth unused, while the volumes are full | immediately, into the volumes' reserved space |
 //!
 //! The first rule lets objects that expire together do so without being moved. The third doubles the size of an
-//! object's pack with each move. Times are Raft log timestamps, in microseconds. Packs are merged only if they were
+//! object's pack with each move. Packs are merged only if they were
 //! written with the same definition of their policy.
 
 use crate::{
     blobs::policy_of,
-    config::{Config, MIN_WEIGHT, after},
+    config::{Config, MIN_WEIGHT},
 };
-use meta::packs::StoredPack;
+use meta::packs::{LogTime, StoredPack};
 use model::{BlobId, Policy};
 use std::collections::BTreeMap;
 
@@ -62,18 +62,24 @@ pub(crate) fn weight(pack: &StoredPack) -> u64 {
 }
 
 /// When a pack is due for compaction because of its unused bytes, if it has any.
-fn due(config: &Config, pack: &StoredPack) -> Option<u64> {
-    let sparse = pack.usage.below_half.map(|since| {
-        let twice_as_old = since.saturating_add(since.saturating_sub(pack.created));
-        twice_as_old.min(after(since, config.sparse_wait))
+fn due(config: &Config, pack: &StoredPack) -> Option<LogTime> {
+    let sparse = pack.usage.below_half.map(|sparse_at| {
+        let twice_as_old = sparse_at + sparse_at.since(pack.created);
+        twice_as_old.min(sparse_at + config.sparse_wait)
     });
-    let removed = pack.usage.first_removed.map(|since| after(since, config.removed_wait));
+    let removed = pack.usage.first_removed.map(|since| since + config.removed_wait);
     sparse.into_iter().chain(removed).min()
 }
 
 impl CompactionQueue {
     /// Tracks a pack if it is due at `now`, or thin. `is_full` means that the volumes are full.
-    pub(crate) fn track(&mut self, config: &Config, pack: &StoredPack, now: u64, is_full: bool) {
+    pub(crate) fn track(
+        &mut self,
+        config: &Config,
+        pack: &StoredPack,
+        now: LogTime,
+        is_full: bool,
+    ) {
         let (id, weight) = (pack.extent.blob, weight(pack));
         let used_permille = pack.usage.bytes * 1000 / pack.usage.content_bytes.max(1);
         let fragmented = FragmentedPack {

@@ -73,8 +73,3 @@ impl Config {
         }
     }
 }
-
-/// Adds `period` to a Raft log timestamp in microseconds.
-pub(crate) fn after(time: u64, period: Duration) -> u64 {
-    time.saturating_add(u64::try_from(period.as_micros()).unwrap_or(u64::MAX))
-}

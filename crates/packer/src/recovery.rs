@@ -49,7 +49,7 @@ pub(crate) async fn recover(
     for (object, bytes) in recovered {
         if let SmallPlace::Packed { pack, .. } = object.at.location
             && let Some(referenced) = blobs.partition.pack(&pack)?
-            && referenced.created < restored_at
+            && referenced.created.as_micros() < restored_at
         {
             let new_draft = || (policy_of(&referenced.extent), PackDraft::default());
             drafts.entry(object.policy.clone()).or_insert_with(new_draft).1.add(object, bytes);

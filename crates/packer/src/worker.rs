@@ -4,12 +4,12 @@ use crate::{
     backlog::{PackBacklog, PackBatch},
     blobs::BlobAccess,
     compaction::CompactionQueue,
-    config::{Config, after},
+    config::Config,
     draft::packed_bytes,
     job::PackJob,
 };
 use futures::future::join_all;
-use meta::packs::BlobPurpose;
+use meta::packs::{BlobPurpose, LogTime};
 use model::{BlobId, Error};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::Semaphore;
@@ -24,9 +24,6 @@ const PAGE_BYTES: u64 = 512 << 10;
 /// The page size of a *review*, the periodic scan for packs to compact.
 const REVIEW_PAGE: usize = 512;
 
-/// A timestamp at which everything is due.
-const END_OF_TIME: u64 = u64::MAX;
-
 pub(crate) struct PackWorker {
     blobs: BlobAccess,
     config: Config,
@@ -37,14 +34,14 @@ pub(crate) struct PackWorker {
     /// The pack after which the next review continues.
     review_marker: Option<BlobId>,
     /// The Raft log timestamp of the next review.
-    review_at: u64,
+    review_at: LogTime,
     has_warned_of_copy: bool,
 }
 
 impl PackWorker {
     pub(crate) fn new(blobs: BlobAccess, config: Config, permits: Arc<Semaphore>) -> Self {
         let (backlog, compaction) = Default::default();
-        let review_at = after(blobs.partition.now(), config.review_every);
+        let review_at = blobs.partition.now() + config.review_every;
         Self {
             blobs,
             config,
@@ -77,8 +74,8 @@ impl PackWorker {
         let jobs = self.plan(now)?;
         if jobs.is_empty() {
             let next =
-                self.backlog.next_due(&self.config).unwrap_or(END_OF_TIME).min(self.review_at);
-            return Ok(Some(Duration::from_micros(next.saturating_sub(now)).min(longest)));
+                self.backlog.next_due(&self.config).unwrap_or(LogTime::MAX).min(self.review_at);
+            return Ok(Some(next.since(now).min(longest)));
         }
         // Failed jobs are logged, and planned again after their backoff.
         self.run(jobs).await.ok();
@@ -88,7 +85,7 @@ impl PackWorker {
     /// Packs all objects that are inline now.
     pub(crate) async fn pack_all(&mut self) -> Result<(), Error> {
         self.catch_up().await?;
-        while let Some(batch) = self.backlog.batches(&self.config, END_OF_TIME, 1).pop() {
+        while let Some(batch) = self.backlog.batches(&self.config, LogTime::MAX, 1).pop() {
             let PackBatch { policy, numbers, .. } = batch;
             self.run(vec![PackJob::for_inline(self.blobs.partition.policy(&policy)?, numbers)])
                 .await?;
@@ -100,7 +97,7 @@ impl PackWorker {
     pub(crate) async fn compact_all(&mut self) -> Result<(), Error> {
         self.review_marker = None;
         loop {
-            self.review(END_OF_TIME)?;
+            self.review(LogTime::MAX)?;
             while let Some(due) = self.compaction.take_due(&self.config) {
                 self.run(vec![due.into()]).await?;
             }
@@ -135,12 +132,12 @@ impl PackWorker {
     }
 
     /// Plans the jobs for inline objects, and at most one compaction.
-    fn plan(&mut self, now: u64) -> Result<Vec<PackJob>, Error> {
+    fn plan(&mut self, now: LogTime) -> Result<Vec<PackJob>, Error> {
         // The clock may have been set back.
         self.backlog.clamp_failure_times(now);
-        self.review_at = self.review_at.min(after(now, self.config.review_every));
+        self.review_at = self.review_at.min(now + self.config.review_every);
         if now >= self.review_at && !self.compaction.has_due() {
-            self.review_at = after(now, self.config.review_every);
+            self.review_at = now + self.config.review_every;
             self.review(now)?;
             if self.compaction.has_due() && self.review_marker.is_some() {
                 self.review_at = now;
@@ -177,7 +174,7 @@ impl PackWorker {
     }
 
     /// Examines the next page of fragmented packs.
-    fn review(&mut self, now: u64) -> Result<(), Error> {
+    fn review(&mut self, now: LogTime) -> Result<(), Error> {
         let page = self.blobs.partition.fragmented_packs(self.review_marker, REVIEW_PAGE)?;
         let last = page.get(REVIEW_PAGE - 1).map(|pack| pack.extent.blob);
         self.compaction.forget_thin(self.review_marker, last);
@@ -235,7 +232,7 @@ impl PackWorker {
         {
             // Track the pack as of time 0, so that only a review can make it due. Otherwise it would be rewritten
             // repeatedly while its objects are being deleted.
-            self.compaction.track(&self.config, &pack, 0, false);
+            self.compaction.track(&self.config, &pack, LogTime::MIN, false);
         }
         Ok(())
     }
@@ -249,7 +246,7 @@ impl PackWorker {
         );
         if job.inline.is_empty() {
             self.compaction.postpone(&job.policy);
-            self.review_at = after(partition.now(), self.config.review_every);
+            self.review_at = partition.now() + self.config.review_every;
         } else {
             self.backlog.record_failure(policy, partition.now(), error.to_string());
         }

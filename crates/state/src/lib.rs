@@ -37,6 +37,7 @@ mod reason;
 pub mod restore;
 #[cfg(test)]
 mod tests;
+mod time;
 mod txn;
 
 pub use answer::{CommandResponse, Reply, StoredVersion};
@@ -69,4 +70,5 @@ pub use error::{Failure, Fatal};
 pub use kv::{DRIVER_PREFIX, SHORT_LIVED_KINDS};
 pub use machine::containers::planned_scans::{ContainerScans, planned_scans, scans_container};
 pub use machine::{AppliedEntry, apply};
+pub use time::{Date, LockClock, LogTime, UnixSeconds, micros};
 pub use txn::overlaid;

@@ -18,8 +18,8 @@ mod sites;
 pub(crate) mod validate;
 
 use crate::{
-    Command, CommandResponse, Conversion, Entry, EntryBatch, Fatal, RatedConversion, Reply,
-    Underflow,
+    Command, CommandResponse, Conversion, Date, Entry, EntryBatch, Fatal, LogTime, RatedConversion,
+    Reply, Underflow,
     compat::commands,
     error::ApplyError,
     kv::partition::PartitionRecord,
@@ -64,7 +64,7 @@ pub(crate) struct ApplyContext<'a> {
     /// The entry's log index.
     index: u64,
     /// The clock of the leader that proposed the entry.
-    clock: u64,
+    leader_clock: Date,
     /// The entry's sender, if revisions record their writer.
     writer: Option<Writer>,
     /// All unconfirmed steps of the clock, once the command has needed them.
@@ -72,17 +72,6 @@ pub(crate) struct ApplyContext<'a> {
 }
 
 impl ApplyContext<'_> {
-    /// Log time: for order, leases and grace periods. What users see is a [date](Self::date).
-    pub(crate) fn now(&self) -> u64 {
-        self.partition.log_time
-    }
-
-    /// The time against which expiry and retention are checked. Log time stays ahead after a clock ran fast, so from
-    /// feature level 2 on this is the leader's clock, which is never later than log time.
-    fn expiry_clock(&self) -> u64 {
-        if self.has_revision_links() { self.clock } else { self.now() }
-    }
-
     /// Whether version records link to the current version and to the null revision.
     fn has_revision_links(&self) -> bool {
         self.partition.feature_level >= level::VERSIONS
@@ -108,11 +97,6 @@ impl ApplyContext<'_> {
     fn is_authenticated(&self, protection: &Protection) -> bool {
         self.partition.feature_level >= level::AUTHENTICATED_ENCRYPTION
             && cipher::is_authenticated(protection.encryption.as_ref())
-    }
-
-    /// When a pause of `seconds` ends; `None` for 0.
-    fn end_of_pause(&self, seconds: u64) -> Option<u64> {
-        (seconds > 0).then(|| self.expiry_clock().saturating_add(seconds.saturating_mul(1_000_000)))
     }
 
     /// Whether a key exists.
@@ -147,25 +131,29 @@ pub(crate) fn run(
         return Err(Fatal::Entry { reason });
     }
     let previous = partition.log_time;
-    partition.log_time = previous.max(entry.time);
-    let clock = entry.time.saturating_sub(entry.ahead);
+    let time = LogTime::from_micros(entry.time);
+    partition.log_time = previous.max(time);
+    let leader_clock = Date::from_micros(entry.time.saturating_sub(entry.ahead));
     let writer = if level >= level::WRITERS { entry.writer.clone() } else { None };
     let mut cx = ApplyContext {
         txn: Txn::new(view),
         partition,
         index: entry.index,
-        clock,
+        leader_clock,
         writer,
         clock_steps: OnceCell::new(),
     };
     // An entry that another has overtaken carries an outdated clock.
-    if entry.time >= previous {
+    if time >= previous {
         cx.observe_clock(previous, entry.jump);
     }
     let reply = match request::recall(&cx, entry)? {
         Some(reply) => reply,
         // The rejection is not recorded, because the client may send the request again.
-        None if entry.expires.is_some_and(|expires| cx.now() > expires) => {
+        None if entry
+            .expires
+            .is_some_and(|expires| cx.log_time() > LogTime::from_micros(expires)) =>
+        {
             Err(model::Error::unavailable("the request expired before it reached the log"))
         }
         None => {

@@ -38,7 +38,7 @@ pub fn add_placeholder(
     kv::put(&mut txn, cluster::key(), &cluster)?;
 
     let partition = PartitionRecord::read(directory)?;
-    let now = partition.clock.estimate(partition.log_time);
+    let now = partition.clock.estimate(partition.log_time).as_micros();
     let removed = if has_data { None } else { Some(now) };
     let status = Standing { down_since: Some(now), removed, ..Standing::default() };
     let record = VolumeRecord {

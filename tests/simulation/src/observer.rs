@@ -31,6 +31,7 @@ use disk::testing::DiskDevice;
 use kvstore::Read;
 use model::{ChunkName, PartitionId, VolumeId};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+use state::LogTime;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     fmt::{self, Write},
@@ -437,7 +438,7 @@ impl State {
     /// Updates the forgotten chunks while a recovery is in progress.
     fn follow_recovery(&mut self, partition: &str, view: &dyn Read) -> Result<(), state::Failure> {
         if state::read::recovery(view)?.is_some_and(|recovery| recovery.finished.is_none()) {
-            let queue = state::read::due_deletions(view, 0, u64::MAX, usize::MAX)?;
+            let queue = state::read::due_deletions(view, LogTime::MIN, LogTime::MAX, usize::MAX)?;
             let mut known = self.partitions[partition].clone();
             known.extend(queue.into_iter().flat_map(|deletion| deletion.chunks));
             self.recovered_chunks.insert(partition.to_owned(), known);

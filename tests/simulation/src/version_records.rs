@@ -88,7 +88,7 @@ impl RecordWatcher {
                     Invariant::EventDelivery,
                     event_delivery::check(last, &records, &ledger.delivered),
                 );
-                let now = read::status(view)?.log_time / 1_000_000;
+                let now = read::status(view)?.log_time.assumed_date().second().as_secs();
                 for before in revisions {
                     let after = records
                         .revisions

@@ -185,7 +185,7 @@ impl PartitionState {
         let position = LogPosition {
             term: last.map_or(0, |last| last.leader_id.term),
             leader: last.map_or(0, |last| last.leader_id.node_id),
-            log_time: status.log_time,
+            log_time: status.log_time.as_micros(),
             index: last.map_or(0, |last| last.index),
         };
         Ok(Self {

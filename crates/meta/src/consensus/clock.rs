@@ -21,7 +21,7 @@ impl Partition {
 
     /// As [`Self::clock_jump`], even if the clock is trusted.
     pub(crate) fn recent_clock_jump(&self, clock: u64) -> Option<u64> {
-        let seen = self.log_time().clock_jump(clock);
+        let seen = self.log_clock().clock_jump(clock);
         // The log knows of a jump before this process started.
         let jump = seen.or_else(|| read::clock_jump(&*self.local_view()).ok()?)?;
         jump.is_doubted(clock).then_some(jump.to)
@@ -34,7 +34,7 @@ impl Partition {
         }
         let mut steps = read::clock_steps(&*self.local_view())?;
         if self.feature_level() >= level::DATES
-            && let Some(jump) = self.log_time().clock_jump(clock)
+            && let Some(jump) = self.log_clock().clock_jump(clock)
         {
             steps.record(jump.from, jump.to);
         }
@@ -60,7 +60,7 @@ impl Partition {
     /// Whether the date of the last entry is too far from the node's `clock`. That date decides which retentions readers
     /// see.
     pub(crate) fn has_outdated_date(&self, clock: u64) -> bool {
-        let time = self.log_time();
+        let time = self.log_clock();
         let is_idle = clock > time.last_date().saturating_add(MAX_IDLE);
         time.has_stepped(clock)
             || is_idle && (time.clock_jump(clock).is_some() || !self.has_clock_witnesses())
@@ -76,7 +76,7 @@ impl Partition {
         if self.trusts_clock() {
             return Ok(());
         }
-        self.log_time().confirm(clock);
+        self.log_clock().confirm(clock);
         // An entry that was built meanwhile may have reported the jump again.
         self.propose(clock, None, Command::ConfirmClock).await.map(drop)
     }

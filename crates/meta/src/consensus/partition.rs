@@ -17,13 +17,14 @@ use crate::{
         fence::{self, StorageFence},
         free_space::SpaceMonitor,
         goal_watch::GoalWatch,
-        log_time::LogTime,
+        log_time::LogClock,
     },
 };
 use kvstore::Store;
 use model::{Error, ErrorKind, PartitionId, Recovery, Subject, error_condition::overloaded};
 use openraft::{RaftMetrics, ServerState, async_runtime::WatchReceiver};
 use proto::v1::CommittedEntry;
+use state::LogTime;
 use std::{
     future::Future,
     sync::{
@@ -159,9 +160,9 @@ pub struct WorkerCursors {
     /// The outbox is empty up to this index.
     pub outbox: u64,
     /// The deletion queue has no entry that is due before this time.
-    pub deletions: u64,
+    pub deletions: LogTime,
     /// While the cluster is full: the due time up to which deletions were run ahead of schedule.
-    pub early_deletions: u64,
+    pub early_deletions: LogTime,
 }
 
 impl Partition {
@@ -232,12 +233,12 @@ impl Partition {
     }
 
     /// The log time that a command proposed now would carry, given the node's `clock`.
-    pub fn time(&self, clock: u64) -> u64 {
-        self.inner.replica.applied_state.time.next(clock)
+    pub fn time(&self, clock: u64) -> LogTime {
+        LogTime::from_micros(self.log_clock().next(clock))
     }
 
     /// What this replica has seen of log time and of the node's clock.
-    pub(super) fn log_time(&self) -> &LogTime {
+    pub(super) fn log_clock(&self) -> &LogClock {
         &self.inner.replica.applied_state.time
     }
 

@@ -22,6 +22,7 @@ use openraft::{
     errors::{ClientWriteError, ForwardReason},
     impls::ProgressResponder,
 };
+use state::Date;
 use std::{pin::pin, sync::Arc, time::Duration};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
@@ -189,7 +190,10 @@ async fn spare_unexpired(
         let entry = state::Entry::decode(sequence(index, ordinal), &pending.entry.0);
         let mut entry = entry.map_err(failed)?;
         if pending.depends_on_expiry {
-            entry.command.spare_unexpired(state.view(), clock).map_err(failed)?;
+            entry
+                .command
+                .spare_unexpired(state.view(), Date::from_micros(clock))
+                .map_err(failed)?;
             pending.entry = EncodedEntry(entry.encode(pending.level)?.into());
         }
         let _ = state.apply(&entry).map_err(failed)?;

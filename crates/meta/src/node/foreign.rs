@@ -25,6 +25,7 @@ use kvstore::{Excerpt, Read};
 use model::{Error, PartitionId, SetId, Slot, error_condition::set_stays_down};
 use parking_lot::Mutex;
 use proto::v1;
+use state::LogTime;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     time::Duration,
@@ -62,7 +63,7 @@ pub(crate) struct PartitionView {
     pub(crate) id: PartitionId,
     pub(crate) view: Box<dyn Read>,
     /// The log time. A read that takes `now` must get this value.
-    pub(crate) time: u64,
+    pub(crate) time: LogTime,
     /// The feature level.
     pub(crate) level: u32,
     origin: ViewOrigin,
@@ -90,7 +91,7 @@ impl PartitionView {
         Ok(Self {
             id: PartitionId(message.partition),
             view: Box::new(excerpt),
-            time: message.time,
+            time: LogTime::from_micros(message.time),
             level: message.level,
             origin: ViewOrigin::Excerpt { clock_jump: message.clock_jump },
         })

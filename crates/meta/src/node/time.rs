@@ -2,6 +2,7 @@
 
 use super::Node;
 use crate::consensus::raft::applied_sequence;
+use state::{Date, LockClock, LogTime};
 use std::time::Duration;
 use transport::Claims;
 
@@ -9,6 +10,11 @@ impl Node {
     /// The clock, in microseconds since 1970.
     pub(crate) fn now(&self) -> u64 {
         (self.seams.clock)()
+    }
+
+    /// The clock.
+    pub(crate) fn date(&self) -> Date {
+        Date::from_micros(self.now())
     }
 
     /// The cluster time, in microseconds since 1970: the time of the directory's leader. The expiry of tokens and
@@ -26,6 +32,11 @@ impl Node {
         self.cluster_time().unwrap_or_else(|| self.now())
     }
 
+    /// The time by which this node reports locks: the cluster's time. The state machine has the last word.
+    pub(crate) fn lock_clock(&self) -> LockClock {
+        LockClock::without_jumps(Date::from_micros(self.time()))
+    }
+
     /// By how many microseconds the log time of a partition is ahead of the cluster's time, at most.
     pub(crate) fn log_time_ahead(&self) -> u64 {
         self.local_log_time_ahead().max(self.foreign_log_time_ahead())
@@ -36,7 +47,7 @@ impl Node {
         // A node whose own clock is ahead must not count that.
         let clock = self.now().min(self.time());
         let log_times = self.partitions.values().map(|partition| partition.time(clock));
-        log_times.max().unwrap_or(0).saturating_sub(self.time())
+        log_times.max().map_or(0, LogTime::as_micros).saturating_sub(self.time())
     }
 
     /// The expiry time of a token or capability issued now, in seconds since 1970.
@@ -58,9 +69,9 @@ impl Node {
     ///
     /// # Errors
     /// This node's clock is skewed.
-    pub(crate) fn mint_time(&self, log_time: u64) -> Result<u64, model::Error> {
+    pub(crate) fn mint_time(&self, log_time: LogTime) -> Result<LogTime, model::Error> {
         self.admission.check_clock()?;
-        Ok(log_time.max(self.now()))
+        Ok(log_time.max(LogTime::from_micros(self.now())))
     }
 
     /// Checks for clock skew. A node with a skewed clock yields leadership.

@@ -14,7 +14,7 @@ use model::{
 };
 use proto::v1;
 use state::{
-    Command, CommandResponse, Conversion, Failure, PackMove, StorePack, Unpack,
+    Command, CommandResponse, Conversion, Failure, LogTime, PackMove, StorePack, Unpack,
     read::{self, SmallCounters, SmallObjectInfo, SmallSource, StoredPack, UnpackedObject},
 };
 use tokio::sync::watch;
@@ -45,7 +45,7 @@ impl PartitionHandle {
     }
 
     /// The log time, in microseconds since 1970.
-    pub fn now(&self) -> u64 {
+    pub fn now(&self) -> LogTime {
         self.partition.time(self.node.now())
     }
 
@@ -139,13 +139,13 @@ impl PartitionHandle {
     }
 
     /// The log time to which the operator can still roll this server back, if any.
-    pub fn rollback_time(&self) -> Option<u64> {
+    pub fn rollback_time(&self) -> Option<LogTime> {
         if !self.node.is_single() {
             return None;
         }
         let time = crate::storage::pre_upgrade_copy::copy_time(&self.node.config.data_dir)?;
         let is_upgraded = self.partition.feature_level() >= level::HIGHEST;
-        Some(if is_upgraded { time } else { u64::MAX })
+        Some(if is_upgraded { LogTime::from_micros(time) } else { LogTime::MAX })
     }
 
     /// The redundancy of a pack's weakest metachunk.

@@ -10,14 +10,13 @@ use model::{
     level,
 };
 use state::{
-    Command, CommandResponse, Conversion, RatedConversion, VersionKey,
+    Command, CommandResponse, Conversion, Date, RatedConversion, VersionKey,
     read::{self, SmallObjectInfo},
 };
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-/// How long after its replacement a code may still have been promised, in microseconds. The clocks of two leaders
-/// differ by less.
-const FORMER_CODE_SLACK: u64 = 5_000_000;
+/// How long after its replacement a code may still have been promised. The clocks of two leaders differ by less.
+const FORMER_CODE_SLACK: Duration = Duration::from_secs(5);
 
 /// The effect of a conversion on redundancy.
 #[derive(Default)]
@@ -54,7 +53,7 @@ impl PartitionHandle {
     /// Whether a version is under retention or a legal hold.
     pub fn is_locked(&self, at: &VersionKey) -> Result<bool, Error> {
         let version = self.read(|view| read::lock_and_policy(view, at))?;
-        Ok(version.is_some_and(|(lock, _)| lock.binds(self.node.time())))
+        Ok(version.is_some_and(|(lock, _)| self.node.lock_clock().binds(lock)))
     }
 
     /// The policy of a version, if the version exists.
@@ -106,8 +105,10 @@ impl PartitionHandle {
         }
         let Some(oldest) = self.read(read::oldest_unpacked)? else { return Ok(own) };
         // The partition's log time may be ahead of the directory's.
-        let oldest = self.read(|view| read::date_at(view, oldest))?.unwrap_or(0);
-        let recent = former.iter().filter(|code| oldest <= code.until + FORMER_CODE_SLACK);
+        let oldest = self.read(|view| read::date_at(view, oldest))?.unwrap_or(Date::MIN);
+        // If the directory's log time is ahead, a code counts for too long, which is safe.
+        let recent =
+            former.iter().filter(|code| oldest <= code.until.assumed_date() + FORMER_CODE_SLACK);
         let codes = recent.map(|code| code.method).chain([own]);
         Ok(codes.max_by_key(|method| method.parity()).unwrap_or(own))
     }

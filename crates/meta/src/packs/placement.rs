@@ -8,6 +8,7 @@ use crate::{
 use model::{BlobId, ClusterMap, Error, Extent, Metachunk, Policy, Slot, VolumeId, WriteId};
 use placement::Placement;
 use proto::v1;
+use state::LogTime;
 use std::sync::Arc;
 
 /// The kind of blob that the packer writes.
@@ -47,12 +48,12 @@ impl BlobPlacer {
         node: &Node,
         policy: Policy,
         purpose: BlobPurpose,
-        log_time: u64,
+        log_time: LogTime,
     ) -> Result<Self, Error> {
         let services = Services::new(node.clone());
         let seams = &node.seams;
         let write = WriteId::new(
-            node.mint_time(log_time)? / 1000,
+            node.mint_time(log_time)?.as_millis(),
             u16::from_le_bytes(seams.random_bytes()),
         );
         let placer = Self { services, policy, purpose, write, random: seams.random_bytes() };

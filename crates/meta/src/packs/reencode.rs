@@ -158,13 +158,13 @@ impl PartitionHandle {
     ) -> Result<(Vec<(ReencodeData, PolicyName)>, Option<ChunkMapCursor>), Error> {
         let ((map, goals), partition) =
             (self.node.registry.map_and_goals()?, self.partition.clone());
-        let now = self.node.time();
+        let now = self.node.lock_clock();
         let scan = move || {
             let (rules, view) = (GoalRules::new(map, goals.clone()), partition.local_view());
             let (page, mut found) = (read::chunk_maps(&*view, &after, PAGE_RECORDS)?, Vec::new());
             // The job for a pack looks at the lock of each object.
             let locks =
-                page.locks.iter().filter(|(blob, lock, _)| !blob.is_pack() && lock.binds(now));
+                page.locks.iter().filter(|(blob, lock, _)| !blob.is_pack() && now.binds(*lock));
             let locked = BTreeSet::from_iter(locks.map(|(blob, ..)| *blob));
             for (extent, usage) in page.extents.iter().zip(&page.uses) {
                 if let Some(goal) = goals.covering(&extent.policy)

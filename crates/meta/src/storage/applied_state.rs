@@ -1,13 +1,13 @@
 //! The parts of a partition's applied state that new commands depend on.
 
-use super::{goal_watch::GoalWatch, log_time::LogTime};
+use super::{goal_watch::GoalWatch, log_time::LogClock};
 use state::read::PartitionSummary;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 /// A replica's applied log time and feature level.
 #[derive(Debug, Default)]
 pub struct AppliedState {
-    pub time: LogTime,
+    pub time: LogClock,
     /// Checks applied records against the redundancy goals.
     pub goal_watch: GoalWatch,
     /// The time spent on applying entries, estimated from a sample.
@@ -18,8 +18,8 @@ pub struct AppliedState {
 impl AppliedState {
     /// Updates the log time and the feature level from the replica's status.
     pub fn update(&self, status: &PartitionSummary) {
-        self.time.set_lead(status.log_time.saturating_sub(status.date));
-        self.time.advance_to(status.log_time);
+        self.time.set_lead(state::micros(status.log_time.assumed_date().since(status.date)));
+        self.time.advance_to(status.log_time.as_micros());
         self.level.fetch_max(status.feature_level, Ordering::Relaxed);
     }
 

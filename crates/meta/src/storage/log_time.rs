@@ -11,9 +11,9 @@ use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::Instant;
 
-/// The log time of a replica, in microseconds since 1970.
+/// Derives a replica's log time from the node's clock. All times are in microseconds since 1970.
 #[derive(Debug, Default)]
-pub struct LogTime {
+pub struct LogClock {
     applied: AtomicU64,
     /// By how much the last applied entry's date was behind its log time.
     lead: AtomicU64,
@@ -42,7 +42,7 @@ impl Readings {
     }
 }
 
-impl LogTime {
+impl LogClock {
     /// Records that a command with this time was applied.
     pub fn advance_to(&self, time: u64) {
         self.applied.fetch_max(time, Ordering::Relaxed);
@@ -111,7 +111,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn log_time_advances_at_half_speed_while_the_clock_is_behind() {
-        let time = LogTime::default();
+        let time = LogClock::default();
         assert_eq!(time.next(NOON), NOON);
         time.advance_to(NOON + HOUR);
         assert_eq!(time.next(NOON), NOON + HOUR);
@@ -135,7 +135,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_jump_is_doubted_until_it_is_undone_or_has_lasted() {
-        let time = LogTime::default();
+        let time = LogClock::default();
         assert_eq!(time.clock_jump(NOON), None, "a new partition has seen no other clock");
         time.advance_to(NOON);
         tokio::time::advance(Duration::from_secs(5 * 3600)).await;
@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(time.clock_jump(jump.to), Some(jump));
         assert_eq!(time.clock_jump(NOON + 5 * HOUR), None, "the clock was corrected");
 
-        let restarted = LogTime::default();
+        let restarted = LogClock::default();
         restarted.advance_to(NOON);
         let jump = ClockJump { from: NOON, to: NOON + 8 * HOUR };
         assert_eq!(restarted.clock_jump(jump.to), Some(jump));
@@ -157,7 +157,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_jump_is_measured_from_the_last_date_while_log_time_is_ahead() {
-        let restarted = LogTime::default();
+        let restarted = LogClock::default();
         restarted.advance_to(NOON + 100 * HOUR);
         restarted.set_lead(100 * HOUR);
         let jump = ClockJump { from: NOON, to: NOON + 50 * HOUR };
@@ -168,7 +168,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_follower_sees_a_jump_that_it_has_applied() {
         let wrong = NOON + 8 * HOUR;
-        let follower = LogTime::default();
+        let follower = LogClock::default();
         follower.advance_to(NOON);
         assert_eq!(follower.clock_jump(NOON), None);
         follower.advance_to(wrong);

@@ -7,7 +7,8 @@ use crate::{Node, Services, consensus::partition::RequestError, worker};
 use model::{ContainerId, ErrorKind, ObjectName, Precondition, Properties, RequestId};
 use proto::v1;
 use state::{
-    Command, CommandResponse, Commit, CommitMode, Expire, PropertyChanges, UpdateObject, read,
+    Command, CommandResponse, Commit, CommitMode, Expire, LogTime, PropertyChanges, UpdateObject,
+    read,
 };
 use std::sync::atomic::Ordering;
 
@@ -28,7 +29,7 @@ async fn after_a_clock_was_ahead() -> (NodeCluster, Vec<RunningNode>, Node) {
     assert!(Services::new(node.clone()).create_container(request, None).await.unwrap().created);
     set_ahead(&cluster, 0);
     let log_time = read::status(&*data_partition(&node).local_view()).unwrap().log_time;
-    assert!(log_time > clock() + HOUR * 1_000_000, "log time is not ahead");
+    assert!(log_time > LogTime::from_micros(clock() + HOUR * 1_000_000), "log time is not ahead");
     (cluster, nodes, node)
 }
 

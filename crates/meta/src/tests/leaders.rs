@@ -6,7 +6,7 @@ use super::harness::{
 };
 use crate::{Services, consensus::partition::RequestError};
 use model::Properties;
-use state::{Command, read};
+use state::{Command, LogTime, read};
 use std::sync::atomic::Ordering;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,7 +38,7 @@ async fn a_leader_with_a_skewed_clock_rejects_writes_and_yields() {
     };
     let error = propose().await;
     assert!(error.contains("s ahead of that of 2 other metadata nodes"), "{error}");
-    skewed.mint_time(0).unwrap_err();
+    skewed.mint_time(LogTime::MIN).unwrap_err();
     assert!(skewed.ready().unwrap_err().contains("its clock"));
     drop(read_view(&skewed).await);
 
@@ -49,7 +49,7 @@ async fn a_leader_with_a_skewed_clock_rejects_writes_and_yields() {
     let new_leader = leader(others).await;
     create_accounts(&new_leader, 5..10).await;
     let log_time = read::status(&*data_partition(&new_leader).local_view()).unwrap().log_time;
-    assert!(log_time < clock() + 60_000_000, "{log_time}");
+    assert!(log_time < LogTime::from_micros(clock() + 60_000_000), "{log_time:?}");
 
     set_clock_ahead(0);
     wait_for("the node is ready again", || {

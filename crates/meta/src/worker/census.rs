@@ -13,7 +13,10 @@ use futures::future::try_join_all;
 use model::{ClusterMap, Error, PartitionReport, VolumeId, Worker};
 use placement::GoalRules;
 use range::RangeScan;
-use state::read::{self, ChunkMapCursor};
+use state::{
+    LogTime,
+    read::{self, ChunkMapCursor},
+};
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use work::{BackgroundTask, NextStep, WorkMeter};
@@ -114,7 +117,9 @@ impl PartitionLeader {
 fn dated_passes(view: &dyn kvstore::Read, worker: Worker) -> Result<model::Passes, state::Failure> {
     let mut passes = read::passes(view, worker)?;
     for pass in passes.current.iter_mut().chain(&mut passes.last) {
-        pass.began = read::date_at(view, pass.began)?.unwrap_or(pass.began);
+        if let Some(date) = read::date_at(view, LogTime::from_micros(pass.began))? {
+            pass.began = date.as_micros();
+        }
     }
     Ok(passes)
 }

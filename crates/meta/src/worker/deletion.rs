@@ -8,7 +8,7 @@ use crate::{
 };
 use model::{Administrative, ChunkName, ClusterMap, Error, Liveness, VolumeId};
 use state::{
-    Command, PostponedDeletion,
+    Command, LogTime, PostponedDeletion,
     read::{self, ChunkVerdict, DueDeletion},
 };
 use std::{
@@ -41,7 +41,7 @@ type RemainingChunks = BTreeMap<(VolumeId, ChunkName), String>;
 pub(crate) struct DeletionBatch {
     pub(crate) entries: Vec<DueDeletion>,
     /// The due time up to which entries were taken. Postponed entries must become due after it.
-    upto: u64,
+    upto: LogTime,
 }
 
 /// Returns the next batch of the queue. While the cluster is full, deleted chunks are kept only for [`SHORT_GRACE`],
@@ -63,23 +63,22 @@ pub(crate) async fn next_batch(node: &Node, partition: &Partition) -> Result<Del
     if !entries.is_empty() {
         return Ok(DeletionBatch { entries, upto: now });
     }
-    let micros = |span: Duration| span.as_micros() as u64;
     // Abandoned chunks get their full grace period: they may still be on their way to a disk.
-    let from = cursors.early_deletions.max(now + micros(ABANDON_GRACE) + 1);
-    let upto = now + micros(node.config.delete_grace.saturating_sub(SHORT_GRACE));
+    let from = cursors.early_deletions.max(now + ABANDON_GRACE + LogTime::RESOLUTION);
+    let upto = now + node.config.delete_grace.saturating_sub(SHORT_GRACE);
     if node.volumes_are_full() {
         // Only packs whose objects were moved out are due this late. They are kept for backups, but full volumes need
         // their space now.
         let config = &node.config;
-        let from = now + micros(config.delete_grace.max(ABANDON_GRACE) + RETRY_DELAY) + 1;
-        let upto = now + micros(config.bounded_pack_grace().saturating_sub(SHORT_GRACE));
+        let from = now + config.delete_grace.max(ABANDON_GRACE) + RETRY_DELAY + LogTime::RESOLUTION;
+        let upto = now + config.bounded_pack_grace().saturating_sub(SHORT_GRACE);
         let entries = due(from, upto)?;
         if !entries.is_empty() {
             return Ok(DeletionBatch { entries, upto });
         }
     }
     if !node.is_full() || from > upto {
-        cursors.early_deletions = 0;
+        cursors.early_deletions = LogTime::MIN;
         return Ok(DeletionBatch { entries, upto: now });
     }
     let entries = due(from, upto)?;
@@ -108,7 +107,7 @@ impl BackgroundTask for DeletionWorker {
 async fn delete_batch(
     leader: &PartitionLeader,
     due: Vec<DueDeletion>,
-    upto: u64,
+    upto: LogTime,
 ) -> Result<(), Error> {
     let node = &leader.node;
     // Use one map for judging and for deleting, so that no chunk is deleted unchecked because its volume came back in
@@ -151,7 +150,7 @@ async fn delete_batch(
     let wait =
         |volume: &VolumeId| if is_early { RETRY_DELAY } else { retry_delay(&map, *volume, now) };
     let (mut done, mut postponed) = (Vec::new(), Vec::new());
-    let grace = node.config.delete_grace.max(SHORT_GRACE).as_micros() as u64;
+    let grace = node.config.delete_grace.max(SHORT_GRACE);
     for DueDeletion { key, chunks } in being_read {
         let volumes: BTreeSet<VolumeId> = chunks.iter().map(|(volume, _)| *volume).collect();
         postponed.push(PostponedDeletion {
@@ -167,8 +166,8 @@ async fn delete_batch(
         match volumes.iter().map(wait).min() {
             None => done.push(deletion.key),
             Some(wait) => {
-                let (due, volumes) = (upto + wait.as_micros() as u64, Vec::from_iter(volumes));
-                postponed.push(PostponedDeletion { key: deletion.key, due, volumes });
+                let volumes = Vec::from_iter(volumes);
+                postponed.push(PostponedDeletion { key: deletion.key, due: upto + wait, volumes });
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::{
     node::Node,
 };
 use model::{Container, ContainerId, Error, ObjectName, Subject, Version};
-use state::{Command, CommandResponse, Expire, MAX_EXPIRED, read::ExpiryCursor};
+use state::{Command, CommandResponse, Date, Expire, MAX_EXPIRED, read::ExpiryCursor};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 use work::{BackgroundTask, NextStep, WorkMeter};
@@ -70,9 +70,10 @@ async fn expire_next_page(
     let began = Instant::now();
     let page = {
         let view = partition.local_view();
-        let clock = node.now();
-        pass.cursor = pass.cursor.take().max(partition.clock_jump(clock).map(ExpiryCursor::before));
-        let log_time = partition.time(clock);
+        let clock = node.date();
+        let jump = partition.clock_jump(clock.as_micros()).map(Date::from_micros);
+        pass.cursor = pass.cursor.take().max(jump.map(ExpiryCursor::before));
+        let log_time = partition.time(clock.as_micros());
         state::read::expired(&*view, pass.cursor.as_ref(), clock, log_time, MAX_EXPIRED)
             .map_err(|e| Error::internal(e.to_string()))?
     };

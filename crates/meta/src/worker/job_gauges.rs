@@ -3,7 +3,7 @@
 use crate::{consensus::partition::Partition, node::Node};
 use metrics::gauge;
 use model::{ContainerId, JobKind, ReplicationStatus};
-use state::{Failure, read};
+use state::{Failure, LogTime, read};
 use std::time::Duration;
 
 /// Interval between updates. Each update reads all jobs.
@@ -22,7 +22,7 @@ pub async fn run(node: Node) {
 }
 
 async fn publish(node: &Node) -> Result<(), Failure> {
-    let (mut waiting, mut dropped, mut failed, mut overdue) = (0.0, 0.0, 0.0, 0);
+    let (mut waiting, mut dropped, mut failed, mut overdue) = (0.0, 0.0, 0.0, Duration::ZERO);
     for partition in node.partitions.values().filter(|partition| partition.is_leader()) {
         let (now, mut after) = (partition.time(node.now()), None);
         loop {
@@ -34,7 +34,7 @@ async fn publish(node: &Node) -> Result<(), Failure> {
                 dropped += job.dropped as f64;
                 if job.kind == JobKind::Lifecycle {
                     failed += job.last.map_or(0, |pass| pass.counts.failed) as f64;
-                    overdue = now.saturating_sub(job.due.unwrap_or(now)).max(overdue);
+                    overdue = now.since(job.due.map_or(now, LogTime::from_micros)).max(overdue);
                 }
             }
             tokio::task::yield_now().await;
@@ -43,7 +43,7 @@ async fn publish(node: &Node) -> Result<(), Failure> {
     gauge!("cairn_events_waiting").set(waiting);
     gauge!("cairn_events_dropped").set(dropped);
     gauge!("cairn_lifecycle_failed").set(failed);
-    gauge!("cairn_lifecycle_overdue_seconds").set(Duration::from_micros(overdue));
+    gauge!("cairn_lifecycle_overdue_seconds").set(overdue);
     publish_replication(node).await
 }
 

@@ -38,7 +38,7 @@ use crate::{
     storage::{fence, scan_pool},
 };
 use model::{Error, Passes, SetLayout, Worker, WorkerId, level};
-use state::{AdvanceWorker, Command};
+use state::{AdvanceWorker, Command, LogTime};
 use std::{future::Future, time::Duration};
 use tokio::task::JoinSet;
 use work::{BackgroundTask, NextStep, WorkMeter};
@@ -64,8 +64,8 @@ impl PartitionLeader {
         self.partition.propose(self.node.now(), None, command).await
     }
 
-    /// The current log time, in microseconds.
-    fn log_time(&self) -> u64 {
+    /// The current log time.
+    fn log_time(&self) -> LogTime {
         self.partition.time(self.node.now())
     }
 

@@ -138,7 +138,7 @@ impl MoveWorker {
             (true, _) => balance.map(VolumeBalance::offering_all),
         };
         Ok(Some(MoveScan {
-            pass: WorkerPass::new(map.epoch, self.leader.log_time(), Stage::Walk),
+            pass: WorkerPass::new(map.epoch, self.leader.log_time().as_micros(), Stage::Walk),
             scan_time: Duration::ZERO,
             is_rebalance: rebalances,
             balance,

@@ -3,7 +3,7 @@
 
 use super::{IDLE, PartitionLeader, deletion::SHORT_GRACE, internal_error};
 use model::{BlobId, Error};
-use state::{Command, RemoveParts, read};
+use state::{Command, LogTime, RemoveParts, read};
 use work::{BackgroundTask, NextStep, WorkMeter};
 
 /// Queue entries per step, not counting those that wait for readers.
@@ -12,12 +12,12 @@ const BATCH: usize = 250;
 pub(super) struct PartsWorker {
     leader: PartitionLeader,
     /// No entry is due before this log time, so a scan need not step over the tombstones of removed entries.
-    from: u64,
+    from: LogTime,
 }
 
 impl PartsWorker {
     pub(super) fn new(leader: PartitionLeader) -> Self {
-        Self { leader, from: 0 }
+        Self { leader, from: LogTime::MIN }
     }
 }
 
@@ -35,7 +35,7 @@ impl BackgroundTask for PartsWorker {
         let mut upto = self.leader.log_time().max(log_time);
         let is_full = node.is_full();
         if is_full {
-            upto += node.config.delete_grace.saturating_sub(SHORT_GRACE).as_micros() as u64;
+            upto = upto + node.config.delete_grace.saturating_sub(SHORT_GRACE);
         }
         let is_being_read = |id: &BlobId| !is_full && node.downloads.delays_deletion(id);
         let Some(command) =
@@ -52,8 +52,8 @@ impl BackgroundTask for PartsWorker {
 /// time, so uploads with the same due time wait together.
 fn next_removable_span(
     view: &dyn kvstore::Read,
-    from: u64,
-    upto: u64,
+    from: LogTime,
+    upto: LogTime,
     is_being_read: impl Fn(&BlobId) -> bool,
 ) -> Result<Option<RemoveParts>, Error> {
     let (mut times, mut last_read) = (Vec::new(), None);

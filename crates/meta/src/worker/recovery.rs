@@ -297,7 +297,7 @@ impl PartitionLeader {
         strays: &[StrayChunk],
     ) -> Result<Vec<(Remains, u64)>, Error> {
         let cutoff_millis = (recovery.began / 1000)
-            .max((self.log_time() / 1000).saturating_sub(UPLOAD_WINDOW_MILLIS));
+            .max(self.log_time().as_millis().saturating_sub(UPLOAD_WINDOW_MILLIS));
         let view = self.partition.local_view();
         let strays: Vec<_> = strays.iter().map(|stray| (stray.chunk, stray.volume)).collect();
         let blobs: Vec<_> = strays.chunk_by(|a, b| a.0.blob == b.0.blob).collect();

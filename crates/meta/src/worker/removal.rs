@@ -2,7 +2,7 @@
 
 use super::PartitionLeader;
 use model::{Administrative, Error, Volume, Worker, clock::is_future, level};
-use state::{Command, VolumeMark};
+use state::{Command, Date, VolumeMark};
 use std::time::Duration;
 use work::{BackgroundTask, NextStep, WorkMeter};
 
@@ -10,7 +10,7 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long a volume that is out must have been down, so that a restart of its server does not remove it.
-const OUT_MICROS: u64 = 3600 * 1_000_000;
+const OUT_PERIOD: Duration = Duration::from_hours(1);
 
 pub(super) struct RemovalWorker {
     pub(super) leader: PartitionLeader,
@@ -34,11 +34,12 @@ impl BackgroundTask for RemovalWorker {
         if self.leader.partition.recent_clock_jump(node.now()).is_some() {
             return Ok(NextStep::Wait(CHECK_INTERVAL));
         }
-        let period = node.registry.settings().period_micros(Worker::Removal);
+        let period = node.worker_period(Worker::Removal);
         let removable_since = |volume: &Volume| {
             let is_out = volume.administrative == Administrative::Out;
-            let wait = if is_out { period.min(OUT_MICROS) } else { period };
-            let is_overdue = |since: &u64| node.time() >= since.saturating_add(wait);
+            let wait = if is_out { period.min(OUT_PERIOD) } else { period };
+            let is_overdue =
+                |since: &u64| Date::from_micros(node.time()) >= Date::from_micros(*since) + wait;
             let is_removable = volume.exists() && !volume.is_paused(node.time());
             volume.standing.down_since.filter(|since| is_removable && is_overdue(since))
         };

@@ -9,9 +9,10 @@ use crate::{
 use futures::future::try_join_all;
 use model::VolumeId;
 use state::{
-    Command, DamagedChunk, MAX_LOST, RecordScan, ScanStep,
+    Command, DamagedChunk, Date, MAX_LOST, RecordScan, ScanStep,
     read::{self, VolumeScan},
 };
+use std::time::Duration;
 
 /// Chunks found per step and volume. They fit into one command even with the longest names.
 const STEP_CHUNKS: usize = 128;
@@ -20,7 +21,7 @@ const STEP_CHUNKS: usize = 128;
 const MAX_SHARING: usize = 64;
 
 /// How far the GC watermark must be past a volume's removal: more than the clock skew between partitions.
-const REMOVAL_MARGIN_MICROS: u64 = 3600 * 1_000_000;
+const REMOVAL_MARGIN: Duration = Duration::from_hours(1);
 
 /// Records the lost volumes in the partition, and runs the next step of each search. Returns whether more steps remain.
 pub async fn step(
@@ -38,7 +39,8 @@ pub async fn step(
     // references it may still commit, and must be queued for repair.
     let is_forgotten = |id: &VolumeId| {
         let removed = outlook.map.volume(*id).and_then(|volume| volume.standing.removed);
-        removed.is_some_and(|at| at.saturating_add(REMOVAL_MARGIN_MICROS) / 1000 < gc_watermark)
+        removed
+            .is_some_and(|at| (Date::from_micros(at) + REMOVAL_MARGIN).as_millis() < gc_watermark)
             && scans.iter().all(|scan| scan.volume != *id || scan.finished.is_some())
     };
     let mut lost: Vec<VolumeId> =

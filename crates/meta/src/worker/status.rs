@@ -118,7 +118,7 @@ impl Node {
         Ok(oldest.map(|since| WaitingStatus {
             contents: small.unpacked,
             bytes: small.unpacked_bytes,
-            oldest_seconds: partition.time(self.now()).saturating_sub(since) / 1_000_000,
+            oldest_seconds: partition.time(self.now()).since(since).as_secs(),
             trouble: failure
                 .map(|(policy, why)| format!("writing a pack of policy {policy} failed: {why}")),
         }))

@@ -2,7 +2,9 @@ use super::*;
 use meta::packs::PackUse;
 use model::{Extent, Method};
 
-const HOUR: u64 = 3_600_000_000;
+fn at(hour: u64) -> LogTime {
+    LogTime::MIN + std::time::Duration::from_hours(hour)
+}
 
 fn id(n: u64) -> BlobId {
     BlobId(u128::from(n).to_be_bytes())
@@ -20,7 +22,7 @@ fn pack(n: u64, policy: &str, kib: u64) -> StoredPack {
     };
     let used =
         PackUse { objects: 1, bytes: kib << 10, content_bytes: kib << 10, ..PackUse::default() };
-    StoredPack { extent, created: 100 * HOUR, usage: used }
+    StoredPack { extent, created: at(100), usage: used }
 }
 
 /// Packs of the policy A with these amounts of KiB in use, numbered from 0.
@@ -28,7 +30,7 @@ fn queue_of(kibs: impl IntoIterator<Item = u64>) -> CompactionQueue {
     let mut queue = CompactionQueue::default();
     (0..)
         .zip(kibs)
-        .for_each(|(n, kib)| queue.track(&Config::default(), &pack(n, "A", kib), 0, false));
+        .for_each(|(n, kib)| queue.track(&Config::default(), &pack(n, "A", kib), at(0), false));
     queue
 }
 
@@ -43,7 +45,7 @@ fn unused_bytes_make_a_pack_due() {
         (Some(101), Some(200), Some(224)),
         (Some(101), Some(810), Some(821)),
     ];
-    let time = |hour: Option<u64>| hour.map(|hour| hour * HOUR);
+    let time = |hour: Option<u64>| hour.map(at);
     for (removed, sparse, expected) in cases {
         let mut pack = pack(0, "A", 1);
         (pack.usage.first_removed, pack.usage.below_half) = (time(removed), time(sparse));
@@ -73,8 +75,8 @@ fn due_packs_of_one_policy_share_a_new_pack() {
     let (config, mut queue) = (Config::default(), CompactionQueue::default());
     for (n, (policy, kib)) in (0..).zip([("A", 5000), ("B", 1), ("A", 9000), ("A", 3000)]) {
         let mut pack = pack(n, policy, kib);
-        pack.usage.first_removed = Some(0);
-        queue.track(&config, &pack, 720 * HOUR, false);
+        pack.usage.first_removed = Some(at(0));
+        queue.track(&config, &pack, at(720), false);
     }
     let taken: Vec<_> =
         std::iter::from_fn(|| queue.take_due(&config)).map(|batch| batch.packs).collect();
@@ -96,7 +98,7 @@ fn a_full_cluster_compacts_the_sparsest_packs_first_into_small_ones() {
     for (n, kib) in (0..).zip([7100, 7000, 1500, 900, 800]) {
         let mut pack = pack(n, "A", kib);
         pack.usage.content_bytes = 8000 << 10;
-        queue.track(&config, &pack, 0, true);
+        queue.track(&config, &pack, at(0), true);
     }
     let taken: Vec<_> =
         std::iter::from_fn(|| queue.take_due(&config)).map(|batch| batch.packs).collect();

@@ -15,7 +15,7 @@ pub struct Purge {
     pub object: Option<ObjectName>,
     /// How many of each object's newest versions to keep, not counting delete markers. 0 means 1.
     pub keep: u32,
-    /// Removes whole objects that have had no current version since before this log time.
+    /// Removes whole objects that have had no current version since before this date, in microseconds.
     pub markers_before: Option<u64>,
     /// The cursor that the previous command returned.
     pub after: Option<PurgeCursor>,

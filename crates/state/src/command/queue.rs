@@ -1,13 +1,14 @@
 //! Commands of the workers.
 
+use crate::LogTime;
 use model::{BlobId, ChunkName, ContainerId, ObjectName, UploadId, Version, VolumeId, WriteId};
 use serde::{Deserialize, Serialize};
 
 /// The key of an entry in the deletion queue. Sorts in queue order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct DeletionKey {
-    /// Log time from which its chunks may be deleted, in microseconds.
-    pub due: u64,
+    /// Log time from which its chunks may be deleted.
+    pub due: LogTime,
     /// Distinguishes entries with the same due time.
     pub sequence: u64,
 }
@@ -17,8 +18,8 @@ pub struct DeletionKey {
 pub struct PostponedDeletion {
     /// The entry.
     pub key: DeletionKey,
-    /// When, in microseconds of log time.
-    pub due: u64,
+    /// The new due time.
+    pub due: LogTime,
     /// The volumes whose chunks remain to be deleted.
     pub volumes: Vec<VolumeId>,
 }

@@ -1,6 +1,7 @@
 //! Commands for multipart uploads, from feature level 6 on.
 
 use super::{Command, CommitExtent, CommitMode, ImportBody, Reserved};
+use crate::LogTime;
 use model::{
     BlobId, Cause, Checksum, Condition, ContainerId, ContentId, Description, Hash, JobId, Lock,
     ObjectName, PolicyName, Protection, Rules, UploadId, UserName,
@@ -126,9 +127,9 @@ pub struct AbortUpload {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoveParts {
     /// The scan skips parts that were due before this log time.
-    pub from: u64,
+    pub from: LogTime,
     /// Parts that are due after this log time stay. Set in the future while storage is full.
-    pub upto: u64,
+    pub upto: LogTime,
 }
 
 impl Command {

@@ -5,7 +5,7 @@
 //! log time can stay ahead for hours, and objects would expire early. So the leader checks these commands against its
 //! own clock before it proposes them: an object expires only when both clocks agree.
 
-use crate::{Command, Fatal, kv::objects::version, machine::objects::condition::is_absent};
+use crate::{Command, Date, Fatal, kv::objects::version, machine::objects::condition::is_absent};
 use kvstore::Read;
 use model::{ContainerId, ObjectName, Precondition, Version};
 
@@ -25,9 +25,9 @@ impl Command {
         }
     }
 
-    /// Rewrites the command so that it treats an object as expired only if it has expired by `clock`, in microseconds
-    /// since 1970. `view` must include the effects of all earlier entries.
-    pub fn spare_unexpired(&mut self, view: &dyn Read, clock: u64) -> Result<(), Fatal> {
+    /// Rewrites the command so that it treats an object as expired only if it has expired by `clock`.
+    /// `view` must include the effects of all earlier entries.
+    pub fn spare_unexpired(&mut self, view: &dyn Read, clock: Date) -> Result<(), Fatal> {
         if let Self::Expire(command) = self {
             let mut expired = Vec::new();
             for (name, version) in command.versions.drain(..) {

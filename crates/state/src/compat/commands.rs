@@ -2,7 +2,7 @@
 //! `FlushUnlocked`) and `ImportVersion` (now `ImportObject`). Old logs contain them, and old clients send them.
 
 use crate::{
-    CommandResponse, DeleteObject, Flush, ImportVersion,
+    CommandResponse, Date, DeleteObject, Flush, ImportVersion, UnixSeconds,
     error::ApplyError,
     kv::{self, containers::container as containers, objects::version::VersionRecord},
     machine::{
@@ -51,7 +51,7 @@ pub(crate) fn delete_object(
             }
             return Ok(CommandResponse::ObjectDeleted { version, marker: false });
         }
-        let expired_at = command.is_expiry.then(|| cx.now() / 1_000_000);
+        let expired_at = command.is_expiry.then(|| cx.log_time().assumed_date().second());
         let policy_if_missing = command.marker_policy_if_missing.as_ref();
         let options = MarkerOptions { policy_if_missing, expired_at };
         let deletion = object::cover(cx, revisions, Which::Current, options, grace)?;
@@ -85,8 +85,13 @@ pub(crate) fn import_version(
     let mut container = snapshot::target(cx, object.container, Some(command.job))?;
     let description = Description::from_flat(&command.mime_type, command.properties.clone());
     validate::description(&description)?;
-    let marker = VersionRecord::marker(command.policy.clone(), command.created, command.modified);
-    let record = VersionRecord { delete_at: command.delete_at, ..marker };
+    let marker = VersionRecord::marker(
+        command.policy.clone(),
+        Date::from_micros(command.created),
+        Date::from_micros(command.modified),
+    );
+    let record =
+        VersionRecord { delete_at: command.delete_at.map(UnixSeconds::from_secs), ..marker };
     let record = snapshot::with_body(
         cx,
         object,

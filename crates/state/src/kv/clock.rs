@@ -1,22 +1,25 @@
 //! What a partition remembers of its leaders' clocks (feature level 13).
 //!
-//! Log time stays ahead after a clock was set back. Dates then follow the clock, and this record relates the two. All
-//! times are in microseconds since 1970.
+//! Log time stays ahead after a clock was set back. Dates then follow the clock, and this record relates the two.
 
 use super::{Record, RecordKey, RecordKind, get, put};
-use crate::{Fatal, Reserved, txn::Txn};
+use crate::{Date, Fatal, LogTime, Reserved, micros, txn::Txn};
 use kvstore::Read;
 use model::{
-    clock::{ClockJump, ClockSteps, DOUBT_PERIOD, MAX_SKEW, is_future},
+    clock::{self, ClockJump, ClockSteps},
     level,
 };
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// A longer interval between two entries is remembered, because the clock may have jumped over it.
-const MIN_GAP: u64 = 10 * 60 * 1_000_000;
+const MIN_GAP: Duration = Duration::from_mins(10);
 
 /// By how much [`ClockHistory::date_at`] can differ from the dates that entries got while log time was ahead.
-pub(crate) const TOLERANCE: u64 = 100_000;
+pub(crate) const TOLERANCE: Duration = Duration::from_millis(100);
+
+pub(crate) const DOUBT_PERIOD: Duration = Duration::from_micros(clock::DOUBT_PERIOD);
+const MAX_SKEW: Duration = Duration::from_micros(clock::MAX_SKEW);
 
 const MAX_READINGS: usize = 16;
 
@@ -26,9 +29,9 @@ const MAX_RECENT_STEPS: usize = 8;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClockHistory {
     /// The date at which the partition reached feature level 13.
-    pub(crate) since: Option<u64>,
+    pub(crate) since: Option<Date>,
     /// The dates before and after the last long interval without entries.
-    gap: (u64, u64),
+    gap: (Date, Date),
     /// A recent jump that a leader has reported, after which the clock may be ahead.
     pub(crate) jump: Option<ClockJump>,
     /// A recent setback that did not return into the gap, so that the clock may be behind.
@@ -63,51 +66,64 @@ impl EarlierSteps {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Setback {
     /// The date after the step.
-    pub(crate) date: u64,
-    /// The size of the step.
-    pub(crate) micros: u64,
+    pub(crate) date: Date,
+    micros: u64,
+}
+
+impl Setback {
+    pub(crate) fn size(self) -> Duration {
+        Duration::from_micros(self.micros)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Reading {
-    log_time: u64,
-    date: u64,
+    log_time: LogTime,
+    date: Date,
 }
 
 /// The date of an entry: the leader's clock. While that agrees with log time, log time serves instead, so that dates
 /// rise with the log although proposals overtake each other and leaders change.
-pub(crate) fn date(log_time: u64, clock: u64) -> u64 {
-    if is_future(log_time, clock) { clock } else { log_time }
+pub(crate) fn date(log_time: LogTime, clock: Date) -> Date {
+    let assumed = log_time.assumed_date();
+    if assumed.is_future(clock) { clock } else { assumed }
 }
 
 /// The time by which unconfirmed `steps` prolong a period that began at `date`, at a feature level.
-pub(crate) fn delay(steps: &ClockSteps, date: u64, feature_level: u32) -> u64 {
-    if feature_level >= level::SEPARATE_DOWNTIMES {
-        steps.delay(date)
+pub(crate) fn delay(steps: &ClockSteps, date: Date, feature_level: u32) -> Duration {
+    let start = date.as_micros();
+    Duration::from_micros(if feature_level >= level::SEPARATE_DOWNTIMES {
+        steps.delay(start)
     } else {
-        steps.delay_if_shown(date).unwrap_or_else(|| steps.longest_delay())
-    }
+        steps.delay_if_shown(start).unwrap_or_else(|| steps.longest_delay())
+    })
 }
 
 impl ClockHistory {
     /// Takes note of an entry with this `date` that moves log time from `previous` to `log_time`.
-    pub(crate) fn observe(&mut self, previous: u64, log_time: u64, date: u64, feature_level: u32) {
+    pub(crate) fn observe(
+        &mut self,
+        previous: LogTime,
+        log_time: LogTime,
+        date: Date,
+        feature_level: u32,
+    ) {
         let before = self.estimate(previous);
-        if is_future(before, date) {
+        if before.is_future(date) {
             self.record_step(before, date, feature_level);
-            let undoes_jump = (self.gap.0..self.gap.1).contains(&date.saturating_add(MAX_SKEW));
+            let undoes_jump = (self.gap.0..self.gap.1).contains(&(date + MAX_SKEW));
             if undoes_jump {
                 // The rest of the gap still explains the second step of a correction, but no later setback.
                 self.gap.1 = date;
             } else {
-                let earlier = self.doubt.map_or(0, |setback| setback.micros);
-                self.doubt = Some(Setback { date, micros: earlier.saturating_add(before - date) });
+                let earlier = self.doubt.map_or(Duration::ZERO, Setback::size);
+                self.doubt = Some(Setback { date, micros: micros(earlier + before.since(date)) });
             }
-        } else if date > before.saturating_add(MIN_GAP) && self.doubt.is_none() {
+        } else if date > before + MIN_GAP && self.doubt.is_none() {
             self.gap = (before, date);
         }
-        let is_over = |setback: &mut Setback| date >= setback.date.saturating_add(DOUBT_PERIOD);
-        self.doubt.take_if(|setback| date == log_time || is_over(setback));
+        let is_over = |setback: &mut Setback| date >= setback.date + DOUBT_PERIOD;
+        self.doubt.take_if(|setback| date == log_time.assumed_date() || is_over(setback));
         self.record(log_time, date);
     }
 
@@ -115,23 +131,23 @@ impl ClockHistory {
     pub(crate) fn observe_jump(
         &mut self,
         reported: Option<ClockJump>,
-        date: u64,
+        date: Date,
         feature_level: u32,
     ) {
         if let Some(ClockJump { from, to }) = reported {
-            self.record_step(from, to, feature_level);
+            self.record_step(Date::from_micros(from), Date::from_micros(to), feature_level);
         }
         self.jump = match (self.jump, reported) {
             (Some(known), Some(new)) if known.is_doubted(new.from) => {
                 Some(ClockJump { from: known.from, to: new.to })
             }
-            (Some(known), _) if known.is_doubted(date) => Some(known),
+            (Some(known), _) if known.is_doubted(date.as_micros()) => Some(known),
             _ => reported,
         };
     }
 
-    fn record_step(&mut self, before: u64, after: u64, feature_level: u32) {
-        self.recent_steps.record(before, after);
+    fn record_step(&mut self, before: Date, after: Date, feature_level: u32) {
+        self.recent_steps.record(before.as_micros(), after.as_micros());
         if feature_level < level::SEPARATE_DOWNTIMES {
             self.recent_steps.merge_down_to(MAX_RECENT_STEPS);
         }
@@ -178,8 +194,9 @@ impl ClockHistory {
     }
 
     /// Adds a reading, unless the date follows from the last one.
-    pub(crate) fn record(&mut self, log_time: u64, date: u64) {
-        if self.estimate(log_time).abs_diff(date) <= TOLERANCE {
+    pub(crate) fn record(&mut self, log_time: LogTime, date: Date) {
+        let estimate = self.estimate(log_time);
+        if (estimate - TOLERANCE..=estimate + TOLERANCE).contains(&date) {
             return;
         }
         // The first reading stays: without it, the log times that follow it would pass for dates.
@@ -190,19 +207,19 @@ impl ClockHistory {
     }
 
     /// The date at a log time. `None` if the clock has gone back behind that date since, so that it may be wrong.
-    pub(crate) fn date_at(&self, log_time: u64) -> Option<u64> {
+    pub(crate) fn date_at(&self, log_time: LogTime) -> Option<Date> {
         let date = self.estimate(log_time);
         let mut later = self.readings.iter().filter(|reading| reading.log_time > log_time);
-        let is_disproved = later.any(|reading| is_future(date, reading.date));
+        let is_disproved = later.any(|reading| date.is_future(reading.date));
         (!is_disproved).then_some(date)
     }
 
     /// Continues the last reading before a log time. While log time is ahead, the clock runs twice as fast.
-    pub(crate) fn estimate(&self, log_time: u64) -> u64 {
+    pub(crate) fn estimate(&self, log_time: LogTime) -> Date {
         let last = self.readings.iter().rfind(|reading| reading.log_time <= log_time);
-        last.map_or(log_time, |reading| {
-            let elapsed = (log_time - reading.log_time).saturating_mul(2);
-            reading.date.saturating_add(elapsed).min(log_time)
+        let latest = log_time.assumed_date();
+        last.map_or(latest, |reading| {
+            (reading.date + 2 * log_time.since(reading.log_time)).min(latest)
         })
     }
 }

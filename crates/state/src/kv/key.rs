@@ -1,6 +1,7 @@
 //! Keys: byte strings whose order is the order of their parts.
 
 use super::RecordKind;
+use crate::LogTime;
 
 /// A key under construction. Numbers are big-endian, names escaped, so that keys sort as their
 /// parts do.
@@ -33,6 +34,10 @@ impl RecordKey {
 
     pub(crate) fn u64(self, number: u64) -> Self {
         self.bytes(&number.to_be_bytes())
+    }
+
+    pub(crate) fn log_time(self, time: LogTime) -> Self {
+        self.u64(time.as_micros())
     }
 
     /// A whole name.
@@ -89,6 +94,10 @@ impl<'a> KeyParser<'a> {
 
     pub(crate) fn u64(&mut self) -> Option<u64> {
         self.fixed().map(u64::from_be_bytes)
+    }
+
+    pub(crate) fn log_time(&mut self) -> Option<LogTime> {
+        self.u64().map(LogTime::from_micros)
     }
 
     pub(crate) fn name(&mut self) -> Option<String> {

@@ -2,7 +2,7 @@
 
 use super::{Record, RecordKey, RecordKind, clock::ClockHistory, get, put};
 use crate::{
-    Fatal, Reserved, StateHash,
+    Fatal, LogTime, Reserved, StateHash,
     added::{self, AddedField},
     txn::Txn,
 };
@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartitionRecord {
-    /// The latest time of any applied entry, in microseconds since 1970.
-    pub(crate) log_time: u64,
+    /// The latest time of any applied entry.
+    pub(crate) log_time: LogTime,
     /// The GC watermark, in milliseconds. Write ids minted before it are rejected.
     pub(crate) gc_watermark: u64,
     pub(crate) feature_level: u32,
@@ -30,9 +30,9 @@ pub(crate) struct PartitionRecord {
     /// Recorded replies.
     pub(crate) requests: u64,
     /// A lower bound on the log time of recorded replies, so that scans skip the expired ones.
-    pub(crate) oldest_request: u64,
+    pub(crate) oldest_request: LogTime,
     /// A lower bound on the log time of blob tombstones.
-    pub(crate) oldest_tombstone: u64,
+    pub(crate) oldest_tombstone: LogTime,
     /// Blobs with a staged chunk map.
     pub(crate) staged: u64,
     /// Volumes whose chunks count as lost, in order.

@@ -22,6 +22,6 @@ pub(crate) fn identity(
     (id, container): (&ContainerId, &ContainerRecord),
     accepted: u64,
 ) -> Result<Peer, Fatal> {
-    let hash = Peer::container_hash(id, container.incarnation, container.created);
+    let hash = Peer::container_hash(id, container.incarnation, container.created.as_micros());
     Ok(Peer::new(hash, generation(view)?, accepted))
 }

@@ -1,14 +1,14 @@
 //! Recorded replies by request id, and an index of those ids by age.
 
 use super::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key};
-use crate::{CommandResponse, Fatal, Reply, reason::Reason};
+use crate::{CommandResponse, Fatal, LogTime, Reply, reason::Reason};
 use model::RequestId;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RequestRecord {
     /// Log time of the command.
-    pub(crate) at: u64,
+    pub(crate) at: LogTime,
     pub(crate) outcome: RecordedOutcome,
 }
 
@@ -44,14 +44,15 @@ pub(crate) fn expiry() -> RecordKey {
     RecordKey::new(RecordKind::RequestExpiry)
 }
 
-pub(crate) fn expiry_key(at: u64, index: u64, request: &RequestId) -> RecordKey {
-    expiry().u64(at).u64(index).bytes(&request.0)
+pub(crate) fn expiry_key(at: LogTime, index: u64, request: &RequestId) -> RecordKey {
+    expiry().log_time(at).u64(index).bytes(&request.0)
 }
 
 /// Parses an index key into log time and request id.
-pub(crate) fn parse_expiry(key: &[u8]) -> Result<(u64, RequestId), Fatal> {
+pub(crate) fn parse_expiry(key: &[u8]) -> Result<(LogTime, RequestId), Fatal> {
     let mut parts = KeyParser::of(key);
-    let (at, _index) = (parts.u64(), parts.u64());
+    let at = parts.log_time();
+    let _index = parts.u64();
     let entry = at.zip(parts.fixed().map(RequestId));
     entry.and_then(|entry| parts.end(entry)).ok_or_else(|| malformed_key(key))
 }

@@ -1,28 +1,37 @@
-//! Dates: the times that users see, and that are compared with a time of day. Below feature level 13 they are log time.
+//! The clocks of a command.
 //!
 //! An entry has two times. The *clock* is the leader's time of day, and can step either way. *Log time* never goes
 //! back, so it stays ahead after the clock was set back. Either step may be a mistake that must not end a retention
 //! early: after a setback the clock is *in doubt* for a while, and a large jump forward counts only once it is
 //! confirmed.
+//!
+//! | Call | Type | Can go back | Is | Decides |
+//! |---|---|---|---|---|
+//! | `log_time` | [`LogTime`] | no | the latest time of any entry | order, leases, grace periods |
+//! | `date` | [`Date`] | yes | the clock, or log time while the two agree | the times that users see |
+//! | `latest_date` | [`Date`] | yes | the date if a doubted setback was a mistake | a container's last change; the start of a default retention |
+//! | `clock` | [`Date`] | yes | the clock | whether an object is hidden as expired; the end of a pause |
+//! | `lock_clock` | [`LockClock`] | yes | the clock, with and without its unconfirmed jumps | the end of a retention; the removal of an expired version |
+//!
+//! Below feature level 13 every date is log time. Below level 2 the clock is, too.
 
 use super::ApplyContext;
 use crate::{
+    Date, LockClock, LogTime,
     kv::{
-        clock::{self, Setback},
+        clock::{self, DOUBT_PERIOD, Setback},
         containers::container::ContainerRecord,
         objects::version::VersionRecord,
     },
     reason::Reason,
 };
-use model::{
-    clock::{ClockJump, DOUBT_PERIOD},
-    level,
-};
+use model::{clock::ClockJump, level};
+use std::time::Duration;
 
-const MICROS_PER_DAY: u64 = 24 * 3600 * 1_000_000;
+const DAY: Duration = Duration::from_hours(24);
 
-/// The most by which a retention may get too long because the clock is in doubt, in microseconds.
-const MAX_EXCESS_RETENTION: u64 = MICROS_PER_DAY;
+/// The most by which a retention may get too long because the clock is in doubt.
+const MAX_EXCESS_RETENTION: Duration = DAY;
 
 impl ApplyContext<'_> {
     /// Whether dates follow the clock.
@@ -30,56 +39,60 @@ impl ApplyContext<'_> {
         self.partition.feature_level >= level::DATES
     }
 
-    /// The date of this entry, in microseconds since 1970. Unlike log time, it can go back.
-    pub(crate) fn date(&self) -> u64 {
-        let log_time = self.partition.log_time;
-        if self.has_dates() { clock::date(log_time, self.clock) } else { log_time }
+    pub(crate) fn log_time(&self) -> LogTime {
+        self.partition.log_time
+    }
+
+    /// The leader's time of day, which is never later than log time. Entries below feature level 2 do not carry it.
+    pub(super) fn clock(&self) -> Date {
+        if self.has_revision_links() { self.leader_clock } else { self.log_time().assumed_date() }
+    }
+
+    /// The date of this entry.
+    pub(crate) fn date(&self) -> Date {
+        if self.has_dates() {
+            clock::date(self.log_time(), self.leader_clock)
+        } else {
+            self.log_time().assumed_date()
+        }
     }
 
     /// The date of this entry if a recent setback of the clock was a mistake. It dates a container's last change, which
     /// must not be too early, because a rewind skips everything later.
-    pub(crate) fn latest_date(&self, container: &ContainerRecord) -> u64 {
-        let setback = self.doubted_setback(container).map_or(0, |setback| setback.micros);
-        self.date().saturating_add(setback).min(self.partition.log_time)
+    pub(crate) fn latest_date(&self, container: &ContainerRecord) -> Date {
+        let setback = self.doubted_setback(container).map_or(Duration::ZERO, Setback::size);
+        (self.date() + setback).min(self.log_time().assumed_date())
     }
 
     /// When a default retention begins: at the latest possible date, so that it never ends early. After a large setback
     /// that could lock the version for far too long, so the write is rejected until the doubt ends.
-    pub(crate) fn retention_start(&self, container: &ContainerRecord) -> Result<u64, Reason> {
+    pub(crate) fn retention_start(&self, container: &ContainerRecord) -> Result<Date, Reason> {
         if let Some(setback) = self.doubted_setback(container)
-            && setback.micros > MAX_EXCESS_RETENTION
+            && setback.size() > MAX_EXCESS_RETENTION
         {
-            let end_of_doubt = setback.date.saturating_add(DOUBT_PERIOD);
-            let wait = end_of_doubt.saturating_sub(self.date());
+            let wait = (setback.date + DOUBT_PERIOD).since(self.date());
             return Err(Reason::ClockSetBack {
-                days: setback.micros / MICROS_PER_DAY,
-                seconds: wait.div_ceil(1_000_000),
+                days: setback.size().as_secs() / DAY.as_secs(),
+                seconds: wait.as_secs() + u64::from(wait.subsec_micros() > 0),
             });
         }
         Ok(self.latest_date(container))
     }
 
-    /// The time at which a version's lock is judged. A retention that has ended only by an unconfirmed jump still
-    /// binds.
-    pub(crate) fn lock_clock(&self, record: &VersionRecord) -> u64 {
-        let clock = self.expiry_clock();
-        let is_retained = record.retention(clock).is_some();
-        if is_retained { clock } else { self.undoubted_clock(record) }
-    }
-
-    /// The clock for the end of a version's retention and for its expiry: without the unconfirmed jumps since the version
-    /// was created.
-    pub(crate) fn undoubted_clock(&self, record: &VersionRecord) -> u64 {
+    /// The time at which a version's retention and its expiry are judged.
+    pub(crate) fn lock_clock(&self, record: &VersionRecord) -> LockClock {
         // Most versions have no end, and their commands must not pay for a long list of steps.
         let has_end = record.lock.retention.is_some() || record.delete_at.is_some();
         if !has_end {
-            return self.expiry_clock();
+            return LockClock::without_jumps(self.clock());
         }
         let steps = self.clock_steps.get_or_init(|| self.partition.clock.all_steps(&self.txn));
-        // The entry then fails as a whole.
-        let Ok(steps) = steps else { return 0 };
-        let skipped = clock::delay(steps, record.created, self.partition.feature_level);
-        self.expiry_clock().saturating_sub(skipped)
+        let skipped = match steps {
+            Ok(steps) => clock::delay(steps, record.created, self.partition.feature_level),
+            // The entry then fails as a whole.
+            Err(_) => Duration::MAX,
+        };
+        LockClock::new(self.clock(), skipped)
     }
 
     /// Whether a legal hold or a retention protects a version.
@@ -87,15 +100,19 @@ impl ApplyContext<'_> {
         record.is_locked(self.lock_clock(record))
     }
 
-    /// The log time at which a pause ends. Log time runs at half speed while it is ahead.
-    pub(crate) fn after_pause(&self, micros: u64) -> u64 {
-        let log_time = self.partition.log_time;
-        let is_ahead = self.date() < log_time;
-        log_time.saturating_add(if is_ahead { micros / 2 } else { micros })
+    /// When an operator's pause of `seconds` ends; `None` for 0.
+    pub(super) fn end_of_pause(&self, seconds: u64) -> Option<Date> {
+        (seconds > 0).then(|| self.clock() + Duration::from_secs(seconds))
+    }
+
+    /// The log time at which a job's pause ends. Log time runs at half speed while it is ahead.
+    pub(crate) fn after_pause(&self, micros: u64) -> LogTime {
+        let is_ahead = self.date() < self.log_time().assumed_date();
+        self.log_time() + Duration::from_micros(if is_ahead { micros / 2 } else { micros })
     }
 
     /// Takes note of this entry's clock. `previous` is the log time before the entry.
-    pub(super) fn observe_clock(&mut self, previous: u64, jump: Option<ClockJump>) {
+    pub(super) fn observe_clock(&mut self, previous: LogTime, jump: Option<ClockJump>) {
         if self.has_dates() {
             let date = self.date();
             let level = self.partition.feature_level;

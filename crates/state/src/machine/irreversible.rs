@@ -3,7 +3,7 @@
 
 use super::ApplyContext;
 use crate::{
-    Fatal,
+    Date, Fatal,
     kv::{
         self,
         containers::irreversible::{self, ChangeKind, ContainerDeletion, IrreversibleChange},
@@ -67,7 +67,7 @@ impl ApplyContext<'_> {
         if self.writer.is_none() {
             return Ok(());
         }
-        let last = irreversible::last_deletion(&self.txn, container)?.unwrap_or(0);
+        let last = irreversible::last_deletion(&self.txn, container)?.unwrap_or(Date::MIN);
         let deletion = ContainerDeletion { date: last.max(self.date()) };
         kv::put(&mut self.txn, irreversible::deletion_key(container), &deletion)
     }

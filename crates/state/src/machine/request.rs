@@ -2,7 +2,7 @@
 
 use super::ApplyContext;
 use crate::{
-    CommandResponse, Entry, Fatal, Reply,
+    CommandResponse, Entry, Fatal, LogTime, Reply,
     compat::messages,
     kv::{
         self, IndexEntry,
@@ -11,15 +11,16 @@ use crate::{
     reason::Reason,
 };
 use model::level;
+use std::time::Duration;
 
-/// How long a reply is kept, in microseconds of log time.
-pub(crate) const REPLY_TTL: u64 = 10 * 60 * 1_000_000;
+/// How long a reply is kept.
+pub(crate) const REPLY_TTL: Duration = Duration::from_mins(10);
 
 /// With more recorded replies than this, they are kept for only [`MIN_REPLY_TTL`].
 pub(crate) const MAX_REPLIES: u64 = 100_000;
 
-/// How long a reply is always kept, in microseconds of log time: longer than a caller retries a request.
-pub(crate) const MIN_REPLY_TTL: u64 = 60 * 1_000_000;
+/// How long a reply is always kept: longer than a caller retries a request.
+pub(crate) const MIN_REPLY_TTL: Duration = Duration::from_mins(1);
 
 /// Maximum number of replies that one command removes. Each command adds only one, so they never pile up.
 const MAX_EXPIRED_REPLIES: usize = 8;
@@ -49,7 +50,7 @@ pub(super) fn record(
         },
     };
     let Some(id) = &entry.request else { return Ok(outcome.into_reply()) };
-    let at = cx.now();
+    let at = cx.log_time();
     cx.partition.requests += 1;
     let record = request::RequestRecord { at, outcome };
     kv::put(&mut cx.txn, request::key(id), &record)?;
@@ -59,14 +60,14 @@ pub(super) fn record(
 
 /// Removes the oldest replies if they have expired.
 pub(super) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
-    let now = cx.now();
+    let now = cx.log_time();
     let ttl = if cx.partition.requests > MAX_REPLIES { MIN_REPLY_TTL } else { REPLY_TTL };
-    let is_expired = |at: u64| at.saturating_add(ttl) <= now;
+    let is_expired = |at: LogTime| at + ttl <= now;
     if !is_expired(cx.partition.oldest_request) {
         return Ok(());
     }
     // Several are removed together, because the scan for them costs as much as all the rest of a small command.
-    let from = request::expiry().u64(cx.partition.oldest_request);
+    let from = request::expiry().log_time(cx.partition.oldest_request);
     let oldest: Vec<_> = kv::between(&cx.txn, &from, &request::expiry())
         .take(MAX_EXPIRED_REPLIES)
         .collect::<Result<_, _>>()?;

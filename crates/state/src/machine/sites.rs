@@ -107,7 +107,7 @@ fn put_mirror(
     let is_new_order = mirror.order == 0;
     if is_new_order {
         // Unlike a log index, log time also rises across a restore.
-        mirror.order = cx.now().max(last_order.saturating_add(1));
+        mirror.order = cx.log_time().as_micros().max(last_order.saturating_add(1));
     }
     mirror.revision = cx.index;
     let response = CommandResponse::Written { id: mirror.order, revision: cx.index, created: 0 };

@@ -26,7 +26,7 @@ pub fn find_access_key(
     let mut details = AccessKeyDetails::new(AccessKey {
         id: id.clone(),
         user: record.user,
-        created: record.created,
+        created: record.created.as_micros(),
         enabled: record.enabled,
         policy: record.policy,
     });

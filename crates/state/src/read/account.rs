@@ -33,7 +33,7 @@ pub fn show_account(view: &dyn Read, name: &AccountName) -> Result<Account, Fail
         bytes: record.totals.bytes,
         live_objects: record.totals.live_objects,
         live_bytes: record.totals.live_bytes,
-        created: record.created,
+        created: record.created.as_micros(),
         properties: properties::read(view, &properties::account_key(name))?,
     })
 }

@@ -6,7 +6,7 @@ use super::{
     pack_objects,
 };
 use crate::{
-    Failure, SmallVersion,
+    Failure, LogTime, SmallVersion,
     kv::{
         self, RecordKind,
         key::RecordKey,
@@ -146,7 +146,7 @@ impl SmallObjectAudit<'_> {
         let checks = [
             ("use", usage.objects as usize == contents.len() && usage.bytes == bytes),
             // An update leaves correct timestamps as they are, whatever the time.
-            ("utilization timestamp", usage == usage.with_timestamps(0)),
+            ("utilization timestamp", usage == usage.with_timestamps(LogTime::MIN)),
             ("layout", fit_without_overlap(&contents, extent.length())),
             ("policy", contents.iter().all(|object| object.info.policy == extent.policy)),
             ("roster", listed.iter().eq(contents.iter().map(|object| &object.info))),

@@ -81,7 +81,7 @@ pub fn goals(view: &dyn Read) -> Result<Goals, Failure> {
         goals: goals.into_iter().map(|record| record.goal).collect(),
         former_defaults: former
             .into_iter()
-            .map(|FormerDefault(policy, until)| (policy, until))
+            .map(|FormerDefault(policy, until)| (policy, until.as_micros()))
             .collect(),
         restored_epoch,
     })

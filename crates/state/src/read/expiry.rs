@@ -1,7 +1,7 @@
 //! Expired versions.
 
 use crate::{
-    Failure,
+    Date, Failure, LogTime,
     kv::{
         self, clock,
         containers::container,
@@ -11,21 +11,19 @@ use crate::{
 };
 use kvstore::Read;
 use model::{ContainerId, ObjectName, Version};
-use std::{collections::BTreeMap, ops::Bound};
+use std::{collections::BTreeMap, ops::Bound, time::Duration};
 
 /// Maximum number of index entries that one page visits.
 const MAX_STEPS: usize = 4096;
-
-const MICROS_PER_SECOND: u64 = 1_000_000;
 
 /// A position in the expiry index.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ExpiryCursor(Vec<u8>);
 
 impl ExpiryCursor {
-    /// The position before the versions that expire in the second of `micros`.
-    pub fn before(micros: u64) -> Self {
-        Self(expiry::all().u64(micros / MICROS_PER_SECOND).into_bytes())
+    /// The position before the versions that expire in the second of `date`.
+    pub fn before(date: Date) -> Self {
+        Self(expiry::all().u64(date.second().as_secs()).into_bytes())
     }
 }
 
@@ -41,13 +39,12 @@ pub struct ExpiryPage {
 }
 
 /// Up to `limit` versions after `after` that have expired by `clock`, earliest first. Skips versions in containers that
-/// are replicas, fenced, or frozen at `log_time`, and those that an unconfirmed jump of the clock has made due. Both
-/// times are in microseconds since 1970.
+/// are replicas, fenced, or frozen at `log_time`, and those that an unconfirmed jump of the clock has made due.
 pub fn expired(
     view: &dyn Read,
     after: Option<&ExpiryCursor>,
-    clock: u64,
-    log_time: u64,
+    clock: Date,
+    log_time: LogTime,
     limit: usize,
 ) -> Result<ExpiryPage, Failure> {
     let all = expiry::all();
@@ -55,7 +52,7 @@ pub fn expired(
         Some(cursor) => Bound::Excluded(&cursor.0[..]),
         None => Bound::Included(all.as_bytes()),
     };
-    let next_second = (clock / MICROS_PER_SECOND).saturating_add(1);
+    let next_second = clock.second().as_secs() + 1;
     let end = expiry::all().u64(next_second);
     let mut page = ExpiryPage { versions: Vec::new(), upto: None, more: false };
     let mut containers = WritableContainers { view, log_time, known: BTreeMap::new() };
@@ -77,9 +74,8 @@ pub fn expired(
         let mut is_due = true;
         // The time that the clock has skipped since a version was created does not count.
         if has_delays && let Some(record) = version::exact(view, &id, &object, version)? {
-            let expires = seconds.saturating_mul(MICROS_PER_SECOND);
             let delay = clock::delay(&clock_steps, record.created, partition.feature_level);
-            is_due = expires.saturating_add(delay) <= clock;
+            is_due = seconds.date() + delay <= clock;
         }
         if is_writable && is_due {
             page.versions.push((id, object, version));
@@ -91,7 +87,7 @@ pub fn expired(
 
 /// The container of a version that has expired by `clock`, and whose removal an unconfirmed jump of the clock delays.
 /// Visits only the first entries of the index, which are those that have waited longest.
-pub fn delayed_expiry(view: &dyn Read, clock: u64) -> Result<Option<ContainerId>, Failure> {
+pub fn delayed_expiry(view: &dyn Read, clock: Date) -> Result<Option<ContainerId>, Failure> {
     let partition = PartitionRecord::read(view)?;
     let clock_steps = partition.clock.all_steps(view)?;
     let log_time = partition.log_time;
@@ -99,12 +95,12 @@ pub fn delayed_expiry(view: &dyn Read, clock: u64) -> Result<Option<ContainerId>
     for pair in kv::scan(view, &expiry::all()).take(MAX_STEPS) {
         let (key, _) = pair?;
         let (seconds, id, object, version) = expiry::parse(&key)?;
-        if seconds > clock / MICROS_PER_SECOND {
+        if seconds > clock.second() {
             break;
         }
         if containers.is_writable(id)?
             && let Some(record) = version::exact(view, &id, &object, version)?
-            && clock::delay(&clock_steps, record.created, partition.feature_level) > 0
+            && clock::delay(&clock_steps, record.created, partition.feature_level) > Duration::ZERO
         {
             return Ok(Some(id));
         }
@@ -115,7 +111,7 @@ pub fn delayed_expiry(view: &dyn Read, clock: u64) -> Result<Option<ContainerId>
 /// Tells which containers take writes at a log time, and reads each container only once.
 struct WritableContainers<'a> {
     view: &'a dyn Read,
-    log_time: u64,
+    log_time: LogTime,
     known: BTreeMap<ContainerId, bool>,
 }
 
@@ -125,7 +121,9 @@ impl WritableContainers<'_> {
             return Ok(is_writable);
         }
         let is_writable = container::read(self.view, &id)?.is_some_and(|container| {
-            !container.frozen.at(self.log_time) && !container.role.replica && !container.role.fenced
+            !container.frozen.at(self.log_time.as_micros())
+                && !container.role.replica
+                && !container.role.fenced
         });
         self.known.insert(id, is_writable);
         Ok(is_writable)
@@ -140,7 +138,8 @@ pub fn expiry_entries(
     let mut entries = Vec::new();
     for pair in kv::scan(view, &expiry::all()) {
         let (key, _) = pair?;
-        entries.push(expiry::parse(&key)?);
+        let (second, container, object, version) = expiry::parse(&key)?;
+        entries.push((second.as_secs(), container, object, version));
     }
     Ok(entries)
 }

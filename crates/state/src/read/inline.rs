@@ -2,7 +2,7 @@
 
 use super::{MAX_PAGE_ENTRIES, object::existing};
 use crate::{
-    Failure, Fatal, SmallVersion,
+    Failure, Fatal, LogTime, SmallVersion,
     kv::{
         self,
         chunks::chunk_map,
@@ -45,8 +45,8 @@ pub struct SmallObjectInfo {
 pub struct UnpackedObject {
     /// Its sequence number. Later objects have higher numbers.
     pub number: u64,
-    /// Log time at which it was written, in microseconds.
-    pub since: u64,
+    /// Log time at which it was written.
+    pub since: LogTime,
     pub object: SmallObjectInfo,
     pub bytes: SmallBytes,
 }
@@ -58,8 +58,8 @@ pub enum SmallSource {
     Waiting {
         /// Its sequence number.
         number: u64,
-        /// Log time at which it was written, in microseconds.
-        since: u64,
+        /// Log time at which it was written.
+        since: LogTime,
         bytes: SmallBytes,
     },
     /// The data is in a pack.
@@ -145,8 +145,8 @@ pub fn inline_object(view: &dyn Read, number: u64) -> Result<Option<UnpackedObje
     Ok(Some(SmallObjectReader::new(view).describe_unpacked(number, record)?))
 }
 
-/// The log time at which the oldest unpacked object was written, in microseconds.
-pub fn oldest_unpacked(view: &dyn Read) -> Result<Option<u64>, Failure> {
+/// The log time at which the oldest unpacked object was written.
+pub fn oldest_unpacked(view: &dyn Read) -> Result<Option<LogTime>, Failure> {
     let counters = PartitionRecord::read(view)?.small;
     let Some(oldest) = inline::after(view, &counters, 0).next() else { return Ok(None) };
     let (_, record) = oldest?;

@@ -2,7 +2,7 @@
 
 use super::cursor::key_after;
 use crate::{
-    Failure, MAX_EVENT_BATCH,
+    Failure, LogTime, MAX_EVENT_BATCH,
     kv::{
         self,
         containers::{
@@ -45,14 +45,14 @@ pub fn jobs(
     Ok(jobs)
 }
 
-/// The first jobs that are due between `from` and `now`, in microseconds of log time. Also returns the `from` to use
+/// The first jobs that are due between `from` and `now`. Also returns the `from` to use
 /// with this view and all later ones, which lets the key-value store skip the tombstones of removed entries.
 pub fn due_jobs(
     view: &dyn Read,
-    from: u64,
-    now: u64,
+    from: LogTime,
+    now: LogTime,
     limit: usize,
-) -> Result<(Vec<Job>, u64), Failure> {
+) -> Result<(Vec<Job>, LogTime), Failure> {
     if limit == 0 || now < from {
         return Ok((Vec::new(), from));
     }
@@ -64,7 +64,7 @@ pub fn due_jobs(
             jobs.push(record.job);
         }
     }
-    let first_due = jobs.first().and_then(|job| job.due).unwrap_or(now);
+    let first_due = jobs.first().and_then(|job| job.due).map_or(now, LogTime::from_micros);
     // The next command can make a job due as early as the log time, which may be before `now`.
     let next_from = first_due.min(PartitionRecord::read(view)?.log_time);
     Ok((jobs, next_from))
@@ -78,7 +78,16 @@ pub fn events(view: &dyn Read, id: &ContainerId, limit: usize) -> Result<Vec<Eve
         let (key, value) = pair?;
         let event::EventRecord { kind, time, object, version, size, etag, cause, .. } =
             kv::decode(&key, &value)?;
-        events.push(Event { id: event::id(&key)?, kind, time, object, version, size, etag, cause });
+        events.push(Event {
+            id: event::id(&key)?,
+            kind,
+            time: time.as_micros(),
+            object,
+            version,
+            size,
+            etag,
+            cause,
+        });
     }
     Ok(events)
 }

@@ -2,7 +2,7 @@
 
 use super::{cluster::map_epoch, cursor::all_records};
 use crate::{
-    Failure,
+    Date, Failure,
     kv::{
         self,
         admin::{
@@ -71,8 +71,8 @@ fn all_as_voters(nodes: &[NodeRecord]) -> VotersRecord {
     }
 }
 
-/// The purpose of a token that is valid at log time `now`.
-pub fn token(view: &dyn Read, hash: &Hash, now: u64) -> Result<TokenKind, Failure> {
+/// The purpose of a token that is valid at `now`.
+pub fn token(view: &dyn Read, hash: &Hash, now: Date) -> Result<TokenKind, Failure> {
     Ok(members::valid_token(view, hash, now)?.ok_or_else(invalid_token)?)
 }
 

@@ -4,7 +4,7 @@
 
 use super::{SmallSource, revisions::RevisionReader, small_source};
 use crate::{
-    Failure, Fatal, MAX_EXTENTS, MAX_METACHUNKS,
+    Date, Failure, Fatal, MAX_EXTENTS, MAX_METACHUNKS,
     kv::{
         self,
         chunks::{chunk_map, owner, tombstone},
@@ -387,7 +387,9 @@ pub fn data_modified(
     name: &ObjectName,
     version: Version,
 ) -> Result<Option<u64>, Failure> {
-    Ok(version::exact(view, container, name, version)?.and_then(|record| record.data_modified))
+    Ok(version::exact(view, container, name, version)?
+        .and_then(|record| record.data_modified)
+        .map(Date::as_micros))
 }
 
 /// The writers of a revision, if it exists and any were recorded.

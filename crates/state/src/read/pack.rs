@@ -5,7 +5,7 @@ use super::{
     inline::{SmallObjectInfo, SmallObjectReader},
 };
 use crate::{
-    Failure,
+    Failure, LogTime,
     kv::{
         self, RecordKind,
         chunks::chunk_map,
@@ -26,8 +26,8 @@ use std::ops::Bound;
 pub struct StoredPack {
     /// Its id, policy and chunks.
     pub extent: Extent,
-    /// Log time at which it was stored, in microseconds.
-    pub created: u64,
+    /// Log time at which it was stored.
+    pub created: LogTime,
     /// Its utilization.
     pub usage: PackUse,
 }

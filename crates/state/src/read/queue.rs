@@ -1,7 +1,7 @@
 //! Queries of the queues that workers process.
 
 use crate::{
-    ContainerState, DatedState, DeletionKey, Failure, RepairKey,
+    ContainerState, DatedState, DeletionKey, Failure, LogTime, RepairKey,
     kv::{
         self,
         accounts::{inbound, outbox as kv_outbox},
@@ -72,19 +72,19 @@ pub struct DueDeletion {
     pub chunks: Vec<(VolumeId, ChunkName)>,
 }
 
-/// The first entries of the deletion queue that are due between `from` and `now`, in microseconds of log time: at most
+/// The first entries of the deletion queue that are due between `from` and `now`: at most
 /// `limit`, and not many more than 16,384 chunks.
 ///
 /// A worker that knows that no earlier entries remain should pass `from`, because stepping over removed entries can be
 /// slow in the key-value store.
 pub fn due_deletions(
     view: &dyn Read,
-    from: u64,
-    now: u64,
+    from: LogTime,
+    now: LogTime,
     limit: usize,
 ) -> Result<Vec<DueDeletion>, Failure> {
-    let from = deletion::all().u64(from);
-    let end = deletion::all().u64(now.saturating_add(1));
+    let from = deletion::all().log_time(from);
+    let end = deletion::all().log_time(now + LogTime::RESOLUTION);
     let pairs =
         view.range(Bound::Included(from.as_bytes()), Bound::Excluded(end.as_bytes()), false);
     let mut due = Vec::new();
@@ -126,7 +126,7 @@ pub fn deleted_blobs(
 }
 
 /// The earliest log time, from `from` on, at which orphan parts may be removed.
-pub fn earliest_orphan_due(view: &dyn Read, from: u64) -> Result<Option<u64>, Failure> {
+pub fn earliest_orphan_due(view: &dyn Read, from: LogTime) -> Result<Option<LogTime>, Failure> {
     let Some(earliest) = orphan_parts(view, from).next() else { return Ok(None) };
     let (due, _) = earliest?;
     Ok(Some(due))
@@ -135,8 +135,8 @@ pub fn earliest_orphan_due(view: &dyn Read, from: u64) -> Result<Option<u64>, Fa
 /// The uploads that have parts to remove at log time `from` or later, each with its time, in order.
 pub fn orphan_parts(
     view: &dyn Read,
-    from: u64,
-) -> impl Iterator<Item = Result<(u64, UploadId), Failure>> {
+    from: LogTime,
+) -> impl Iterator<Item = Result<(LogTime, UploadId), Failure>> {
     kv::multipart::orphan_parts::from(view, from).map(|entry| entry.map_err(Failure::from))
 }
 

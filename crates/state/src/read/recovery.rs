@@ -6,7 +6,7 @@ pub use lost::{DataOwner, Holder, LostCandidate, lost_candidates, owners_of_data
 
 use super::{ListedChunks, StrayChunk, blob_owner, find_metachunk};
 use crate::{
-    Adoption, DRIVER_PREFIX, Failure, StateHash,
+    Adoption, DRIVER_PREFIX, Failure, LogTime, StateHash,
     kv::{
         self, RecordKind,
         admin::recovery,
@@ -99,7 +99,7 @@ pub fn is_unclaimed(view: &dyn Read, blob: &BlobId, recovery: &Recovery) -> Resu
     let Some(tombstone) = tombstone else { return Ok(true) };
     // Metachunks that were staged at the time of the backup expire after the restore. That gives their blob a
     // tombstone, although the blob may have been committed after the backup.
-    let is_from_after_restore = tombstone.written_at >= recovery.began;
+    let is_from_after_restore = tombstone.written_at >= LogTime::from_micros(recovery.began);
     Ok(is_from_after_restore && !tombstone.committed)
 }
 
@@ -111,7 +111,8 @@ pub fn is_deleted_since_restore(
 ) -> Result<bool, Failure> {
     let tombstone: Option<tombstone::BlobTombstone> =
         kv::get(view, tombstone::key(deletion).as_bytes())?;
-    Ok(tombstone.is_some_and(|tombstone| tombstone.written_at >= recovery.began))
+    Ok(tombstone
+        .is_some_and(|tombstone| tombstone.written_at >= LogTime::from_micros(recovery.began)))
 }
 
 /// Whether a blob is a part of a multipart upload that is neither completed nor aborted.

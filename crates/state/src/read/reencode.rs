@@ -8,7 +8,7 @@ use super::{
     SmallObjectInfo, blob_owner, extents_of, inline::SmallObjectReader, object::extent_record,
 };
 use crate::{
-    Failure, Fatal, PartId, ReplaceExtent, SmallVersion, VersionKey,
+    Failure, Fatal, LogTime, PartId, ReplaceExtent, SmallVersion, VersionKey,
     kv::{
         self,
         chunks::{chunk_map, owner::BlobOwner},
@@ -38,8 +38,8 @@ pub struct Transition {
     pub at: VersionKey,
     /// The requested policy.
     pub policy: PolicyName,
-    /// Log time of the request, in microseconds.
-    pub queued: u64,
+    /// Log time of the request.
+    pub queued: LogTime,
 }
 
 /// Up to `limit` requests after that of a version, by container, object and descending version.

@@ -1,7 +1,7 @@
 //! Queries for repair: metachunks to repair, chunks that are being rebuilt, and lost volumes.
 
 use crate::{
-    Failure, Fatal,
+    Failure, Fatal, LogTime,
     kv::{
         self,
         chunks::{
@@ -55,7 +55,15 @@ pub fn entry_for(
 ) -> Result<Option<RepairRecord>, Failure> {
     let Some(owner) = super::blob_owner(view, &blob)? else { return Ok(None) };
     let BlobOwner { container, object, version, .. } = owner;
-    Ok(Some(RepairRecord { container, object, version, blob, metachunk, positions: 0, queued: 0 }))
+    Ok(Some(RepairRecord {
+        container,
+        object,
+        version,
+        blob,
+        metachunk,
+        positions: 0,
+        queued: LogTime::MIN,
+    }))
 }
 
 /// The version for an entry of the repair queue; `None` for a pack, and for a part that belongs to no version.

@@ -12,7 +12,7 @@ pub use due::without_idle_sources;
 
 use super::cursor::key_after;
 use crate::{
-    Failure,
+    Date, Failure, LogTime,
     kv::{
         self, RecordKind,
         containers::{container, event},
@@ -46,7 +46,7 @@ pub fn container_role(view: &dyn Read, id: &ContainerId) -> Result<ContainerRole
 pub fn replication(
     view: &dyn Read,
     id: &ContainerId,
-    now: u64,
+    now: LogTime,
 ) -> Result<Option<ReplicationStatus>, Failure> {
     let Some(record) = source::read(view, id)? else { return Ok(None) };
     let mut status = source_status(view, id, record, now)?;
@@ -58,7 +58,7 @@ pub fn replication(
 pub fn replications(
     view: &dyn Read,
     after: Option<ContainerId>,
-    now: u64,
+    now: LogTime,
     due_only: bool,
     limit: usize,
 ) -> Result<Vec<ReplicationStatus>, Failure> {
@@ -115,13 +115,14 @@ pub fn changes(
     // A comparison leaves out the queued names, so the target may lack any of their versions.
     let record = source::read(view, id)?.filter(|record| record.initial().is_none());
     let is_rest_known = |since| record.as_ref().is_some_and(|record| since > record.unproven);
+    let after = query.after.clone().map(|(since, name)| (LogTime::from_micros(since), name));
     let mut changes = Vec::new();
-    for (since, name) in queue.entries(view, (id, query.failed), query.after.as_ref(), limit)? {
+    for (since, name) in queue.entries(view, (id, query.failed), after.as_ref(), limit)? {
         let pointer: ChangePointer = kv::required(view, &queue::pointer_key(id, &name))?;
-        let mut change = Change::new(name, since, pointer.stamp, read_at);
+        let mut change = Change::new(name, since.as_micros(), pointer.stamp, read_at.as_micros());
         change.sent = pointer.sent;
         change.failure = pointer.failure;
-        change.changed = pointer.changed;
+        change.changed = pointer.changed.map(LogTime::as_micros);
         change.lowest = pointer.lowest.filter(|_| is_rest_known(since));
         changes.push(change);
     }
@@ -198,7 +199,7 @@ fn replica_status(
     let identity = identity(view, (id, &container), record.accepted)?;
     let mut status = ReplicaStatus::new(container.account, container.name, record.user, identity);
     status.source = record.source;
-    status.contact = record.contact;
+    status.contact = record.contact.map(Date::as_micros);
     status.complete_up_to = record.complete_up_to;
     status.checkpoints = record.checkpoints;
     Ok(status)

@@ -4,7 +4,7 @@
 //! and to the current version, unless the record has format 1, which `compat::format1` interprets.
 
 use crate::{
-    Failure, Fatal,
+    Date, Failure, Fatal, LockClock, UnixSeconds,
     compat::format1,
     kv::{
         containers::container::{self, ContainerRecord, Format1Ids},
@@ -159,8 +159,8 @@ impl<'a> RevisionReader<'a> {
             name,
             version,
             latest: is_current,
-            current_since: current_link.map(|link| link.since),
-            current_until: current_link.and_then(|link| link.until),
+            current_since: current_link.map(|link| link.since).map(Date::as_micros),
+            current_until: current_link.and_then(|link| link.until).map(UnixSeconds::as_secs),
             marker: record.is_marker(),
             drained: record.is_drained(),
             content: record.content,
@@ -174,22 +174,21 @@ impl<'a> RevisionReader<'a> {
             owner: record.owner.clone(),
             parts: record.parts(),
             policy: record.policy.clone(),
-            created: record.created,
-            modified: record.modified,
-            delete_at: record.delete_at,
+            created: record.created.as_micros(),
+            modified: record.modified.as_micros(),
+            delete_at: record.delete_at.map(UnixSeconds::as_secs),
             properties: None,
             tags: None,
         })
     }
 }
 
-/// Bytes of the versions that a new version of an object would remove at `now`, in microseconds
-/// since 1970.
+/// Bytes of the versions that a new version of an object would remove at `now`.
 pub fn replaced_bytes(
     view: &dyn Read,
     id: &ContainerId,
     name: &ObjectName,
-    now: u64,
+    now: Date,
 ) -> Result<u64, Failure> {
     let reader = RevisionReader::new(view, id, container::existing(view, id)?, None)?;
     match reader.container.versioning {
@@ -204,7 +203,8 @@ pub fn replaced_bytes(
         Versioning::Newest(kept) => {
             // The new version is one of those that are kept.
             let older_kept = kept.saturating_sub(1);
-            let is_locked = |record: &VersionRecord| record.is_locked(now);
+            let is_locked =
+                |record: &VersionRecord| record.is_locked(LockClock::without_jumps(now));
             let surplus = version::surplus(view, id, name, older_kept, now, is_locked)?;
             Ok(surplus.iter().map(|(_, record)| record.clear_size()).fold(0, u64::saturating_add))
         }

@@ -2,7 +2,7 @@
 
 use super::SmallCounters;
 use crate::{
-    DRIVER_PREFIX, Failure, Reply, StateHash,
+    DRIVER_PREFIX, Date, Failure, LogTime, Reply, StateHash,
     kv::{
         self,
         partition::{self, PartitionRecord},
@@ -16,12 +16,11 @@ use std::ops::Bound;
 /// The status of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionSummary {
-    /// Log time, in microseconds since 1970.
-    pub log_time: u64,
+    pub log_time: LogTime,
     /// The date at that log time.
-    pub date: u64,
+    pub date: Date,
     /// The date at which the partition reached feature level 13.
-    pub dates_since: Option<u64>,
+    pub dates_since: Option<Date>,
     /// The GC watermark, in milliseconds since 1970. Write ids minted before it are rejected.
     pub gc_watermark: u64,
     /// The feature level, which limits the commands and formats in use.
@@ -61,8 +60,8 @@ pub fn status(view: &dyn Read) -> Result<PartitionSummary, Failure> {
     })
 }
 
-/// The date at a log time, in microseconds since 1970. `None` if the clock has gone back behind that date since.
-pub fn date_at(view: &dyn Read, log_time: u64) -> Result<Option<u64>, Failure> {
+/// The date at a log time. `None` if the clock has gone back behind that date since.
+pub fn date_at(view: &dyn Read, log_time: LogTime) -> Result<Option<Date>, Failure> {
     Ok(PartitionRecord::read(view)?.clock.date_at(log_time))
 }
 

@@ -5,7 +5,7 @@ use super::{
     show_object,
 };
 use crate::{
-    Failure, Fatal, PartId,
+    Date, Failure, Fatal, PartId,
     kv::{
         self,
         containers::container,
@@ -64,7 +64,7 @@ pub fn list_parts(
 fn record_from_version(object: Object) -> upload::UploadRecord {
     let Object { entry, description, grants, encryption, .. } = object;
     upload::UploadRecord {
-        created: entry.created,
+        created: Date::from_micros(entry.created),
         initiator: None,
         policy: entry.policy,
         description,
@@ -78,7 +78,7 @@ fn to_model(id: UploadId, record: upload::UploadRecord, layout: &UploadLayout) -
     Upload {
         id,
         object: layout.object.clone(),
-        created: record.created,
+        created: record.created.as_micros(),
         initiator: record.initiator,
         policy: record.policy,
         description: record.description,

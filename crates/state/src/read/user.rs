@@ -57,7 +57,13 @@ fn to_model(view: &dyn Read, name: UserName, record: &UserRecord) -> Result<User
     let UserRecord { role, revision, created, changed, .. } = *record;
     // A suspension ends the user's tokens, as a new key does.
     let effect = suspension::effect(view, name.account(), Some(&name))?;
-    Ok(User { name, role, revision: revision.max(effect.credential_generation), created, changed })
+    Ok(User {
+        name,
+        role,
+        revision: revision.max(effect.credential_generation),
+        created: created.as_micros(),
+        changed: changed.as_micros(),
+    })
 }
 
 /// Why a user is locked out, if it is.

@@ -4,8 +4,8 @@ use super::harness::{
     DAY, START, TestPartition, blob, chunks_of, container_id, extent, extents_of, properties,
 };
 use crate::{
-    ChunkMapSource, Command, CommandResponse, Commit, CommitExtent, CommitMode, kv::RecordKind,
-    read,
+    ChunkMapSource, Command, CommandResponse, Commit, CommitExtent, CommitMode, LogTime,
+    kv::RecordKind, read,
 };
 use model::{
     Body, ErrorKind, MAX_WIDTH, Precondition, Subject, Version, Versioning, VolumeId, WriteId,
@@ -263,7 +263,7 @@ fn an_overwrite_keeps_the_old_version_only_with_versioning() {
         if let Some(deletion) = deletions.first() {
             let chunks: Vec<_> = chunks_of(&extents_of(&first));
             assert_eq!(deletion.chunks, chunks);
-            assert_eq!(deletion.key.due, partition.time - 1 + 1000);
+            assert_eq!(deletion.key.due, LogTime::from_micros(partition.time - 1 + 1000));
             assert!(read::blob_owner(&partition.memory, &first.blob).unwrap().is_none());
         }
     }

@@ -1,7 +1,7 @@
 //! Dates and default retentions while log time is ahead of the clock.
 
 use super::{harness::TestPartition, objects::*};
-use crate::{Command, LockObject, StoreObject, read};
+use crate::{Command, Date, LockObject, StoreObject, read};
 use model::{
     DefaultRetention, ErrorKind, LockMode, ObjectEntry, Period, Retention, Rules, Version,
     Versioning, Which, clock::ClockJump, level,
@@ -211,9 +211,9 @@ fn an_expiry_that_a_jump_has_passed_waits_until_the_clock_is_confirmed() {
     assert_eq!(partition.expect_error_kind(if_absent), ErrorKind::Precondition);
     let delayed =
         |partition: &TestPartition, clock| read::delayed_expiry(&partition.memory, clock).unwrap();
-    assert_eq!(delayed(&partition, jump.to - ONE_DAY - HOUR), None);
-    assert_eq!(delayed(&partition, jump.to), Some(container()));
+    assert_eq!(delayed(&partition, Date::from_micros(jump.to - ONE_DAY - HOUR)), None);
+    assert_eq!(delayed(&partition, Date::from_micros(jump.to)), Some(container()));
     partition.apply_ok(crate::Command::ConfirmClock);
-    assert_eq!(delayed(&partition, jump.to), None);
+    assert_eq!(delayed(&partition, Date::from_micros(jump.to)), None);
     assert_eq!(partition.build_expire(), expire(vec![(object(), version)]));
 }

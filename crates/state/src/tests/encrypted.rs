@@ -6,7 +6,7 @@ use super::{
     uploads,
 };
 use crate::{
-    Command, CommandResponse, CreateUpload, Entry, ImportBody, RemoveObject, StoreObject,
+    Command, CommandResponse, CreateUpload, Date, Entry, ImportBody, RemoveObject, StoreObject,
     StorePart, UpdateContainer, apply,
     read::{self, PartRange},
 };
@@ -29,7 +29,7 @@ fn assert_sizes(partition: &TestPartition, id: &ContainerId, clear: u64, stored:
     let counters = read::show_container(view, id).unwrap();
     let shown = read::show_object(view, id, &object(), None).unwrap().entry;
     let listed = partition.list(id, all_revisions(None)).remove(0);
-    let replaced = read::replaced_bytes(view, id, &object(), 0).unwrap();
+    let replaced = read::replaced_bytes(view, id, &object(), Date::MIN).unwrap();
     assert_eq!(
         [counters.bytes, counters.live_bytes, shown.size, listed.size, replaced],
         [clear; 5]

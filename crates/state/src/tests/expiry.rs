@@ -2,8 +2,8 @@
 
 use super::harness::{START, TestPartition};
 use crate::{
-    Command, CommandResponse, Expire, PropertyChanges, SetFrozen, UpdateObject, kv::RecordKind,
-    read,
+    Command, CommandResponse, Date, Expire, LogTime, PropertyChanges, SetFrozen, UpdateObject,
+    kv::RecordKind, read,
 };
 use model::{ContainerId, ErrorKind, Frozen, JobId, Precondition, Version, Versioning};
 
@@ -40,7 +40,14 @@ fn apply_expire(
 
 /// The versions that are due, in order.
 fn due_versions(partition: &TestPartition) -> Vec<Version> {
-    let page = read::expired(&partition.memory, None, partition.time, partition.time, 100).unwrap();
+    let page = read::expired(
+        &partition.memory,
+        None,
+        Date::from_micros(partition.time),
+        LogTime::from_micros(partition.time),
+        100,
+    )
+    .unwrap();
     page.versions.into_iter().map(|(_, _, version)| version).collect()
 }
 
@@ -141,7 +148,7 @@ fn a_version_not_expired_by_the_leaders_clock_is_kept() {
     partition.time = (NOW + 100) * 1_000_000;
     let filter_by_clock = |partition: &TestPartition, mut command: Command| {
         assert!(command.depends_on_expiry());
-        command.spare_unexpired(&partition.memory, clock).unwrap();
+        command.spare_unexpired(&partition.memory, Date::from_micros(clock)).unwrap();
         command
     };
     let expire_both = expire(c, &[("over", expired), ("live", live)]);

@@ -2,7 +2,7 @@
 
 use crate::{
     ChunkMapSource, Command, CommandResponse, Commit, CommitExtent, CommitMode, ContainerState,
-    CreateContainer, DeleteObject, Entry, Fatal, Reply, StagePage, apply, kv::RecordKind,
+    CreateContainer, DeleteObject, Entry, Fatal, LogTime, Reply, StagePage, apply, kv::RecordKind,
     machine::containers::planned_scans, read,
 };
 use kvstore::{
@@ -296,7 +296,7 @@ impl TestPartition {
     }
 
     pub(super) fn deletions(&self) -> Vec<read::DueDeletion> {
-        let due = read::due_deletions(&self.memory, 0, u64::MAX, 1_000_000).unwrap();
+        let due = read::due_deletions(&self.memory, LogTime::MIN, LogTime::MAX, 1_000_000).unwrap();
         assert_eq!(read::status(&self.memory).unwrap().deletions, due.len() as u64);
         due
     }

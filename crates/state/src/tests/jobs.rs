@@ -6,7 +6,7 @@ use super::{
     objects::*,
 };
 use crate::{
-    Command, CommandResponse, RecordJob, StoreObject, UpdateContainer,
+    Command, CommandResponse, LogTime, RecordJob, StoreObject, UpdateContainer,
     machine::containers::job::MAX_PENDING_EVENTS, read,
 };
 use model::{
@@ -44,8 +44,14 @@ impl TestPartition {
 
     /// The due jobs, as a node finds them when it resumes from an earlier query.
     fn due_jobs(&self, from: &mut u64) -> Vec<Job> {
-        let (jobs, next) = read::due_jobs(&self.memory, *from, self.time, 9).unwrap();
-        *from = next;
+        let (jobs, next) = read::due_jobs(
+            &self.memory,
+            LogTime::from_micros(*from),
+            LogTime::from_micros(self.time),
+            9,
+        )
+        .unwrap();
+        *from = next.as_micros();
         jobs
     }
 

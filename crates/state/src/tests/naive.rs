@@ -175,11 +175,9 @@ impl Naive {
 
     fn expire(&mut self) {
         for _ in 0..8 {
-            if self
-                .replies
-                .front()
-                .is_some_and(|(at, ..)| at + machine::request::REPLY_TTL <= self.time)
-            {
+            if self.replies.front().is_some_and(|(at, ..)| {
+                at + crate::micros(machine::request::REPLY_TTL) <= self.time
+            }) {
                 self.replies.pop_front();
             }
         }

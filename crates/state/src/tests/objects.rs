@@ -2,11 +2,11 @@
 
 use super::harness::{START, TestPartition, container_id, properties};
 use crate::{
-    AbortUpload, Command, CommandResponse, Commit, CompleteUpload, CreateUpload, DescribeObject,
-    Drain, Expire, FinishTransition, Flush, LockContainer, LockObject, MakeCurrent,
-    PropertyChanges, Purge, QueueTransition, RemoveObject, RemoveParts, ReplaceExtent, SetGoal,
-    StoreObject, StorePack, StorePart, SyncObject, Truncate, Unpack, UpdateContainer, UpdateObject,
-    VERSIONS_ENABLED, read,
+    AbortUpload, Command, CommandResponse, Commit, CompleteUpload, CreateUpload, Date,
+    DescribeObject, Drain, Expire, FinishTransition, Flush, LockContainer, LockObject, LogTime,
+    MakeCurrent, PropertyChanges, Purge, QueueTransition, RemoveObject, RemoveParts, ReplaceExtent,
+    SetGoal, StoreObject, StorePack, StorePart, SyncObject, Truncate, Unpack, UpdateContainer,
+    UpdateObject, VERSIONS_ENABLED, read,
 };
 use model::{
     ContainerId, ContainerLock, DefaultRetention, DescriptionChanges, ListQuery, ListedName,
@@ -226,7 +226,14 @@ impl TestPartition {
 
     /// Builds the `Expire` for all entries of the expiry index that are due by log time.
     pub(super) fn build_expire(&self) -> Command {
-        let page = read::expired(&self.memory, None, self.time, self.time, 200).unwrap();
+        let page = read::expired(
+            &self.memory,
+            None,
+            Date::from_micros(self.time),
+            LogTime::from_micros(self.time),
+            200,
+        )
+        .unwrap();
         expire(page.versions.into_iter().map(|(_, name, version)| (name, version)).collect())
     }
 

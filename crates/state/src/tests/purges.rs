@@ -3,8 +3,8 @@
 
 use super::harness::{TestPartition, container_id, create_container, delete};
 use crate::{
-    Command, CommandResponse, CommitMode, ContainerCounters, ContainerState, Flush, MakeCurrent,
-    Purge, SetFrozen,
+    Command, CommandResponse, CommitMode, ContainerCounters, ContainerState, Date, Flush, LogTime,
+    MakeCurrent, Purge, SetFrozen,
     kv::accounts::account::{AccountRecord, AccountTotals},
     read,
 };
@@ -136,7 +136,14 @@ fn emptying_removes_the_expiry_entry_of_a_version_that_made_another_current() {
         delete_grace: 1,
     }));
     let later = partition.time + 60 * 1_000_000;
-    let page = read::expired(&partition.memory, None, later, later, 10).unwrap();
+    let page = read::expired(
+        &partition.memory,
+        None,
+        Date::from_micros(later),
+        LogTime::from_micros(later),
+        10,
+    )
+    .unwrap();
     assert_eq!(page.upto, None);
 }
 

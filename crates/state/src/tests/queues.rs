@@ -3,7 +3,7 @@
 use super::harness::{TestPartition, delete, extent};
 use crate::{
     AnnouncedChunk, Command, CommandResponse, Commit, DamagedChunk, DeletionKey, IntactPositions,
-    PostponedDeletion, RecordScan, RepairKey, ScanStep, SwapChunk, kv::RecordKind, read,
+    LogTime, PostponedDeletion, RecordScan, RepairKey, ScanStep, SwapChunk, kv::RecordKind, read,
 };
 use model::{
     BlobId, ChunkName, ContainerId, ErrorKind, Metachunk, ObjectName, Version, Versioning,
@@ -241,7 +241,7 @@ fn a_swap_references_the_new_chunk_and_deletes_the_old() {
         assert_eq!(find(&partition, 3, before.write), Some(VolumeId(4)));
         assert_eq!(find(&partition, 4, before.write), None);
         let deletions = partition.deletions();
-        assert_eq!(deletions[0].key.due, partition.time + 500);
+        assert_eq!(deletions[0].key.due, LogTime::from_micros(partition.time + 500));
         let name = &deletions[0].chunks[0].1;
         assert_eq!((deletions.len(), deletions[0].chunks.len()), (1, 1));
         assert_eq!(deletions[0].chunks[0].0, VolumeId(3));
@@ -321,7 +321,7 @@ fn an_abandoned_chunk_is_deleted_and_never_referenced() {
     let other = ChunkName { position: 0, ..chunk };
     partition.apply_ok(Command::EndRebuilds { chunks: vec![chunk, other, chunk], delete_grace: 9 });
     let deletions = partition.deletions();
-    assert_eq!((deletions.len(), deletions[0].key.due), (1, partition.time + 9));
+    assert_eq!((deletions.len(), deletions[0].key.due.as_micros()), (1, partition.time + 9));
     assert_eq!(deletions[0].chunks, [(swap.volume, chunk)]);
     assert_eq!(partition.expect_error_kind(Command::Swap(swap.clone())), ErrorKind::Conflict);
     assert_eq!(repair_queue(&partition), [(1, 1, 0b10)], "the repair is still queued");
@@ -338,29 +338,56 @@ fn deletions_are_listed_when_due_and_removed_when_done() {
     let (mut partition, commit, _) = partition_with_object(&[], 300);
     partition.apply_ok(delete(&commit.container, OBJECT, None));
     let due = partition.time + 1000;
-    assert!(read::due_deletions(&partition.memory, 0, due - 1, 10).unwrap().is_empty());
-    assert_eq!(read::due_deletions(&partition.memory, 0, due, 1).unwrap().len(), 1);
-    assert!(read::due_deletions(&partition.memory, due + 1, u64::MAX, 10).unwrap().is_empty());
-    let entries = read::due_deletions(&partition.memory, due, due, 10).unwrap();
+    assert!(
+        read::due_deletions(&partition.memory, LogTime::MIN, LogTime::from_micros(due - 1), 10)
+            .unwrap()
+            .is_empty()
+    );
+    assert_eq!(
+        read::due_deletions(&partition.memory, LogTime::MIN, LogTime::from_micros(due), 1)
+            .unwrap()
+            .len(),
+        1
+    );
+    assert!(
+        read::due_deletions(&partition.memory, LogTime::from_micros(due + 1), LogTime::MAX, 10)
+            .unwrap()
+            .is_empty()
+    );
+    let entries = read::due_deletions(
+        &partition.memory,
+        LogTime::from_micros(due),
+        LogTime::from_micros(due),
+        10,
+    )
+    .unwrap();
     let sizes: Vec<_> = entries.iter().map(|e| e.chunks.len()).collect();
     assert_eq!(sizes, [256 * 4, 44 * 4]);
 
     let postponed = vec![
-        PostponedDeletion { key: entries[1].key, due: due + 7, volumes: vec![VolumeId(2)] },
         PostponedDeletion {
-            key: DeletionKey { due: 1, sequence: 1 },
-            due: due + 7,
+            key: entries[1].key,
+            due: LogTime::from_micros(due + 7),
+            volumes: vec![VolumeId(2)],
+        },
+        PostponedDeletion {
+            key: DeletionKey { due: LogTime::from_micros(1), sequence: 1 },
+            due: LogTime::from_micros(due + 7),
             volumes: vec![VolumeId(2)],
         },
     ];
     partition
         .apply_ok(Command::DeletionsDone { done: vec![entries[0].key, entries[0].key], postponed });
     let left = partition.deletions();
-    assert_eq!((left.len(), left[0].key.due), (1, due + 7));
+    assert_eq!((left.len(), left[0].key.due.as_micros()), (1, due + 7));
     assert_eq!(left[0].chunks.len(), 44);
     assert!(left[0].chunks.iter().all(|(v, n)| *v == VolumeId(2) && n.metachunk >= 256));
     // An entry that is postponed without any volume is removed.
-    let postponed = vec![PostponedDeletion { key: left[0].key, due: due + 9, volumes: vec![] }];
+    let postponed = vec![PostponedDeletion {
+        key: left[0].key,
+        due: LogTime::from_micros(due + 9),
+        volumes: vec![],
+    }];
     partition.apply_ok(Command::DeletionsDone { done: vec![], postponed });
     assert!(partition.deletions().is_empty());
 }

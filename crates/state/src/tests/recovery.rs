@@ -66,7 +66,7 @@ fn a_restore_leaves_one_node_and_an_epoch_beyond_the_old_cluster() {
             && map.partitions.iter().all(|replicas| replicas.members == [NodeId(9)])
     );
     let status = read::status(&partition.memory).unwrap();
-    assert_eq!(status.gc_watermark, status.log_time / 1000);
+    assert_eq!(status.gc_watermark, status.log_time.as_millis());
 }
 
 #[test]

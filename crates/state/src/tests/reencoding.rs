@@ -12,8 +12,8 @@ use super::{
     uploads,
 };
 use crate::{
-    Command, CommandResponse, Commit, CommitMode, FinishTransition, QueueTransition, RemoveParts,
-    ReplaceExtent, SetFrozen, SetGoal, VersionKey,
+    Command, CommandResponse, Commit, CommitMode, FinishTransition, LogTime, QueueTransition,
+    RemoveParts, ReplaceExtent, SetFrozen, SetGoal, VersionKey,
     kv::RecordKind,
     read::{self, ChunkVerdict},
 };
@@ -174,7 +174,12 @@ impl TestPartition {
         self.run_audited(step.clone()).unwrap();
         assert_eq!(self.user_view(), before);
         assert_eq!(read::blob_extent(&self.memory, &step.extent.blob).unwrap(), Some(step.extent));
-        let early = read::due_deletions(&self.memory, 0, self.time + step.delete_grace - 1, 100);
+        let early = read::due_deletions(
+            &self.memory,
+            LogTime::MIN,
+            LogTime::from_micros(self.time + step.delete_grace - 1),
+            100,
+        );
         let early = BTreeSet::from_iter(early.unwrap().into_iter().flat_map(|due| due.chunks));
         for (volume, chunk) in old.chunks().filter(|(_, chunk)| chunk.position == 0) {
             let is_kept = chunk.metachunk < step.keep;
@@ -189,7 +194,8 @@ impl TestPartition {
         use RecordKind::*;
         self.run_audited(empty_container(100)).unwrap();
         self.time += 4 * DAY;
-        self.run_audited(RemoveParts { from: 0, upto: self.time }).unwrap();
+        self.run_audited(RemoveParts { from: LogTime::MIN, upto: LogTime::from_micros(self.time) })
+            .unwrap();
         for queued in read::transitions(&self.memory, None, 100).unwrap() {
             assert!(self.has_changed(finish(&queued.at, queued.policy.as_str(), &[])));
         }

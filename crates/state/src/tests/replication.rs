@@ -9,7 +9,7 @@ mod sessions;
 
 use super::{harness::TestPartition, objects::*};
 use crate::{
-    BeginRecovery, Command, CommandResponse, ImportBody, RecordReplication, SetReplica,
+    BeginRecovery, Command, CommandResponse, ImportBody, LogTime, RecordReplication, SetReplica,
     SetReplication, SyncObject, SyncedVersion, read,
 };
 use model::{
@@ -138,7 +138,9 @@ impl TestPartition {
     }
 
     pub(super) fn replication(&self) -> ReplicationStatus {
-        read::replication(&self.memory, &container(), self.time).unwrap().unwrap()
+        read::replication(&self.memory, &container(), LogTime::from_micros(self.time))
+            .unwrap()
+            .unwrap()
     }
 
     fn end_comparison(&mut self, differing: &[&str]) {

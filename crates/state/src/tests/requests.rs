@@ -70,13 +70,13 @@ fn replies_are_kept_for_ten_minutes() {
         partition.try_run(Some(request_id(number)), command).unwrap().unwrap()
     };
     assert_eq!(run(&mut partition, 1), CommandResponse::Created { created: true });
-    partition.time += request::REPLY_TTL - 2;
+    partition.time += crate::micros(request::REPLY_TTL) - 2;
     assert_eq!(run(&mut partition, 1), CommandResponse::Created { created: true });
     for number in 10..30 {
         run(&mut partition, number);
     }
     assert_eq!(run(&mut partition, 1), CommandResponse::Created { created: false });
-    partition.time += request::REPLY_TTL;
+    partition.time += crate::micros(request::REPLY_TTL);
     // Each command removes a bounded number of expired replies.
     for _ in 0..3 {
         run(&mut partition, 99);
@@ -109,7 +109,7 @@ fn at_most_a_hundred_thousand_old_replies_are_kept() {
     // None is removed while callers may still retry.
     assert_eq!(run(10, &mut partition), request::MAX_REPLIES + 1);
     assert!(read::recorded_reply(&partition.memory, &request_id(0)).unwrap().is_some());
-    partition.time += request::MIN_REPLY_TTL;
+    partition.time += crate::micros(request::MIN_REPLY_TTL);
     assert_eq!(run(11, &mut partition), request::MAX_REPLIES + 2 - 8);
     assert_eq!(read::recorded_reply(&partition.memory, &request_id(0)).unwrap(), None);
 }

@@ -5,7 +5,7 @@ use super::{
     objects::*,
 };
 use crate::{
-    Command, CommandResponse, Commit, CommitMode, DeleteObject, DescribeObject, StoreObject,
+    Command, CommandResponse, Commit, CommitMode, Date, DeleteObject, DescribeObject, StoreObject,
     UpdateContainer, UpdateObject, kv::RecordKind, read,
 };
 use model::{
@@ -75,7 +75,8 @@ fn kept_versions_survive_repeated_deletes_after_versions_are_turned_off() {
             partition.apply_ok(set_versioning(versioning));
             partition.apply_ok(remove(rules, Which::Current));
             partition.apply_ok(remove(rules, Which::Current));
-            let replaced = read::replaced_bytes(&partition.memory, &container(), &object(), 0);
+            let replaced =
+                read::replaced_bytes(&partition.memory, &container(), &object(), Date::MIN);
             assert_eq!(replaced.unwrap(), 0);
             partition.store(rules, 4);
             assert_eq!(partition.version_summary(), "[4n] 2 1");
@@ -290,7 +291,10 @@ fn keeping_the_newest_versions_frees_space_within_the_quota() {
         assert_eq!(partition.version_summary(), left);
         partition.apply_ok(write_marker(false));
     }
-    assert_eq!(read::replaced_bytes(&partition.memory, &container(), &object(), 0).unwrap(), 2);
+    assert_eq!(
+        read::replaced_bytes(&partition.memory, &container(), &object(), Date::MIN).unwrap(),
+        2
+    );
     assert_eq!(partition.expect_error_kind(partition.build_store(S3, 3)), ErrorKind::Exhausted);
 }
 

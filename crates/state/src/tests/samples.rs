@@ -26,9 +26,9 @@ use crate::{
     AnnouncedChunk, ChunkMapSource, Command, CommitExtent, CommitMode, ContainerCounters,
     ContainerState, CorrectCounters, CreateContainer, CreateSnapshot, DamagedChunk, DeleteObject,
     DeletionKey, DiscardSnapshot, Drain, DropImported, Expire, Flush, ImportBody, ImportVersion,
-    InitCluster, IntactPositions, PostponedDeletion, PropertyChanges, PublishSnapshot, Purge,
-    PurgeCursor, PutUser, RecordScan, RegisterVolume, RepairKey, ScanCursor, ScanStep, SetFrozen,
-    SwapChunk, Truncate, UpdateContainer, UpdateObject,
+    InitCluster, IntactPositions, LogTime, PostponedDeletion, PropertyChanges, PublishSnapshot,
+    Purge, PurgeCursor, PutUser, RecordScan, RegisterVolume, RepairKey, ScanCursor, ScanStep,
+    SetFrozen, SwapChunk, Truncate, UpdateContainer, UpdateObject,
 };
 use model::{
     Administrative, ChunkName, ClusterId, ContentId, Extent, Frozen, JobId, Liveness, Node, NodeId,
@@ -152,14 +152,14 @@ fn queues() -> Vec<Command> {
     let container = container_id("a", "c");
     let blob = blob(&container, 1);
     let object: model::ObjectName = "o\0é".parse().unwrap();
-    let deletion = DeletionKey { due: 1, sequence: 2 };
+    let deletion = DeletionKey { due: LogTime::from_micros(1), sequence: 2 };
     vec![
         Command::OutboxDelivered { indexes: vec![1, 2] },
         Command::DeletionsDone {
             done: vec![deletion],
             postponed: vec![PostponedDeletion {
                 key: deletion,
-                due: 3,
+                due: LogTime::from_micros(3),
                 volumes: vec![VolumeId(4)],
             }],
         },

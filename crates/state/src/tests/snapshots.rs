@@ -4,7 +4,7 @@ use super::harness::{
     TestPartition, blob, container_id, create_container, delete, extent, properties,
 };
 use crate::{
-    Command, CommandResponse, CreateSnapshot, DiscardSnapshot, ImportBody, ImportVersion,
+    Command, CommandResponse, CreateSnapshot, DiscardSnapshot, ImportBody, ImportVersion, LogTime,
     PublishSnapshot, RecordScan, ScanCursor, ScanStep, read,
 };
 use model::{
@@ -194,7 +194,7 @@ fn a_scan_resumes_at_its_cursor() {
     }
     let done = scan(&partition);
     assert_eq!((done.found, done.versions, done.cursor), (8, 2, None));
-    assert_eq!(done.finished, Some(partition.time));
+    assert_eq!(done.finished, Some(LogTime::from_micros(partition.time)));
     assert_eq!(partition.repairs().len(), 8);
     assert_eq!(read::volume_scans(&partition.memory).unwrap().len(), 1);
     partition.apply_ok(record(ScanStep::Start));

@@ -12,8 +12,8 @@ use super::{
 };
 use crate::{
     AbortUpload, Command, CommandResponse, CommitMode, CompleteUpload, CreateSnapshot,
-    CreateUpload, ImportBody, ImportObject, RemoveParts, SelectedParts, StorePart, kv::RecordKind,
-    read,
+    CreateUpload, ImportBody, ImportObject, LogTime, RemoveParts, SelectedParts, StorePart,
+    kv::RecordKind, read,
 };
 use model::{
     BlobId, ContentId, Description, Encryption, Grant, Grantee, Hash, JobId, KeyHolder, Lock,
@@ -168,10 +168,11 @@ impl TestPartition {
     /// Removes all orphan parts that are due, and returns the number of commands that this took.
     fn remove_orphan_parts(&mut self) -> usize {
         let (upto, mut commands) = (self.time, 0);
-        while let Some(from) =
-            read::earliest_orphan_due(&self.memory, 0).unwrap().filter(|due| *due <= upto)
+        while let Some(from) = read::earliest_orphan_due(&self.memory, LogTime::MIN)
+            .unwrap()
+            .filter(|due| *due <= LogTime::from_micros(upto))
         {
-            self.run(RemoveParts { from, upto }).unwrap();
+            self.run(RemoveParts { from, upto: LogTime::from_micros(upto) }).unwrap();
             commands += 1;
         }
         commands

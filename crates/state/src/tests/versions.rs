@@ -7,8 +7,8 @@ use super::{
     objects::{SECOND, make_current, remove},
 };
 use crate::{
-    Command, CommitMode, Expire, Flush, PropertyChanges, Purge, RemoveObject, StoreObject,
-    UpdateContainer, UpdateObject,
+    Command, CommitMode, Date, Expire, Flush, LogTime, PropertyChanges, Purge, RemoveObject,
+    StoreObject, UpdateContainer, UpdateObject,
     kv::{
         RecordKind,
         objects::version::{self, VersionRecord},
@@ -402,7 +402,14 @@ impl Run {
     fn expire(&mut self) {
         let time = self.partition.time;
         for _ in 0..20 {
-            let page = read::expired(&self.partition.memory, None, time, time, 100).unwrap();
+            let page = read::expired(
+                &self.partition.memory,
+                None,
+                Date::from_micros(time),
+                LogTime::from_micros(time),
+                100,
+            )
+            .unwrap();
             if page.versions.is_empty() {
                 return;
             }

@@ -9,7 +9,7 @@ use model::{
     AccountName, AccountNumber, ClusterMap, Container, ContainerId, Encryption, KmsKeyRef,
     ListQuery, ListedName, PartitionId,
 };
-use state::{Failure, read};
+use state::{Failure, LogTime, read};
 
 /// Checks one view of every partition, the directory included. Holds right after a restore, before any node has started,
 /// and later whenever no client changes a container.
@@ -72,7 +72,7 @@ impl Checker<'_> {
                 ));
             }
         }
-        for deletion in read::due_deletions(view, 0, u64::MAX, usize::MAX)? {
+        for deletion in read::due_deletions(view, LogTime::MIN, LogTime::MAX, usize::MAX)? {
             for (volume, chunk) in deletion.chunks {
                 if self.map.volume(volume).is_none() {
                     self.faults.push(format!("{chunk} can never be deleted from volume {volume}"));

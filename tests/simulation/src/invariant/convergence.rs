@@ -12,9 +12,12 @@ use crate::{
 };
 use kvstore::{MemoryStore, Store};
 use model::{PartitionId, SetId, SetLayout, VolumeId};
-use state::{Failure, read};
-use std::collections::{BTreeMap, BTreeSet};
+use state::{Failure, LogTime, read};
 use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The name of partition 0, the directory, which holds the cluster map and the users, and has no chunks.
 pub const DIRECTORY: &str = "p0";
@@ -119,16 +122,17 @@ fn find_pending_work(store: &MemoryStore, lost: &[VolumeId]) -> Option<String> {
                 pack.extent.blob, pack.usage
             )));
         }
-        if let Some(due) = read::earliest_orphan_due(&*view, 0)? {
-            return Ok(Some(format!("orphan parts are queued for removal at {due}")));
+        if let Some(due) = read::earliest_orphan_due(&*view, LogTime::MIN)? {
+            return Ok(Some(format!("orphan parts are queued for removal at {due:?}")));
         }
         if let Some(job) = read::jobs(&*view, None, usize::MAX)?.iter().find(|job| job.waiting > 0)
         {
             return Ok(Some(format!("events are not delivered yet: {job:?}")));
         }
         // Versions expire within seconds, unless a default retention keeps them for a day.
-        let horizon = HORIZON_SECONDS * 1_000_000;
-        let expired = read::expired(&*view, None, horizon, horizon, 1)?.versions.pop();
+        let horizon = LogTime::MIN + Duration::from_secs(HORIZON_SECONDS);
+        let expired =
+            read::expired(&*view, None, horizon.assumed_date(), horizon, 1)?.versions.pop();
         if let Some((_, object, version)) = expired {
             return Ok(Some(format!("expiry is pending for {object}, version {version}")));
         }

@@ -130,7 +130,7 @@ impl BucketState {
         }
         let time = read::status(view)?.log_time;
         let (source, replica) = (read::replication(view, id, time)?, read::replica(view, id)?);
-        let mut state = Self { time, source, replica, ..Self::default() };
+        let mut state = Self { time: time.as_micros(), source, replica, ..Self::default() };
         for name in NAMES {
             let name: ObjectName = name.parse()?;
             if read::replication_state(view, id, &name)? == Some(ReplicationState::Completed) {

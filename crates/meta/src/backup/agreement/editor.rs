@@ -91,7 +91,7 @@ impl StateEditor {
         };
         for (id, store) in &self.stores {
             let source = times.get(id).copied().unwrap_or(0);
-            let last_change = source.max(read::status(&*store.snapshot())?.date);
+            let last_change = source.max(read::status(&*store.snapshot())?.date.as_micros());
             self.ages.insert(*id, Age { source, last_change });
         }
         if read::status(&*self.directory())?.feature_level < level::SUSPENSIONS {
@@ -130,7 +130,7 @@ impl StateEditor {
             return Ok(0);
         }
         // The offline backups of earlier releases have the date of their writing, however old their state is.
-        Ok(stated.min(read::status(&*view)?.log_time))
+        Ok(stated.min(read::status(&*view)?.log_time.as_micros()))
     }
 
     /// The accounts that the ACLs and bucket policies of a partition name.
@@ -148,7 +148,7 @@ impl StateEditor {
     /// write ids. If log time was ahead at the backup, the clock does not bound it.
     fn unreached_time(&self, id: PartitionId) -> Result<u64, Failure> {
         let backup_time = self.ages[&id].source;
-        let log_time = read::status(&*self.view(id))?.log_time;
+        let log_time = read::status(&*self.view(id))?.log_time.as_micros();
         let was_ahead = backup_time > 0 && is_future(log_time, backup_time);
         let lead = if was_ahead { log_time - backup_time } else { 0 };
         Ok(self.now + lead)

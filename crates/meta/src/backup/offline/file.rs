@@ -76,7 +76,7 @@ fn add_partition(
         summary.directory = DirectorySummary::read(&*view).map_err(io::Error::other)?;
     }
     let last_entry = read::status(&*view).map_err(io::Error::other)?.date;
-    let times = times.unwrap_or(times_by_header(backup_time, last_entry));
+    let times = times.unwrap_or(times_by_header(backup_time, last_entry.as_micros()));
     let state = PartitionState::read(&*view, last, times).map_err(io::Error::other)?;
     summary.states.insert(id, state);
     Ok(())

@@ -144,8 +144,8 @@ impl StoppedNode {
         // committed entry shows until when the state is complete.
         let committed_at = read::status(&*committed).map_err(io::Error::other)?.date;
         let times = StateTimes {
-            time: read::status(&view).map_err(io::Error::other)?.date,
-            complete_until: committed_at.saturating_sub(MAX_SKEW),
+            time: read::status(&view).map_err(io::Error::other)?.date.as_micros(),
+            complete_until: committed_at.as_micros().saturating_sub(MAX_SKEW),
         };
         let mut state =
             PartitionState::read(&view, end.last_log_id, times).map_err(io::Error::other)?;

@@ -15,7 +15,7 @@ use model::{
 use proto::v1::{self, read_partitions_response::View};
 use serde::{Deserialize, Serialize};
 use state::{
-    DeletionKey, Failure, Fatal,
+    DeletionKey, Failure, Fatal, LogTime,
     read::{self, ChunkMapCursor},
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -85,7 +85,7 @@ pub(crate) enum PartitionRead {
 }
 
 impl PartitionRead {
-    fn run(&self, view: &dyn Read, partition: PartitionId, now: u64) -> Result<(), Fatal> {
+    fn run(&self, view: &dyn Read, partition: PartitionId, now: LogTime) -> Result<(), Fatal> {
         match self {
             Self::Account(name) => {
                 only_fatal(read::show_account(view, name))?;
@@ -118,7 +118,7 @@ impl PartitionRead {
             }
             Self::DueJobs { from, limit } => {
                 let from = from.get(&partition).copied().unwrap_or(0);
-                only_fatal(read::due_jobs(view, from, now, *limit))
+                only_fatal(read::due_jobs(view, LogTime::from_micros(from), now, *limit))
             }
             Self::Jobs { after, limit } => only_fatal(read::jobs(view, *after, *limit)),
             Self::Replications { after, due_only, limit } => {
@@ -203,7 +203,7 @@ fn record_from(
     Ok(View {
         partition: partition.id.0,
         excerpt: recorder.finish(),
-        time: partition.time,
+        time: partition.time.as_micros(),
         level: partition.level,
         clock_jump: partition.clock_jump(),
     })

@@ -6,7 +6,7 @@ use crate::{
 };
 use model::{Error, Hash, RequestId, TokenKind};
 use proto::v1;
-use state::{Command, CommandResponse, read};
+use state::{Command, CommandResponse, Date, read};
 use tonic::Request;
 
 /// Whether a request came over the network without TLS.
@@ -51,9 +51,11 @@ impl Services {
         // This call needs no authentication, so only a valid token may reach the log.
         let view = directory.linearizable_view().await?;
         if read::recorded_reply(&*view, &request).map_err(read_failed)?.is_none() {
-            let clock = self.node.now();
-            let has_dates = directory.feature_level() >= model::level::DATES;
-            let now = if has_dates { clock } else { directory.time(clock) };
+            let now = if directory.feature_level() >= model::level::DATES {
+                self.node.date()
+            } else {
+                directory.time(self.node.now()).assumed_date()
+            };
             let kind = read::token(&*view, &hash, now).map_err(read_failed)?;
             if message.console == (kind == TokenKind::Machine) {
                 return Err(read::invalid_token().into());

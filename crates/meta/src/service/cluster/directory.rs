@@ -331,15 +331,17 @@ impl Services {
         let data_dir = &self.node.config.data_dir;
         if partition.feature_level() < level && pre_upgrade_copy::copy_time(data_dir).is_some() {
             drop(partition.linearizable_view().await?);
-            pre_upgrade_copy::raise_copy_time(data_dir, partition.time(self.node.now())).map_err(
-                |error| {
-                    Error::invalid(format!(
-                        "cannot set the time of the copy beside {}: {error}; make this server's \
+            pre_upgrade_copy::raise_copy_time(
+                data_dir,
+                partition.time(self.node.now()).as_micros(),
+            )
+            .map_err(|error| {
+                Error::invalid(format!(
+                    "cannot set the time of the copy beside {}: {error}; make this server's \
                          user its owner",
-                        data_dir.display()
-                    ))
-                },
-            )?;
+                    data_dir.display()
+                ))
+            })?;
         }
         self.propose(partition, &request_id, Command::RaiseFeatureLevel { level }).await?;
         Ok(v1::Empty {})

@@ -119,7 +119,7 @@ impl Services {
             Some(frozen::Frozen::Forever(true)) => Frozen::Forever,
             Some(frozen::Frozen::Lease(lease)) => Frozen::Lease {
                 job: JobId::try_from(&lease.job[..])?,
-                until: partition.time(self.node.now()).saturating_add(lease.lasts),
+                until: partition.time(self.node.now()).as_micros().saturating_add(lease.lasts),
             },
         };
         let job = message.job.map(|job| JobId::try_from(&job[..])).transpose()?;

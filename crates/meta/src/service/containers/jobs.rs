@@ -7,7 +7,7 @@ use crate::{
 };
 use model::{Error, ErrorKind, Job, JobId, JobKind, JobStep, PartitionId, Subject};
 use proto::v1;
-use state::{Command, CommandResponse, ExpectedJob, RecordJob, read};
+use state::{Command, CommandResponse, ExpectedJob, LogTime, RecordJob, read};
 use std::collections::BTreeMap;
 
 /// Maximum jobs per response. A job has two names and a cursor of at most 4 KiB, so a page fits in one excerpt.
@@ -80,9 +80,10 @@ impl Services {
         for partition in self.node.read_each(&reads, Freshness::Local).await.into_iter().flatten() {
             responding.push(partition.id);
             let from = first_due.get(&partition.id).copied().unwrap_or(0);
-            let (due, from) = read::due_jobs(&*partition.view, from, partition.time, limit)
-                .map_err(read_failed)?;
-            self.node.first_due.lock().insert(partition.id, from);
+            let (due, from) =
+                read::due_jobs(&*partition.view, LogTime::from_micros(from), partition.time, limit)
+                    .map_err(read_failed)?;
+            self.node.first_due.lock().insert(partition.id, from.as_micros());
             let is_listed = |job: &Job| is_listed(job, only, &partition);
             may_hide_jobs |= due.len() == limit && !due.iter().all(is_listed);
             jobs.extend(due.into_iter().filter(is_listed));
@@ -115,7 +116,7 @@ impl Services {
                 let Some(last) = page.last() else { break };
                 after = Some(last.place());
                 page.retain(|job| {
-                    job.due.is_some_and(|due| due <= partition.time)
+                    job.due.is_some_and(|due| due <= partition.time.as_micros())
                         && is_listed(job, only, &partition)
                 });
                 jobs.extend(page);

@@ -28,7 +28,7 @@ use proto::{
     v1,
 };
 use s3::archive;
-use state::{Command, CommandResponse, CreateContainer, LockContainer, UpdateContainer};
+use state::{Command, CommandResponse, CreateContainer, Date, LockContainer, UpdateContainer};
 
 /// The writers of an entry cost a look-up, and up to 4 KiB of the response.
 const MAX_ENTRIES_WITH_WRITERS: u32 = 1000;
@@ -220,7 +220,12 @@ impl Services {
         let lost_history =
             lost.iter().map(|it| v1::Period { start: it.start, end: it.end }).collect();
         let history_since = state::read::status(&*view).map_err(read_failed)?.dates_since;
-        Ok(v1::Container { role: Some(role.into()), lost_history, history_since, ..record.into() })
+        Ok(v1::Container {
+            role: Some(role.into()),
+            lost_history,
+            history_since: history_since.map(Date::as_micros),
+            ..record.into()
+        })
     }
 
     pub(crate) async fn update_container(
@@ -345,7 +350,7 @@ impl Services {
                 response.irreversible_changes.push(v1::IrreversibleChange {
                     writer: change.writer.encoded().to_owned(),
                     action: change.action().to_owned(),
-                    date: change.date,
+                    date: change.date.as_micros(),
                     object: object.filter(|name| name.starts_with(&query.prefix)),
                     is_deletion: change.is_deletion(),
                 });

@@ -179,7 +179,7 @@ impl Services {
             return Ok(());
         }
         let name = object.object.parse()?;
-        let freed = read::replaced_bytes(view, &container.id, &name, self.node.now())?;
+        let freed = read::replaced_bytes(view, &container.id, &name, self.node.date())?;
         let encryption =
             object.protection.as_ref().and_then(|protection| protection.encryption.clone());
         let is_authenticated = cipher::is_authenticated(encryption.map(Into::into).as_ref());
@@ -211,7 +211,7 @@ impl Services {
         v1::SmallResponse {
             outcome: Some(outcome),
             small_bytes: self.inline_limit(partition),
-            log_time: partition.time(self.node.now()),
+            log_time: partition.time(self.node.now()).as_micros(),
             policy: String::new(),
         }
     }

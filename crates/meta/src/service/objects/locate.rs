@@ -176,7 +176,7 @@ impl Services {
         let mut volumes = Vec::new();
         match source {
             SmallSource::Waiting { since, bytes, .. } => {
-                small.waited_micros = partition.time(self.node.now()).saturating_sub(since);
+                small.waited_micros = state::micros(partition.time(self.node.now()).since(since));
                 small.content = (!message.place_only).then(|| bytes.0.into());
             }
             SmallSource::Packed { extent, offset } => {

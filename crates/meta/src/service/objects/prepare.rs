@@ -78,7 +78,7 @@ impl Services {
         let container = container.map_err(read_failed)?;
         let is_healing = message.session.as_deref() == Some(&model::HEALING_SESSION.0[..]);
         if !is_healing {
-            check_frozen(&container, log_time)?;
+            check_frozen(&container, log_time.as_micros())?;
             check_session(view, &container, message.session.as_deref()).map_err(read_failed)?;
         }
         // Truncations and snapshots add no new data.
@@ -86,7 +86,7 @@ impl Services {
             self.check_quotas((partition, view), &container, message, quota_account).await?;
         }
         let write =
-            WriteId::new(log_time / 1000, u16::from_le_bytes(self.node.seams.random_bytes()));
+            WriteId::new(log_time.as_millis(), u16::from_le_bytes(self.node.seams.random_bytes()));
         let new_blob = || BlobId::new(id.slot(), self.node.seams.random_bytes());
         let prepared = v1::PrepareResponse {
             container_id: id.0.to_vec(),

@@ -10,7 +10,7 @@ use model::{
     AccountName, Container, ErrorKind, ObjectName, Quota, Subject, UploadId, Usage, level,
 };
 use proto::v1;
-use state::{Command, CommandResponse, Failure, WithinQuota, read};
+use state::{Command, CommandResponse, Date, Failure, WithinQuota, read};
 use tokio::time::Instant;
 use tonic::Request;
 use transport::{AdmittedCall, Caller};
@@ -87,7 +87,7 @@ impl Services {
             return Ok(());
         }
         let (freed, is_new) =
-            replaced_usage(view, container, message, self.node.now()).map_err(read_failed)?;
+            replaced_usage(view, container, message, self.node.date()).map_err(read_failed)?;
         // An open multipart upload counts with its stored bytes.
         let bytes =
             counted_size(message.size.unwrap_or(0), message.encrypted && message.part_of.is_none());
@@ -129,7 +129,7 @@ fn replaced_usage(
     view: &dyn Read,
     container: &Container,
     message: &v1::PrepareRequest,
-    now: u64,
+    now: Date,
 ) -> Result<(u64, bool), Failure> {
     if let Some(upload) = &message.part_of {
         let upload = UploadId::try_from(&upload[..])?;

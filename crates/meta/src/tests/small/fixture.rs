@@ -111,7 +111,9 @@ impl InlineFixture {
             size: size as u64,
             hash: Some(blake3::hash(&vec![0; size]).as_bytes().to_vec()),
             description: Some(v1::Description { media_type: "a/b".into(), ..Default::default() }),
-            first_sent: data_partition(&self.services.node).time(self.services.node.now()),
+            first_sent: data_partition(&self.services.node)
+                .time(self.services.node.now())
+                .as_micros(),
             ..Default::default()
         }
     }

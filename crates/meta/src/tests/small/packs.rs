@@ -17,6 +17,7 @@ use model::{
     WriteId,
 };
 use proto::v1;
+use state::LogTime;
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
@@ -63,8 +64,15 @@ async fn a_low_metadata_disk_frees_rewritten_packs_only_if_volumes_are_low_too()
     let fixture = InlineFixture::start().await;
     let (node, (handle, object)) = (&fixture.services.node, store_inline_object(&fixture).await);
     move_to_new_pack(&handle, &move_to_new_pack(&handle, &object).await).await;
-    let queue =
-        || state::read::due_deletions(&*data_partition(node).local_view(), 0, u64::MAX, 9).unwrap();
+    let queue = || {
+        state::read::due_deletions(
+            &*data_partition(node).local_view(),
+            LogTime::MIN,
+            LogTime::MAX,
+            9,
+        )
+        .unwrap()
+    };
     let queued = queue();
     fixture.cluster.clock_offsets[0].store(3_600_000_000, Ordering::Relaxed);
     for (free, is_deleted) in [(1 << 40, false), (100 << 20, true)] {

@@ -4,7 +4,10 @@
 use crate::storage::goal_watch::GoalCheck;
 use diagnosis::CensusBuilder;
 use model::{BlobId, LockedData};
-use state::read::{self, ChunkMapCursor};
+use state::{
+    Date, LockClock,
+    read::{self, ChunkMapCursor},
+};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
@@ -95,11 +98,12 @@ impl RangeScan {
         let mut chunks = 0;
         let page = read::chunk_maps_between(view, &self.cursor, &self.last, STEP_RECORDS)?;
         let has_queue = read::status(view)?.repairs > 0;
+        let now = LockClock::without_jumps(Date::from_micros(self.began));
         for (policy, bytes, lock) in page.inline {
-            self.builder.add_inline(policy, bytes, lock.binds(self.began));
+            self.builder.add_inline(policy, bytes, now.binds(lock));
         }
         for (blob, lock, data) in page.locks {
-            if lock.binds(self.began) {
+            if now.binds(lock) {
                 *self.locked.entry(blob).or_default() += data;
             }
         }

@@ -12,7 +12,7 @@ use s3::{
     lifecycle::{DueActions, LifecycleConfig, LifecycleDay, LifecycleScan, ListedVersion},
     settings::BucketSettings,
 };
-use state::{Failure, read};
+use state::{Date, Failure, LockClock, read};
 use std::time::Duration;
 use tokio::{task::yield_now, time::Instant};
 
@@ -114,7 +114,9 @@ impl PartitionSearch<'_> {
     }
 
     async fn overdue_container(&self) -> Result<Option<Container>, Failure> {
-        if let Some(id) = self.read(|view| read::delayed_expiry(view, self.deadline()))? {
+        if let Some(id) =
+            self.read(|view| read::delayed_expiry(view, Date::from_micros(self.deadline())))?
+        {
             return self.read(|view| read::find_container(view, &id));
         }
         let mut after = None;
@@ -173,8 +175,10 @@ impl PartitionSearch<'_> {
     }
 
     fn is_lock_overdue(&self, entry: &ObjectEntry) -> bool {
-        let has_ended = entry.lock.retention.is_some() && !entry.lock.binds(self.deadline());
-        has_ended && entry.lock.binds(self.now.saturating_sub(self.lock_steps.delay(entry.created)))
+        let deadline = LockClock::without_jumps(Date::from_micros(self.deadline()));
+        let skipped = Duration::from_micros(self.lock_steps.delay(entry.created));
+        let now = LockClock::new(Date::from_micros(self.now), skipped);
+        entry.lock.retention.is_some() && !deadline.binds(entry.lock) && now.binds(entry.lock)
     }
 
     async fn has_overdue_upload(

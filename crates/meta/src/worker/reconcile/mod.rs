@@ -16,7 +16,7 @@ use model::{
     BlobId, ChunkName, ClusterMap, Error, Liveness, Passes, Stage, VolumeId, Worker, WorkerPass,
 };
 use state::{
-    Command,
+    Command, LogTime,
     read::{self, ChunkVerdict, ListedChunks},
 };
 use std::{
@@ -103,8 +103,8 @@ impl ReconcileWorker {
         }
     }
 
-    fn period(&self) -> u64 {
-        self.leader.node.registry.settings().period_micros(Worker::Comparison)
+    fn period(&self) -> Duration {
+        self.leader.node.worker_period(Worker::Comparison)
     }
 
     fn is_due(&self, map: &ClusterMap, passes: &Passes) -> bool {
@@ -122,27 +122,30 @@ impl ReconcileWorker {
         };
         let is_time = match last {
             // Wait for the trash to age, or passes in quick succession would never purge it.
-            Some(last) => self.has_period_passed(last.began) && self.is_trash_old(passes),
-            None => idle >= FIRST_PASS_DELAY.min(Duration::from_micros(self.period())),
+            Some(last) => {
+                self.has_period_passed(LogTime::from_micros(last.began))
+                    && self.is_trash_old(passes)
+            }
+            None => idle >= FIRST_PASS_DELAY.min(self.period()),
         };
         is_requested || is_time || map.volumes.iter().any(needs_pass)
     }
 
     /// Whether a period has passed since a log time, or the clock was set back since. While log time is ahead, it
     /// runs slower than the clock.
-    fn has_period_passed(&self, since: u64) -> bool {
-        let date =
-            read::date_at(&*self.leader.partition.local_view(), since).unwrap_or(Some(since));
-        self.leader.log_time() >= since.saturating_add(self.period())
-            || date.is_none_or(|date| self.leader.node.now() >= date.saturating_add(self.period()))
+    fn has_period_passed(&self, since: LogTime) -> bool {
+        let view = self.leader.partition.local_view();
+        let date = read::date_at(&*view, since).unwrap_or(Some(since.assumed_date()));
+        self.leader.log_time() >= since + self.period()
+            || date.is_none_or(|date| self.leader.node.date() >= date + self.period())
     }
 
     /// Whether the trash has been kept long enough for slow readers, and for an operator to intervene.
     fn is_trash_old(&self, passes: &Passes) -> bool {
         let config = &self.leader.node.config;
-        let undo_window = config.upload_limit.min(Duration::from_micros(self.period() / 2));
-        let wait = undo_window.max(config.delete_grace).as_micros() as u64;
-        self.leader.log_time() >= passes.trashed_at.saturating_add(wait)
+        let undo_window = config.upload_limit.min(self.period() / 2);
+        let wait = undo_window.max(config.delete_grace);
+        self.leader.log_time() >= LogTime::from_micros(passes.trashed_at) + wait
     }
 
     fn may_purge(&self, map: &ClusterMap, passes: &Passes) -> bool {
@@ -151,8 +154,8 @@ impl ReconcileWorker {
     }
 
     async fn begin(&mut self, map: &ClusterMap, mut passes: Passes) -> Result<(), Error> {
-        let (now, limit) = (self.leader.log_time(), self.leader.node.config.upload_limit);
-        let millis = (now / 1000).saturating_sub(limit.as_millis() as u64);
+        let now = self.leader.log_time();
+        let millis = (now - self.leader.node.config.upload_limit).as_millis();
         self.leader.propose(Command::RaiseFence { millis }).await?;
         (self.breaker, self.checked) =
             (GarbageBreaker::default(), (Instant::now(), BTreeSet::new()));
@@ -162,7 +165,7 @@ impl ReconcileWorker {
             passes.trashed_at = passes.trashed_at.max(recovery.began);
         }
         let stage = if passes.trashed_at == 0 { Stage::Walk } else { Stage::Review };
-        let mut pass = WorkerPass::new(map.epoch, now, stage);
+        let mut pass = WorkerPass::new(map.epoch, now.as_micros(), stage);
         // A tripped circuit breaker stays tripped until an operator resets it.
         if let Some(last) = &passes.last {
             let is_still_held = |id: &&VolumeId| {
@@ -277,7 +280,7 @@ impl ReconcileWorker {
         }
         if !garbage.is_empty() {
             // Record the time first, so that a new leader does not mistake this trash for old trash.
-            passes.trashed_at = self.leader.log_time();
+            passes.trashed_at = self.leader.log_time().as_micros();
             self.leader.save_passes(Worker::Comparison, passes).await?;
             pass.counts.trashed += trash::send_trash_requests(
                 &self.leader,

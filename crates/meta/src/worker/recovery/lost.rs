@@ -191,7 +191,7 @@ impl PartitionLeader {
         let is_replica = role.replica || role.fenced;
         let (is_locked, is_replicated) = match owner.holder {
             Holder::Version { lock, .. } => {
-                (lock.binds(self.node.time()), is_replica || role.rule.is_some())
+                (self.node.lock_clock().binds(lock), is_replica || role.rule.is_some())
             }
             // A source does not send its open uploads.
             Holder::Upload(_) => (false, is_replica),
@@ -200,7 +200,7 @@ impl PartitionLeader {
             DataState::Intact => return None,
             _ if is_replicated => Verdict::Replicated,
             _ if is_locked => Verdict::Locked,
-            _ if owner.frozen.at(self.log_time()) => Verdict::Frozen,
+            _ if owner.frozen.at(self.log_time().as_micros()) => Verdict::Frozen,
             DataState::Damaged => Verdict::Damaged,
             DataState::Unverified => Verdict::Unverified,
             DataState::Gone if is_unread => Verdict::Unread,

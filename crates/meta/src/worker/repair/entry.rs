@@ -133,7 +133,8 @@ impl RepairAttempt {
     async fn try_repair(&self, metachunk_key: MetachunkKey) -> Result<RepairVerdict, Error> {
         let (PartitionLeader { node, partition }, QueuedRepair { key, repair }) =
             (&self.leader, &self.queued);
-        let priority = RepairPriority::Repair { survivable: key.tolerance, queued: repair.queued };
+        let priority =
+            RepairPriority::Repair { survivable: key.tolerance, queued: repair.queued.as_micros() };
         let _slot = node.repairs.scheduler.acquire_shares(priority, self.shares).await;
         let guard = node.repairs.locks.lock(metachunk_key).await;
         let metachunk_info =

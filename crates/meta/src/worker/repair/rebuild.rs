@@ -65,7 +65,7 @@ impl RebuildTask<'_> {
         (position, target): (u8, VolumeId),
     ) -> Result<RebuildOutcome, Error> {
         let node = &self.leader.node;
-        let millis = node.mint_time(self.leader.log_time())? / 1000;
+        let millis = node.mint_time(self.leader.log_time())?.as_millis();
         let write = WriteId::new(millis, u16::from_le_bytes(node.seams.random_bytes()));
         let chunk = ChunkName { write, ..self.chunk_name(position) };
         guard.announce(chunk);

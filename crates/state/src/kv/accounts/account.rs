@@ -2,7 +2,7 @@
 //! rewrites this record.
 
 use crate::{
-    ContainerCounters,
+    ContainerCounters, Date,
     kv::{Record, RecordKey, RecordKind},
     txn::Txn,
 };
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AccountRecord {
-    pub(crate) created: u64,
+    pub(crate) created: Date,
     pub(crate) totals: AccountTotals,
     /// A recomputation of the totals, if one is in progress.
     pub(crate) refresh: Option<PartialTotals>,

@@ -1,7 +1,7 @@
 //! Access keys, their index by user, the IDs of deleted keys, and the master key (only in the directory).
 
 use crate::{
-    Fatal, Reserved, added,
+    Fatal, LogTime, Reserved, added,
     kv::{Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key},
 };
 use kvstore::Read;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct AccessKeyRecord {
     pub(crate) user: UserName,
     pub(crate) secret: Sealed,
-    pub(crate) created: u64,
+    pub(crate) created: LogTime,
     pub(crate) enabled: bool,
     pub(crate) policy: Option<String>,
     /// Added in format 2.

@@ -1,7 +1,7 @@
 //! Redundancy goals, the minimum parity, and former defaults and codes (only in the directory).
 
 use crate::{
-    Reserved,
+    Date, LogTime, Reserved,
     kv::{Record, RecordKey, RecordKind},
 };
 use model::{Goal, Method, PolicyName};
@@ -15,14 +15,14 @@ pub(crate) struct GoalRecord {
 
 /// A policy, and the date at which it last ceased to be the default or the default's policy for small objects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct FormerDefault(pub(crate) PolicyName, pub(crate) u64);
+pub(crate) struct FormerDefault(pub(crate) PolicyName, pub(crate) Date);
 
 /// A code that a policy had before it got less parity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerCode {
     pub method: Method,
-    /// The log time at which it was replaced, in microseconds since 1970.
-    pub until: u64,
+    /// The log time at which it was replaced.
+    pub until: LogTime,
 }
 
 /// The least parity that new data may have.

@@ -1,13 +1,13 @@
 //! The desired voters, and the tokens with which machines join (only in the directory).
 
 use crate::{
-    Fatal,
+    Date, Fatal,
     kv::{Record, RecordKey, RecordKind, get},
 };
 use kvstore::Read;
 use model::{Hash, Members, NodeId, TokenKind};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 /// Without this record every node is a voter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,8 +20,7 @@ pub(crate) struct VotersRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TokenRecord {
     pub(crate) kind: TokenKind,
-    /// Log time.
-    pub(crate) expires: u64,
+    pub(crate) expires: Date,
 }
 
 impl Record for VotersRecord {}
@@ -40,9 +39,9 @@ pub(crate) fn voters_key() -> RecordKey {
 
 impl TokenRecord {
     /// A token that would last too long was issued by a clock that was ahead.
-    pub(crate) fn is_valid(&self, now: u64) -> bool {
-        let latest = now.saturating_add(TokenKind::MAX_SECONDS * 1_000_000);
-        now < self.expires && !model::clock::is_future(self.expires, latest)
+    pub(crate) fn is_valid(&self, now: Date) -> bool {
+        let latest = now + Duration::from_secs(TokenKind::MAX_SECONDS);
+        now < self.expires && !self.expires.is_future(latest)
     }
 }
 
@@ -58,7 +57,7 @@ pub(crate) fn token_key(hash: &Hash) -> RecordKey {
 pub(crate) fn valid_token(
     view: &dyn Read,
     hash: &Hash,
-    now: u64,
+    now: Date,
 ) -> Result<Option<TokenKind>, Fatal> {
     let token: Option<TokenRecord> = get(view, token_key(hash).as_bytes())?;
     Ok(token.filter(|token| token.is_valid(now)).map(|token| token.kind))

@@ -1,7 +1,7 @@
 //! Users (only in the directory): first those of no account, then account by account.
 
 use crate::{
-    Fatal,
+    Date, Fatal,
     kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
 };
 use model::{AccountName, KeyHash, Role, UserName};
@@ -13,8 +13,8 @@ pub(crate) struct UserRecord {
     pub(crate) key_hash: KeyHash,
     /// Log index of the last change of role or key.
     pub(crate) revision: u64,
-    pub(crate) created: u64,
-    pub(crate) changed: u64,
+    pub(crate) created: Date,
+    pub(crate) changed: Date,
 }
 
 impl Record for UserRecord {}

@@ -42,11 +42,11 @@ pub(crate) fn all() -> RecordKey {
 }
 
 pub(crate) fn key(at: DeletionKey) -> RecordKey {
-    all().u64(at.due).u64(at.sequence)
+    all().log_time(at.due).u64(at.sequence)
 }
 
 pub(crate) fn parse(key: &[u8]) -> Result<DeletionKey, Fatal> {
     let mut parts = KeyParser::of(key);
-    let at = parts.u64().zip(parts.u64()).map(|(due, sequence)| DeletionKey { due, sequence });
+    let at = parts.log_time().zip(parts.u64()).map(|(due, sequence)| DeletionKey { due, sequence });
     at.and_then(|at| parts.end(at)).ok_or_else(|| malformed_key(key))
 }

@@ -3,7 +3,7 @@
 
 use super::owner::BlobOwner;
 use crate::{
-    DamagedChunk, Fatal, RepairKey,
+    DamagedChunk, Fatal, LogTime, RepairKey,
     kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
 };
 use model::{BlobId, ChunkName, ContainerId, ObjectName, Version, VolumeId};
@@ -22,7 +22,7 @@ pub struct RepairRecord {
     /// The lost positions: bit 0 for position 0.
     pub positions: u32,
     /// Log time at which the first of them was queued.
-    pub queued: u64,
+    pub queued: LogTime,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! Scans of the partition's chunk maps for the chunks of a volume.
 
 use crate::{
-    PackCursor, PartCursor, ScanCursor,
+    LogTime, PackCursor, PartCursor, ScanCursor,
     added::{self, AddedField},
     kv::{Record, RecordKey, RecordKind},
 };
@@ -18,10 +18,10 @@ pub struct VolumeScan {
     pub versions: u64,
     /// Chunks found and queued for repair.
     pub found: u64,
-    /// Log time of its start, in microseconds.
-    pub started: u64,
-    /// Log time of its end, in microseconds.
-    pub finished: Option<u64>,
+    /// Log time of its start.
+    pub started: LogTime,
+    /// Log time of its end.
+    pub finished: Option<LogTime>,
     /// Where it resumes among the parts of uploads, after the last version (format 2).
     #[serde(skip)]
     pub parts: Option<PartCursor>,

@@ -1,7 +1,7 @@
 //! Summaries of staged, uncommitted chunk maps. Their pages are stored like those of committed maps.
 
 use crate::{
-    Fatal,
+    Fatal, LogTime,
     kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
 };
 use model::{BlobId, Metachunk, Method};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StagedRecord {
     /// Log time of the first page.
-    pub(crate) staged_at: u64,
+    pub(crate) staged_at: LogTime,
     pub(crate) method: Method,
     pub(crate) chunk_blocks: u32,
     pub(crate) summary: ChunkMapSummary,
@@ -58,13 +58,13 @@ pub(crate) fn expiry() -> RecordKey {
     RecordKey::new(RecordKind::StagedExpiry)
 }
 
-pub(crate) fn expiry_key(at: u64, blob: &BlobId) -> RecordKey {
-    expiry().u64(at).bytes(&blob.0)
+pub(crate) fn expiry_key(at: LogTime, blob: &BlobId) -> RecordKey {
+    expiry().log_time(at).bytes(&blob.0)
 }
 
 /// Parses an index key into log time and blob.
-pub(crate) fn parse_expiry(key: &[u8]) -> Result<(u64, BlobId), Fatal> {
+pub(crate) fn parse_expiry(key: &[u8]) -> Result<(LogTime, BlobId), Fatal> {
     let mut parts = KeyParser::of(key);
-    let entry = parts.u64().zip(parts.fixed().map(BlobId));
+    let entry = parts.log_time().zip(parts.fixed().map(BlobId));
     entry.and_then(|entry| parts.end(entry)).ok_or_else(|| malformed_key(key))
 }

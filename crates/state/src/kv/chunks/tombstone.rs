@@ -2,7 +2,7 @@
 //! and later removed, and a delayed retry of the commit must not bring it back.
 
 use crate::{
-    Fatal,
+    Fatal, LogTime,
     kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
 };
 use model::BlobId;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BlobTombstone {
     /// Log time at which the tombstone was written.
-    pub(crate) written_at: u64,
+    pub(crate) written_at: LogTime,
     /// Whether the blob had been committed.
     pub(crate) committed: bool,
 }
@@ -27,13 +27,13 @@ pub(crate) fn expiry() -> RecordKey {
     RecordKey::new(RecordKind::BarredExpiry)
 }
 
-pub(crate) fn expiry_key(at: u64, blob: &BlobId) -> RecordKey {
-    expiry().u64(at).bytes(&blob.0)
+pub(crate) fn expiry_key(at: LogTime, blob: &BlobId) -> RecordKey {
+    expiry().log_time(at).bytes(&blob.0)
 }
 
 /// Parses an index key into log time and blob.
-pub(crate) fn parse_expiry(key: &[u8]) -> Result<(u64, BlobId), Fatal> {
+pub(crate) fn parse_expiry(key: &[u8]) -> Result<(LogTime, BlobId), Fatal> {
     let mut parts = KeyParser::of(key);
-    let entry = parts.u64().zip(parts.fixed().map(BlobId));
+    let entry = parts.log_time().zip(parts.fixed().map(BlobId));
     entry.and_then(|entry| parts.end(entry)).ok_or_else(|| malformed_key(key))
 }

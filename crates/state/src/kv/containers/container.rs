@@ -1,7 +1,7 @@
 //! Containers: settings and counters.
 
 use crate::{
-    Fatal,
+    Date, Fatal, LogTime,
     added::AddedField,
     error::ApplyError,
     kv::{Record, RecordKey, RecordKind, containers::history::LostHistory, get},
@@ -20,8 +20,8 @@ pub(crate) struct ContainerRecord {
     pub(crate) name: ContainerName,
     /// The log index of its creation.
     pub(crate) incarnation: u64,
-    pub(crate) created: u64,
-    pub(crate) modified: u64,
+    pub(crate) created: Date,
+    pub(crate) modified: Date,
     pub(crate) policy: Option<PolicyName>,
     pub(crate) versioning: Versioning,
     pub(crate) quota: Option<u64>,
@@ -136,7 +136,7 @@ pub(crate) fn existing(view: &dyn Read, id: &ContainerId) -> Result<ContainerRec
 pub(crate) fn unfrozen(
     view: &dyn Read,
     id: &ContainerId,
-    now: u64,
+    now: LogTime,
 ) -> Result<ContainerRecord, ApplyError> {
     let container = existing(view, id)?;
     if container.role.fenced {
@@ -144,7 +144,7 @@ pub(crate) fn unfrozen(
     }
     match container.frozen {
         Frozen::Forever => Err(Reason::ContainerFrozen { container: container.name }.into()),
-        frozen if frozen.at(now) => {
+        frozen if frozen.at(now.as_micros()) => {
             Err(Reason::ContainerFrozenForSnapshot { container: container.name }.into())
         }
         _ => Ok(container),
@@ -188,8 +188,8 @@ impl ContainerRecord {
             account: self.account.clone(),
             name: self.name.clone(),
             incarnation: self.incarnation,
-            created: self.created,
-            modified: self.modified,
+            created: self.created.as_micros(),
+            modified: self.modified.as_micros(),
             policy: self.policy.clone(),
             versioning: self.versioning,
             lock: self.lock,

@@ -2,7 +2,7 @@
 
 use super::job::JobRecord;
 use crate::{
-    Fatal, added,
+    Date, Fatal, added,
     kv::{Record, RecordKey, RecordKind, between, key::KeyParser, malformed_key},
 };
 use kvstore::{Pairs, Read};
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EventRecord {
     pub(crate) kind: EventKind,
-    pub(crate) time: u64,
+    pub(crate) time: Date,
     pub(crate) object: ObjectName,
     pub(crate) version: Option<VersionId>,
     pub(crate) size: u64,

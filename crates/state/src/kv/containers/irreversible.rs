@@ -1,7 +1,7 @@
 //! The changes to a container that no version shows, and that a rewind of one key must therefore report.
 
 use crate::{
-    Fatal, Reserved,
+    Date, Fatal, Reserved,
     kv::{Record, RecordKey, RecordKind, get},
 };
 use kvstore::Read;
@@ -31,14 +31,13 @@ pub struct IrreversibleChange {
     pub(crate) kind: ChangeKind,
     /// The sender of the change.
     pub writer: Writer,
-    /// In microseconds since 1970.
-    pub date: u64,
+    pub date: Date,
     /// Absent if the change concerns the whole container.
     pub object: Option<ObjectName>,
 }
 
 impl IrreversibleChange {
-    pub(crate) fn by_unknown_writer(kind: ChangeKind, date: u64) -> Self {
+    pub(crate) fn by_unknown_writer(kind: ChangeKind, date: Date) -> Self {
         Self { kind, writer: Writer::unknown(), date, object: None }
     }
 
@@ -81,7 +80,7 @@ pub(crate) struct IrreversibleChanges {
     /// In the order of their dates.
     changes: Vec<IrreversibleChange>,
     /// The latest date of an evicted change.
-    evicted: Option<u64>,
+    evicted: Option<Date>,
     reserved: Option<Reserved>,
 }
 
@@ -122,7 +121,7 @@ pub(crate) fn read(view: &dyn Read, container: &ContainerId) -> Result<Irreversi
 /// The last deletion of any container in a slot. A record for each deleted name would have no bound.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ContainerDeletion {
-    pub(crate) date: u64,
+    pub(crate) date: Date,
 }
 
 impl Record for ContainerDeletion {}
@@ -135,7 +134,7 @@ pub(crate) fn deletion_key(container: &ContainerId) -> RecordKey {
 pub(crate) fn last_deletion(
     view: &dyn Read,
     container: &ContainerId,
-) -> Result<Option<u64>, Fatal> {
+) -> Result<Option<Date>, Fatal> {
     let deletion: Option<ContainerDeletion> = get(view, deletion_key(container).as_bytes())?;
     Ok(deletion.map(|deletion| deletion.date))
 }

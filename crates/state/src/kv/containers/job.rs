@@ -1,7 +1,7 @@
 //! Jobs of containers, and their index by the time at which they are due.
 
 use crate::{
-    Fatal,
+    Fatal, LogTime,
     kv::{Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key},
 };
 use kvstore::Read;
@@ -35,11 +35,11 @@ pub(crate) fn read(
     get(view, key(container, kind).as_bytes())
 }
 
-pub(crate) fn due_at(time: u64) -> RecordKey {
-    RecordKey::new(RecordKind::JobDue).u64(time)
+pub(crate) fn due_at(time: LogTime) -> RecordKey {
+    RecordKey::new(RecordKind::JobDue).log_time(time)
 }
 
-pub(crate) fn due_key(time: u64, container: &ContainerId, kind: JobKind) -> RecordKey {
+pub(crate) fn due_key(time: LogTime, container: &ContainerId, kind: JobKind) -> RecordKey {
     due_at(time).bytes(&container.0).u8(kind as u8)
 }
 

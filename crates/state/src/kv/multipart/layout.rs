@@ -2,7 +2,7 @@
 //! from the creation of the upload until its last part is removed.
 
 use crate::{
-    Fatal,
+    Fatal, LogTime,
     kv::{Record, RecordKey, RecordKind, get, required},
 };
 use kvstore::Read;
@@ -34,7 +34,7 @@ pub(crate) enum UploadStage {
     },
     /// The upload was aborted, or its version is gone. The parts stay until this log time.
     Dropped {
-        due: u64,
+        due: LogTime,
     },
 }
 

@@ -1,7 +1,7 @@
 //! Parts of uploads. A part keeps its key when its upload becomes a version.
 
 use crate::{
-    Fatal, PartId, Reserved,
+    Date, Fatal, PartId, Reserved,
     kv::{
         Record, RecordKey, RecordKind, between, decode, get, key::KeyParser, malformed_key,
         objects::version::ExtentRecord,
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct PartRecord {
     /// The blob that the part was uploaded as. A re-encoded extent has another.
     pub(crate) blob: BlobId,
-    pub(crate) time: u64,
+    pub(crate) time: Date,
     pub(crate) hash: Hash,
     pub(crate) md5: [u8; 16],
     pub(crate) checksum: Option<Checksum>,
@@ -39,7 +39,7 @@ impl PartRecord {
     pub(crate) fn into_model(self, number: u32) -> model::Part {
         let size = self.size();
         let Self { blob, time, hash, md5, checksum, salt, .. } = self;
-        model::Part { number, blob, time, size, hash, md5, checksum, salt }
+        model::Part { number, blob, time: time.as_micros(), size, hash, md5, checksum, salt }
     }
 }
 

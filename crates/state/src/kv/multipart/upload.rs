@@ -2,7 +2,7 @@
 //! upload are in its layout.
 
 use crate::{
-    Fatal,
+    Date, Fatal,
     kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
     reason::Reason,
 };
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct UploadRecord {
-    pub(crate) created: u64,
+    pub(crate) created: Date,
     pub(crate) initiator: Option<UserName>,
     pub(crate) policy: PolicyName,
     pub(crate) description: Description,

@@ -2,7 +2,7 @@
 //! the same batch.
 
 use crate::{
-    Fatal,
+    Fatal, UnixSeconds,
     kv::{RecordKey, RecordKind, key::KeyParser, malformed_key},
 };
 use model::{ContainerId, ObjectName, Version};
@@ -11,24 +11,24 @@ pub(crate) fn all() -> RecordKey {
     RecordKey::new(RecordKind::Expiry)
 }
 
-/// The key of a version that expires at `seconds` since 1970.
+/// The key of a version that expires at `seconds`.
 pub(crate) fn key(
-    seconds: u64,
+    seconds: UnixSeconds,
     container: &ContainerId,
     name: &str,
     version: Version,
 ) -> RecordKey {
-    all().u64(seconds).bytes(&container.0).name(name).u64(!version.0)
+    all().u64(seconds.as_secs()).bytes(&container.0).name(name).u64(!version.0)
 }
 
-/// The time in seconds since 1970, and the version.
-pub(crate) fn parse(key: &[u8]) -> Result<(u64, ContainerId, ObjectName, Version), Fatal> {
+/// The time, and the version.
+pub(crate) fn parse(key: &[u8]) -> Result<(UnixSeconds, ContainerId, ObjectName, Version), Fatal> {
     let mut parts = KeyParser::of(key);
     let entry = parts.u64().and_then(|seconds| {
         let container = parts.fixed().map(ContainerId)?;
         let object = parts.name()?.parse().ok()?;
         let version = Version(!parts.u64()?);
-        parts.end((seconds, container, object, version))
+        parts.end((UnixSeconds::from_secs(seconds), container, object, version))
     });
     entry.ok_or_else(|| malformed_key(key))
 }

@@ -2,7 +2,7 @@
 //! deletions need not look for one.
 
 use crate::{
-    Fatal, Reserved, VersionKey,
+    Fatal, LogTime, Reserved, VersionKey,
     kv::{Record, RecordKey, RecordKind, get},
 };
 use kvstore::Read;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct TransitionRecord {
     pub(crate) policy: PolicyName,
     /// Log time of the request.
-    pub(crate) queued: u64,
+    pub(crate) queued: LogTime,
     pub(crate) reserved: Option<Reserved>,
 }
 

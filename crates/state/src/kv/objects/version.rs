@@ -2,7 +2,7 @@
 //! `RecordKind::Head`.
 
 use crate::{
-    Fatal, Reserved, SmallVersion,
+    Date, Fatal, LockClock, Reserved, SmallVersion, UnixSeconds,
     kv::{
         Record, RecordKey, RecordKind, decode, get, key::KeyParser, malformed_key,
         partition::PartitionRecord, scan,
@@ -12,7 +12,7 @@ use kvstore::Read;
 use model::{
     AccountName, Assembly, Authorship, BlobId, Checksum, ContainerId, ContentId, Foreign, Hash,
     Lock, Metachunk, Method, Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId,
-    Version, clock::is_future,
+    Version,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Bound;
@@ -30,11 +30,11 @@ pub(crate) struct VersionRecord {
     /// Format 1 appends the listing attributes (`notes`) to it.
     pub(crate) media_type: String,
     pub(crate) policy: PolicyName,
-    pub(crate) created: u64,
-    pub(crate) modified: u64,
-    /// When the version expires, in seconds since 1970; indexed in `kv::objects::expiry`. A delete marker has no
+    pub(crate) created: Date,
+    pub(crate) modified: Date,
+    /// When the version expires; indexed in `kv::objects::expiry`. A delete marker has no
     /// index entry, and holds the time at which the covered version expired, or `None` after a deletion.
-    pub(crate) delete_at: Option<u64>,
+    pub(crate) delete_at: Option<UnixSeconds>,
     pub(crate) body: VersionBody,
     #[serde(skip)]
     pub(crate) lock: Lock,
@@ -57,9 +57,9 @@ pub(crate) struct VersionRecord {
     /// Its id and ETag in the store from which it was imported.
     #[serde(skip)]
     pub(crate) foreign: Foreign,
-    /// No change of its data is later than this log time. Absent until the version is changed in place.
+    /// No change of its data is later than this date. Absent until the version is changed in place.
     #[serde(skip)]
-    pub(crate) data_modified: Option<u64>,
+    pub(crate) data_modified: Option<Date>,
     /// For a version without a hash: the BLAKE3 of its present data, once replication has sent or received that. Only
     /// healing uses it, because `hash` is part of the ETag.
     #[serde(skip)]
@@ -76,10 +76,8 @@ pub(crate) struct VersionRecord {
 /// retention binds too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LaterRetention {
-    /// In microseconds since 1970.
-    pub(crate) start: u64,
-    /// In seconds since 1970.
-    pub(crate) until: u64,
+    pub(crate) start: Date,
+    pub(crate) until: UnixSeconds,
 }
 
 /// The links from a version record to revisions of its object.
@@ -98,10 +96,10 @@ pub(crate) struct RevisionLinks {
 pub(crate) struct CurrentLink {
     /// `None` if no version is current.
     pub(crate) version: Option<Version>,
-    /// When it ceases to be current, in seconds since 1970.
-    pub(crate) until: Option<u64>,
-    /// The date at which it became current, in microseconds.
-    pub(crate) since: u64,
+    /// When it ceases to be current.
+    pub(crate) until: Option<UnixSeconds>,
+    /// The date at which it became current.
+    pub(crate) since: Date,
 }
 
 /// Where a version's data is. Variant indexes are permanent; `Symlink` and `Remote` are reserved.
@@ -201,11 +199,6 @@ impl Record for VersionRecord {
 /// The end of format 1: two fields that no command ever set.
 const UNUSED: [u8; 2] = [0, 0];
 
-/// Whether a time in seconds since 1970 has been reached at `now`, in microseconds.
-fn is_reached(seconds: u64, now: u64) -> bool {
-    seconds.saturating_mul(1_000_000) <= now
-}
-
 impl VersionRecord {
     /// The size that users see, and that counters and quotas add up.
     pub(crate) fn clear_size(&self) -> u64 {
@@ -247,24 +240,25 @@ impl VersionRecord {
         }
     }
 
-    /// Whether it has expired at `now`, in microseconds since 1970.
-    pub(crate) fn is_expired(&self, now: u64) -> bool {
-        let expires = self.lock_at(now).expiry(self.delete_at);
-        !self.is_marker() && expires.is_some_and(|seconds| is_reached(seconds, now))
+    pub(crate) fn is_expired(&self, now: Date) -> bool {
+        self.expiry_under(self.lock_at(now)).is_some_and(|expiry| expiry.date() <= now)
     }
 
-    /// When the version expires by its stored lock, in seconds since 1970.
-    fn expires(&self) -> Option<u64> {
-        self.lock.expiry(self.delete_at).filter(|_| !self.is_marker())
+    /// When the version expires, if it has this lock.
+    pub(crate) fn expiry_under(&self, lock: Lock) -> Option<UnixSeconds> {
+        if self.is_marker() {
+            return None;
+        }
+        lock.expiry(self.delete_at.map(UnixSeconds::as_secs)).map(UnixSeconds::from_secs)
     }
 
     /// Its lock at `now`, which includes the [`LaterRetention`] once that has begun.
-    pub(crate) fn lock_at(&self, now: u64) -> Lock {
+    pub(crate) fn lock_at(&self, now: Date) -> Lock {
         let mut lock = self.lock;
         if let (Some(retention), Some(later)) = (&mut lock.retention, self.later_retention)
-            && !is_future(later.start, now)
+            && !later.start.is_future(now)
         {
-            retention.until = retention.until.max(later.until);
+            retention.until = retention.until.max(later.until.as_secs());
         }
         lock
     }
@@ -278,13 +272,17 @@ impl VersionRecord {
         Ok(self.lock_at(partition.clock.estimate(partition.log_time)))
     }
 
-    /// Its retention, unless that has ended at `now`.
-    pub(crate) fn retention(&self, now: u64) -> Option<Retention> {
-        self.lock_at(now).retention.filter(|retention| !is_reached(retention.until, now))
+    /// Its retention, unless that has ended. A retention that has ended only by an unconfirmed jump still binds.
+    pub(crate) fn retention(&self, now: LockClock) -> Option<Retention> {
+        let running_at = |date: Date| {
+            let retention = self.lock_at(date).retention?;
+            (UnixSeconds::from_secs(retention.until).date() > date).then_some(retention)
+        };
+        running_at(now.clock()).or_else(|| running_at(now.undoubted()))
     }
 
-    pub(crate) fn is_locked(&self, now: u64) -> bool {
-        self.lock_at(now).binds(now)
+    pub(crate) fn is_locked(&self, now: LockClock) -> bool {
+        self.lock.hold || self.retention(now).is_some()
     }
 
     /// Whether the revision is visible to a protocol. With `None`, every revision is.
@@ -313,25 +311,25 @@ impl VersionRecord {
     }
 
     /// Whether the version that it references has ceased to be current.
-    pub(crate) fn has_current_lapsed(&self, now: u64) -> bool {
+    pub(crate) fn has_current_lapsed(&self, now: Date) -> bool {
         let until = self.current().and_then(|current| current.until);
-        until.is_some_and(|seconds| is_reached(seconds, now))
+        until.is_some_and(|second| second.date() <= now)
     }
 
-    /// The time of its entry in the expiry index, in seconds since 1970: when the version expires, or the
+    /// The time of its entry in the expiry index: when the version expires, or the
     /// version that it references ceases to be current.
-    pub(crate) fn due(&self) -> Option<u64> {
+    pub(crate) fn due(&self) -> Option<UnixSeconds> {
         let until = self.current().and_then(|current| current.until);
-        self.expires().into_iter().chain(until).min()
+        self.expiry_under(self.lock).into_iter().chain(until).min()
     }
 
-    /// Whether its entry in that index is due at `now`, in microseconds since 1970.
-    pub(crate) fn is_due(&self, now: u64) -> bool {
-        self.due().is_some_and(|seconds| is_reached(seconds, now))
+    /// Whether its entry in that index is due at `now`.
+    pub(crate) fn is_due(&self, now: Date) -> bool {
+        self.due().is_some_and(|second| second.date() <= now)
     }
 
     /// A delete marker.
-    pub(crate) fn marker(policy: PolicyName, created: u64, modified: u64) -> Self {
+    pub(crate) fn marker(policy: PolicyName, created: Date, modified: Date) -> Self {
         Self {
             blob: BlobId::NONE,
             content: ContentId([0; ContentId::LEN]),
@@ -400,7 +398,7 @@ impl VersionRecord {
         if self.clear_size() == 0 {
             return Some(EMPTY_MD5.to_owned());
         }
-        self.hash.is_none().then(|| format!("{}{:x}", self.content, self.modified))
+        self.hash.is_none().then(|| format!("{}{:x}", self.content, self.modified.as_micros()))
     }
 }
 
@@ -529,7 +527,7 @@ pub(crate) fn surplus(
     container: &ContainerId,
     name: &ObjectName,
     mut kept: u32,
-    now: u64,
+    now: Date,
     is_locked: impl Fn(&VersionRecord) -> bool,
 ) -> Result<Vec<StoredRevision>, Fatal> {
     let mut revisions = newest(view, container, name, SURPLUS_STEPS)?;

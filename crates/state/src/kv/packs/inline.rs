@@ -1,7 +1,7 @@
 //! Inline data that is not packed yet, by sequence number.
 
 use crate::{
-    Fatal, Reserved,
+    Fatal, LogTime, Reserved,
     kv::{
         Record, RecordKey, RecordKind, between, key::KeyParser, malformed_key,
         partition::SmallCounters,
@@ -20,7 +20,7 @@ pub(crate) struct InlineRecord {
     pub(crate) object: ObjectName,
     pub(crate) version: Version,
     /// Log time at which it was written.
-    pub(crate) since: u64,
+    pub(crate) since: LogTime,
     pub(crate) reserved: Option<Reserved>,
     /// The length of `bytes`.
     pub(crate) size: usize,

@@ -2,7 +2,7 @@
 
 use super::inline::MIN_WEIGHT;
 use crate::{
-    Fatal, Reserved,
+    Fatal, LogTime, Reserved,
     kv::{
         Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key,
         objects::version::ExtentRecord,
@@ -18,7 +18,7 @@ const MIN_LIVE_BYTES: u64 = 4 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PackRecord {
     /// Log time at which it was stored.
-    pub(crate) created: u64,
+    pub(crate) created: LogTime,
     pub(crate) extent: ExtentRecord,
     pub(crate) reserved: Option<Reserved>,
 }
@@ -34,11 +34,11 @@ pub struct PackUse {
     pub objects: u32,
     pub bytes: u64,
     /// Since when it holds dead data.
-    pub first_removed: Option<u64>,
+    pub first_removed: Option<LogTime>,
     /// Since when less than half of `content_bytes` is live.
-    pub below_half: Option<u64>,
+    pub below_half: Option<LogTime>,
     /// Until when its chunks are kept for objects that were moved out of it; 0 if none was.
-    pub keep_until: u64,
+    pub keep_until: LogTime,
 }
 
 impl Record for PackRecord {}
@@ -52,7 +52,7 @@ impl PackUse {
     }
 
     /// Updates the timestamps to match the counters.
-    pub(crate) fn with_timestamps(self, now: u64) -> Self {
+    pub(crate) fn with_timestamps(self, now: LogTime) -> Self {
         let unused = self.content_bytes.saturating_sub(self.bytes);
         Self {
             first_removed: (unused > 0).then_some(self.first_removed.unwrap_or(now)),

@@ -1,7 +1,7 @@
 //! What a container remembers of its targets and former sources. It outlasts rules and promotions.
 
 use crate::{
-    Fatal, Reserved,
+    Fatal, LogTime, Reserved,
     kv::{self, Record, RecordKey, RecordKind},
     txn::Txn,
 };
@@ -16,11 +16,11 @@ const MAX_PEERS: usize = 16;
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct PeerHistory {
     /// The last checkpoint for the peer. It cannot have a later one, unless this container was rolled back.
-    pub(crate) issued: u64,
+    pub(crate) issued: LogTime,
     /// The checkpoint that followed the last settled write. The peer has it, unless the peer was rolled back.
-    pub(crate) settled: u64,
+    pub(crate) settled: LogTime,
     /// The peer's last checkpoint before this container was promoted.
-    pub(crate) received: u64,
+    pub(crate) received: LogTime,
     /// The pause of a removed rule, if it needed `discard`.
     pub(crate) paused: Option<PauseReason>,
     reserved: Option<Reserved>,

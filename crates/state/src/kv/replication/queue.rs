@@ -2,7 +2,7 @@
 //! time: the pending names and the failed ones. Only [`Queue`] changes these records, so they agree with its counts.
 
 use crate::{
-    Fatal,
+    Fatal, LogTime,
     kv::{self, IndexEntry, Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
     txn::Txn,
 };
@@ -13,13 +13,13 @@ use serde::{Deserialize, Serialize};
 /// The fields of a [`model::Change`] that are stored.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ChangePointer {
-    pub(crate) since: u64,
+    pub(crate) since: LogTime,
     pub(crate) stamp: u64,
     pub(crate) sent: Option<Version>,
     pub(crate) failure: Option<ReplicationFailure>,
     /// Added in format 2.
     #[serde(skip)]
-    pub(crate) changed: Option<u64>,
+    pub(crate) changed: Option<LogTime>,
     /// The lowest version that has changed since the name was queued; `None` if any may differ. Added in format 3.
     #[serde(skip)]
     pub(crate) lowest: Option<Version>,
@@ -62,7 +62,7 @@ pub(crate) struct Queue {
 pub(crate) struct QueueList {
     pub(crate) length: u64,
     /// The time of the first entry. Scans start here, to skip the tombstones of removed entries.
-    oldest: Option<u64>,
+    oldest: Option<LogTime>,
     /// Whether the first entry may have been removed, so that `oldest` is only a lower bound.
     #[serde(skip)]
     is_stale: bool,
@@ -71,7 +71,7 @@ pub(crate) struct QueueList {
 impl Record for Queue {}
 
 impl QueueList {
-    pub(crate) fn add(&mut self, since: u64) {
+    pub(crate) fn add(&mut self, since: LogTime) {
         self.length += 1;
         self.oldest = Some(self.oldest.map_or(since, |oldest| oldest.min(since)));
     }
@@ -87,7 +87,7 @@ impl Queue {
     }
 
     /// The time of the oldest entry of both lists.
-    pub(crate) fn oldest(&self) -> Option<u64> {
+    pub(crate) fn oldest(&self) -> Option<LogTime> {
         self.pending.oldest.into_iter().chain(self.failed.oldest).min()
     }
 
@@ -100,18 +100,18 @@ impl Queue {
         &self,
         view: &dyn Read,
         (id, failed): (&ContainerId, bool),
-        after: Option<&(u64, ObjectName)>,
+        after: Option<&(LogTime, ObjectName)>,
         limit: usize,
-    ) -> Result<Vec<(u64, ObjectName)>, Fatal> {
+    ) -> Result<Vec<(LogTime, ObjectName)>, Fatal> {
         let list = if failed { &self.failed } else { &self.pending };
         let Some(oldest) = list.oldest.filter(|_| list.length > 0) else { return Ok(Vec::new()) };
         let from = match after.filter(|(since, _)| *since >= oldest) {
             Some((since, name)) => entry_key(id, failed, *since, name).u8(0),
-            None => list_key(id, failed).u64(oldest),
+            None => list_key(id, failed).log_time(oldest),
         };
         let parse = |mut parts: KeyParser| {
             parts.fixed::<{ ContainerId::LEN + 1 }>()?;
-            Some((parts.u64()?, parts.name()?.parse::<ObjectName>().ok()?))
+            Some((parts.log_time()?, parts.name()?.parse::<ObjectName>().ok()?))
         };
         let mut entries = Vec::new();
         for pair in kv::between(view, &from, &list_key(id, failed)).take(limit) {
@@ -171,7 +171,7 @@ pub(crate) fn push(
     txn: &mut Txn,
     (id, name): (&ContainerId, &ObjectName),
     version: Option<Version>,
-    now: u64,
+    now: LogTime,
     stamp: u64,
     level: u32,
 ) -> Result<(), Fatal> {
@@ -214,10 +214,10 @@ fn list_key(id: &ContainerId, failed: bool) -> RecordKey {
 pub(crate) fn entry_key(
     id: &ContainerId,
     failed: bool,
-    since: u64,
+    since: LogTime,
     name: &ObjectName,
 ) -> RecordKey {
-    list_key(id, failed).u64(since).name(name.as_str())
+    list_key(id, failed).log_time(since).name(name.as_str())
 }
 
 pub(crate) fn pointers(id: &ContainerId) -> RecordKey {

@@ -1,7 +1,7 @@
 //! The state of a replica: its user, its source and its session.
 
 use crate::{
-    Fatal, Reserved,
+    Date, Fatal, Reserved,
     error::ApplyError,
     kv::{self, Record, RecordKey, RecordKind, containers::container::ContainerRecord},
     reason::Reason,
@@ -19,7 +19,7 @@ pub(crate) struct ReplicaRecord {
     pub(crate) source: Option<Peer>,
     /// The last session, with the cluster's generation in which it is valid.
     pub(crate) session: Option<(JobId, u64)>,
-    pub(crate) contact: Option<u64>,
+    pub(crate) contact: Option<Date>,
     pub(crate) complete_up_to: Option<u64>,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) reserved: Option<Reserved>,

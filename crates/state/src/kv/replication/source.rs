@@ -5,7 +5,7 @@ use super::{
     queue::{self, Queue},
 };
 use crate::{
-    Fatal, MAX_REMOVED, Reserved,
+    Fatal, LogTime, MAX_REMOVED, Reserved,
     error::ApplyError,
     kv::{
         self, Record, RecordKey, RecordKind,
@@ -26,26 +26,26 @@ pub(crate) struct SourceRecord {
     pub(crate) remote: String,
     pub(crate) bucket: String,
     pub(crate) revision: u64,
-    pub(crate) started: u64,
+    pub(crate) started: LogTime,
     /// The cluster's generation. The job is paused in any other.
     pub(crate) generation: u64,
     pub(crate) discard: bool,
     pub(crate) target: Option<(ReplicationMode, Peer)>,
-    pub(crate) connected: Option<u64>,
-    pub(crate) confirmed: u64,
+    pub(crate) connected: Option<LogTime>,
+    pub(crate) confirmed: LogTime,
     pub(crate) error: Option<ReplicationFailure>,
     /// The turns that have failed since the last one that succeeded or sent a name.
     pub(crate) failed_turns: u32,
     pub(crate) paused: Option<PauseReason>,
     pub(crate) holder: Option<JobId>,
     /// When the job is due if it has work.
-    pub(crate) busy_due: u64,
+    pub(crate) busy_due: LogTime,
     /// When the job is due otherwise.
-    pub(crate) idle_due: u64,
+    pub(crate) idle_due: LogTime,
     /// When the target's contents last became unknown. Earlier transfers prove nothing.
-    pub(crate) reset: u64,
+    pub(crate) reset: LogTime,
     /// A name that has been queued since this time or longer may also lack changes from before it was queued.
-    pub(crate) unproven: u64,
+    pub(crate) unproven: LogTime,
     pub(crate) comparison: Option<Comparison>,
     pub(crate) compared: Option<Comparison>,
     /// Feature level 13.
@@ -70,7 +70,7 @@ impl SourceRecord {
     }
 
     /// When the job is due, unless it is paused.
-    pub(crate) fn due(&self, queue: &Queue) -> u64 {
+    pub(crate) fn due(&self, queue: &Queue) -> LogTime {
         if queue.pending.length > 0 || self.comparison.is_some() {
             self.busy_due
         } else {
@@ -79,7 +79,7 @@ impl SourceRecord {
     }
 
     /// Sets the holder, and the time from which any gateway can take the job.
-    pub(crate) fn lease(&mut self, holder: Option<JobId>, due: u64) {
+    pub(crate) fn lease(&mut self, holder: Option<JobId>, due: LogTime) {
         (self.holder, self.busy_due, self.idle_due) = (holder, due, due);
     }
 
@@ -125,7 +125,7 @@ pub(crate) fn running(
 
 /// Ends the lease and makes the job due, so that a new session brings the container's settings to the replica. Until
 /// then the job is not connected, and the time up to which the target is complete stands still.
-pub(crate) fn interrupt(txn: &mut Txn, id: &ContainerId, now: u64) -> Result<(), Fatal> {
+pub(crate) fn interrupt(txn: &mut Txn, id: &ContainerId, now: LogTime) -> Result<(), Fatal> {
     let Some(mut record) = read(txn, id)? else { return Ok(()) };
     record.lease(None, now);
     if record.connected.take().is_some() && record.error.is_none() {

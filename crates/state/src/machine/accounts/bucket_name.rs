@@ -3,7 +3,7 @@
 //! Several accounts can have a container of the same name. The index sorts those by *rank*: their time of creation.
 
 use crate::{
-    ClaimBucket, CommandResponse, Fatal,
+    ClaimBucket, CommandResponse, Fatal, LogTime,
     error::ApplyError,
     kv::{
         self, RecordKind, accounts::bucket_name, containers::container::ContainerRecord,
@@ -13,9 +13,10 @@ use crate::{
     read,
 };
 use model::{Claim, ContainerName, SYSTEM_ACCOUNT, level};
+use std::time::Duration;
 
-/// How long an account has to create the container for its reservation, in microseconds.
-const RESERVATION_GRACE: u64 = 60 * 1_000_000;
+/// How long an account has to create the container for its reservation.
+const RESERVATION_GRACE: Duration = Duration::from_mins(1);
 
 /// Reserves a bucket name for an account. Returns the reservation that holds afterwards, which may be another
 /// account's.
@@ -23,19 +24,20 @@ pub(crate) fn claim(
     cx: &mut ApplyContext,
     command: &ClaimBucket,
 ) -> Result<CommandResponse, ApplyError> {
-    let mut time = cx.now();
+    let mut time = cx.log_time();
     if let Some(previous) = read::claim(&cx.txn, &command.bucket)? {
         let is_renewal = previous.account == command.account;
         let asks_to_replace = command.replacing.as_ref() == Some(&previous);
-        let is_grace_over = cx.now().saturating_sub(previous.time) >= RESERVATION_GRACE;
+        let claimed_at = LogTime::from_micros(previous.time);
+        let is_grace_over = cx.log_time().since(claimed_at) >= RESERVATION_GRACE;
         let may_replace = is_renewal || (asks_to_replace && is_grace_over);
         if !may_replace {
             return Ok(CommandResponse::Claim(previous));
         }
         // A renewed reservation must differ from the previous one, even within one microsecond.
-        time = time.max(previous.time.saturating_add(1));
+        time = time.max(claimed_at + LogTime::RESOLUTION);
     }
-    let claim = Claim { account: command.account.clone(), time };
+    let claim = Claim { account: command.account.clone(), time: time.as_micros() };
     kv::put(&mut cx.txn, bucket_name::key(&command.bucket), &claim)?;
     Ok(CommandResponse::Claim(claim))
 }
@@ -70,11 +72,11 @@ pub(super) fn update_index(
     }
     if let Some(old) = old {
         // The record does not show whether the container predates the index, so it may have either rank.
-        remove_from_index(cx, old, old.created);
+        remove_from_index(cx, old, old.created.as_micros());
         remove_from_index(cx, old, rank_before_upgrade(old));
     }
     if let Some(new) = new {
-        let (key, claim) = index_entry(new, new.created);
+        let (key, claim) = index_entry(new, new.created.as_micros());
         kv::put(&mut cx.txn, key, &claim)?;
     }
     Ok(())
@@ -109,7 +111,7 @@ fn holds_name(container: &ContainerRecord) -> bool {
 /// The rank of a container that predates the index. It is in milliseconds and later ranks are in microseconds, so the
 /// container sorts before all later ones, even if a clock was far ahead.
 fn rank_before_upgrade(container: &ContainerRecord) -> u64 {
-    container.created / 1000
+    container.created.as_millis()
 }
 
 fn index_entry(container: &ContainerRecord, rank: u64) -> (RecordKey, Claim) {

@@ -21,14 +21,14 @@ pub(crate) fn announce(cx: &mut ApplyContext, container: &ContainerRecord) -> Re
         bytes: container.bytes,
         live_objects: container.live_objects,
         live_bytes: container.live_bytes,
-        modified: container.modified,
+        modified: container.modified.as_micros(),
     };
     let reports_creation_date = cx.partition.feature_level >= level::ACCESS_KEYS;
     let state = OutboxEntry {
         account: container.account.clone(),
         container: container.name.clone(),
         counters: Some(counters),
-        created: if reports_creation_date { Some(container.created) } else { None },
+        created: if reports_creation_date { Some(container.created.as_micros()) } else { None },
     };
     queue(cx, &state)
 }

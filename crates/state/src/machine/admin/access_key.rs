@@ -100,7 +100,7 @@ fn create(
     let record = AccessKeyRecord {
         user,
         secret,
-        created: cx.now(),
+        created: cx.log_time(),
         enabled: true,
         policy,
         by_user,
@@ -172,7 +172,7 @@ fn save(
     let bytes = iam_usage::of_key(record);
     iam_usage::resize(cx, record.user.account(), bytes_before, bytes, limit)?;
     kv::put(&mut cx.txn, access_key::key(id), record)?;
-    Ok(CommandResponse::AccessKey { created: record.created })
+    Ok(CommandResponse::AccessKey { created: record.created.as_micros() })
 }
 
 fn stored_bytes(cx: &ApplyContext, id: &AccessKeyId) -> Result<u64, Fatal> {
@@ -223,7 +223,7 @@ pub(crate) fn record_uses(
     cx: &mut ApplyContext,
     ids: &[AccessKeyId],
 ) -> Result<CommandResponse, ApplyError> {
-    let seconds = cx.date() / 1_000_000;
+    let seconds = cx.date().second().as_secs();
     for id in ids {
         let found = read::find_access_key(&cx.txn, id)?;
         if found.is_some_and(|(details, _secret)| details.is_use_due(seconds)) {

@@ -126,7 +126,7 @@ pub(crate) fn check_min_parity(cx: &ApplyContext, policy: &PolicyName) -> Result
 fn record_former_code(cx: &mut ApplyContext, old: Method, new: &Policy) -> Result<(), ApplyError> {
     if cx.partition.feature_level >= level::KEPT_REDUNDANCY && new.method.parity() < old.parity() {
         let key = goal::former_codes(&new.name).u32(old.parity() as u32);
-        let record = goal::FormerCode { method: old, until: cx.now() };
+        let record = goal::FormerCode { method: old, until: cx.log_time() };
         kv::put(&mut cx.txn, key, &record)?;
     }
     Ok(())

@@ -51,8 +51,8 @@ fn create(
     if let Some(user) = name.user_name() {
         user::put(cx, &PutUser { name: user, role: Some(Role::Member), key, create: true })?;
     }
-    identity.id = name.id_at(cx.now());
-    identity.created = cx.date();
+    identity.id = name.id_at(cx.log_time().as_micros());
+    identity.created = cx.date().as_micros();
 
     let bytes = iam_usage::of_identity(&identity);
     iam_usage::resize(cx, name.account.as_ref(), 0, bytes, StorageLimit::Enforced)?;

@@ -27,7 +27,7 @@ fn create(cx: &mut ApplyContext, mut key: KmsKey) -> Result<CommandResponse, App
         return Err(Reason::KmsKeyExists { name: key.name }.into());
     }
     key.number = assign_number(cx, &key)?;
-    key.created = cx.date();
+    key.created = cx.date().as_micros();
     write(cx, key)
 }
 

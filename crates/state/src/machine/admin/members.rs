@@ -2,7 +2,7 @@
 
 use super::cluster;
 use crate::{
-    CommandResponse, Fatal, SetMembers,
+    CommandResponse, Date, Fatal, SetMembers,
     error::ApplyError,
     kv::{
         self,
@@ -16,6 +16,7 @@ use crate::{
     reason::Reason,
 };
 use model::{Assignment, Hash, Member, Members, PartitionId, SetId, SetLayout, TokenKind};
+use std::time::Duration;
 
 /// Maximum number of tokens that are valid at the same time.
 const MAX_TOKENS: usize = 1000;
@@ -123,7 +124,7 @@ pub(crate) fn put_token(
     if valid_tokens >= MAX_TOKENS {
         return Err(Reason::TooManyTokens { max: MAX_TOKENS }.into());
     }
-    let token = TokenRecord { kind: kind.clone(), expires: now + seconds * 1_000_000 };
+    let token = TokenRecord { kind: kind.clone(), expires: now + Duration::from_secs(seconds) };
     kv::put(&mut cx.txn, members::token_key(hash), &token)?;
     Ok(CommandResponse::Done)
 }
@@ -135,7 +136,7 @@ pub(crate) fn use_token(cx: &mut ApplyContext, hash: &Hash) -> Result<CommandRes
 }
 
 /// Removes the tokens that are not valid at `now`. Returns the number of remaining tokens.
-fn drop_expired_tokens(cx: &mut ApplyContext, now: u64) -> Result<usize, Fatal> {
+fn drop_expired_tokens(cx: &mut ApplyContext, now: Date) -> Result<usize, Fatal> {
     let tokens: Vec<_> = kv::scan(&cx.txn, &members::tokens()).collect::<Result<_, _>>()?;
     let mut remaining = 0;
     for (key, value) in tokens {
@@ -151,6 +152,6 @@ fn drop_expired_tokens(cx: &mut ApplyContext, now: u64) -> Result<usize, Fatal> 
 
 pub(super) fn drop_all_tokens(cx: &mut ApplyContext) -> Result<(), Fatal> {
     // Every token has expired by the latest possible time.
-    drop_expired_tokens(cx, u64::MAX)?;
+    drop_expired_tokens(cx, Date::MAX)?;
     Ok(())
 }

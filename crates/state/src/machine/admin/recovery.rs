@@ -23,7 +23,7 @@ pub(crate) fn begin(
     command: &BeginRecovery,
 ) -> Result<CommandResponse, ApplyError> {
     // Uploads that began before the restore can no longer commit.
-    let now_millis = cx.now() / 1000;
+    let now_millis = cx.log_time().as_millis();
     cx.partition.gc_watermark = cx.partition.gc_watermark.max(now_millis);
     // Only the directory has a cluster map.
     if let Some(map) = read::cluster_map(&cx.txn)? {
@@ -32,7 +32,7 @@ pub(crate) fn begin(
     let recovery = Recovery {
         era: command.generation,
         backup: command.backup_time,
-        began: cx.now(),
+        began: cx.log_time().as_micros(),
         ..Recovery::default()
     };
     save(cx, &recovery)
@@ -155,7 +155,7 @@ pub(crate) fn note(
 pub(crate) fn finish(cx: &mut ApplyContext) -> Result<CommandResponse, ApplyError> {
     let Some(mut recovery) = read::recovery(&cx.txn)? else { return Ok(CommandResponse::Done) };
     if recovery.finished.is_none() {
-        recovery.finished = Some(cx.date());
+        recovery.finished = Some(cx.date().as_micros());
     }
     save(cx, &recovery)
 }

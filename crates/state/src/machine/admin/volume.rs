@@ -2,7 +2,7 @@
 
 use super::cluster::{self, check_address};
 use crate::{
-    CommandResponse, RegisterVolume, VolumeMark,
+    CommandResponse, Date, RegisterVolume, VolumeMark,
     error::ApplyError,
     kv::{
         self,
@@ -13,7 +13,7 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    Administrative, Drive, Liveness, Standing, Volume, VolumeId, clock::is_future, level,
+    Administrative, Drive, Liveness, Standing, Volume, VolumeId, level,
     volume_start::registered_between,
 };
 
@@ -184,7 +184,7 @@ pub(crate) fn mark(
             if seconds > Volume::MAX_PAUSE_SECONDS {
                 return Err(Reason::PauseTooLong.into());
             }
-            status.paused_until = cx.end_of_pause(seconds);
+            status.paused_until = cx.end_of_pause(seconds).map(Date::as_micros);
         }
         VolumeMark::AllowGarbage => {
             status.garbage_allowed = next_epoch(cx)?;
@@ -194,7 +194,7 @@ pub(crate) fn mark(
             if status.down_since != Some(down_since) {
                 return Err(Reason::VolumeCameBack { volume: id }.into());
             }
-            status.removed = Some(cx.date());
+            status.removed = Some(cx.date().as_micros());
             record.administrative = Administrative::Out;
             unmark_newer(cx, id)?;
         }
@@ -238,11 +238,15 @@ fn down_since(cx: &ApplyContext, record: &VolumeRecord) -> Option<u64> {
     if record.liveness != Liveness::Down {
         return None;
     }
-    let now = cx.expiry_clock();
-    let Some(recorded) = record.history.status.down_since else { return Some(now) };
+    let recorded = record.history.status.down_since.map(Date::from_micros);
     // A time in the future comes from a clock that was ahead, unless the present clock is the wrong one.
     let is_clock_trusted = cx.has_dates() && cx.partition.clock.doubt.is_none();
-    if is_clock_trusted && is_future(recorded, cx.date()) { Some(now) } else { Some(recorded) }
+    let since = match recorded {
+        Some(recorded) if is_clock_trusted && recorded.is_future(cx.date()) => cx.clock(),
+        Some(recorded) => recorded,
+        None => cx.clock(),
+    };
+    Some(since.as_micros())
 }
 
 /// The epoch that the cluster map has after this change.

@@ -2,7 +2,7 @@
 
 use super::cluster;
 use crate::{
-    AdvanceWorker, CommandResponse, SetWorker,
+    AdvanceWorker, CommandResponse, Date, SetWorker,
     error::ApplyError,
     kv::{
         self,
@@ -38,7 +38,7 @@ pub(crate) fn set(
     let cluster = cluster::existing(cx)?;
     let mut setting = read::worker_settings(&cx.txn)?.by_id(worker);
     if let Some(seconds) = change.pause_seconds {
-        setting.paused_until = cx.end_of_pause(seconds);
+        setting.paused_until = cx.end_of_pause(seconds).map(Date::as_micros);
     }
     setting.rate = change.rate.unwrap_or(setting.rate);
     setting.period_seconds = change.period_seconds.unwrap_or(setting.period_seconds);

@@ -5,7 +5,7 @@
 
 use super::staging;
 use crate::{
-    CommandResponse, Fatal,
+    CommandResponse, Fatal, LogTime,
     error::ApplyError,
     kv::{
         self, IndexEntry,
@@ -18,13 +18,14 @@ use crate::{
     reason::Reason,
 };
 use model::{BlobId, Recovery, level};
+use std::time::Duration;
 
-/// How long a tombstone is kept, in microseconds of log time. After that, the GC watermark rejects the blob.
-pub(crate) const TOMBSTONE_TTL: u64 = 3 * 24 * 3600 * 1_000_000;
+/// How long a tombstone is kept. After that, the GC watermark rejects the blob.
+pub(crate) const TOMBSTONE_TTL: Duration = Duration::from_hours(3 * 24);
 
 /// When a tombstone expires, the GC watermark advances to this far before log time. That is a day after the tombstone
 /// was written, which allows for clock skew.
-const WATERMARK_LAG: u64 = 2 * 24 * 3600 * 1_000_000;
+const WATERMARK_LAG: Duration = Duration::from_hours(2 * 24);
 
 /// Maximum number of tombstones that one command removes.
 const MAX_EXPIRED_TOMBSTONES: usize = 16;
@@ -57,7 +58,7 @@ pub(crate) fn write_tombstone(
     blob: &BlobId,
     committed: bool,
 ) -> Result<(), Fatal> {
-    let written_at = cx.now();
+    let written_at = cx.log_time();
     kv::put(&mut cx.txn, tombstone::key(blob), &BlobTombstone { written_at, committed })?;
     kv::put(&mut cx.txn, tombstone::expiry_key(written_at, blob), &IndexEntry)
 }
@@ -100,7 +101,7 @@ pub(crate) fn advance_watermark(
     cx: &mut ApplyContext,
     millis: u64,
 ) -> Result<CommandResponse, ApplyError> {
-    let now_millis = cx.now() / 1000;
+    let now_millis = cx.log_time().as_millis();
     if millis > now_millis {
         return Err(Reason::WatermarkInFuture { millis, now: now_millis }.into());
     }
@@ -119,12 +120,12 @@ pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
         return Ok(());
     }
     let all = tombstone::expiry();
-    let from = tombstone::expiry().u64(cx.partition.oldest_tombstone);
+    let from = tombstone::expiry().log_time(cx.partition.oldest_tombstone);
     let oldest: Vec<_> =
         kv::between(&cx.txn, &from, &all).take(MAX_EXPIRED_TOMBSTONES).collect::<Result<_, _>>()?;
     // The next call resumes at the last tombstone that this one sees. If there is none, no future one can be older than
     // now.
-    let mut resume_at = cx.now();
+    let mut resume_at = cx.log_time();
     for (key, _) in oldest {
         let (written_at, blob) = tombstone::parse_expiry(&key)?;
         resume_at = written_at;
@@ -133,15 +134,15 @@ pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
         }
         cx.txn.delete(key);
         cx.txn.delete(tombstone::key(&blob).into_bytes());
-        let watermark_millis = cx.now().saturating_sub(WATERMARK_LAG) / 1000;
+        let watermark_millis = (cx.log_time() - WATERMARK_LAG).as_millis();
         cx.partition.gc_watermark = cx.partition.gc_watermark.max(watermark_millis);
     }
     cx.partition.oldest_tombstone = resume_at;
     Ok(())
 }
 
-fn is_expired(cx: &ApplyContext, written_at: u64) -> bool {
-    written_at.saturating_add(TOMBSTONE_TTL) <= cx.now()
+fn is_expired(cx: &ApplyContext, written_at: LogTime) -> bool {
+    written_at + TOMBSTONE_TTL <= cx.log_time()
 }
 
 /// The recovery in progress, if the partition records deletions for it.

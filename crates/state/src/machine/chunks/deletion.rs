@@ -1,7 +1,7 @@
 //! The deletion queue.
 
 use crate::{
-    CommandResponse, DeletionKey, Fatal, PostponedDeletion,
+    CommandResponse, DeletionKey, Fatal, LogTime, PostponedDeletion,
     error::ApplyError,
     kv::{
         self,
@@ -10,6 +10,7 @@ use crate::{
     machine::ApplyContext,
 };
 use model::{BlobId, ChunkName, Metachunk, VolumeId};
+use std::time::Duration;
 
 /// Queues the chunks of consecutive metachunks, numbered from `first`, for deletion after `grace` microseconds.
 pub(crate) fn queue(
@@ -19,7 +20,7 @@ pub(crate) fn queue(
     metachunks: Vec<Metachunk>,
     grace: u64,
 ) -> Result<(), Fatal> {
-    let due = cx.now().saturating_add(grace);
+    let due = cx.log_time() + Duration::from_micros(grace);
     insert_entry(cx, due, &DeletionRecord { blob, first, metachunks })
 }
 
@@ -50,14 +51,14 @@ pub(crate) fn done(
         let has_chunks_left = record.retain(&entry.volumes);
         if has_chunks_left {
             // Workers rely on no entry ever being queued with a due time in the past.
-            let due = entry.due.max(cx.now());
+            let due = entry.due.max(cx.log_time());
             insert_entry(cx, due, &record)?;
         }
     }
     Ok(CommandResponse::Done)
 }
 
-fn insert_entry(cx: &mut ApplyContext, due: u64, record: &DeletionRecord) -> Result<(), Fatal> {
+fn insert_entry(cx: &mut ApplyContext, due: LogTime, record: &DeletionRecord) -> Result<(), Fatal> {
     let key = DeletionKey { due, sequence: cx.partition.sequence() };
     cx.partition.deletions += 1;
     kv::put(&mut cx.txn, deletion::key(key), record)

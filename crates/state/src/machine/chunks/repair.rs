@@ -70,7 +70,7 @@ pub(crate) fn queue(
         blob,
         metachunk,
         positions: lost,
-        queued: cx.now(),
+        queued: cx.log_time(),
     };
     // Volumes that are lost together are scanned one by one, but the tolerance must reflect all of them immediately.
     if cx.has_volume_status() {

@@ -60,7 +60,7 @@ fn start(cx: &mut ApplyContext, volume: VolumeId) -> Result<(), Fatal> {
         cursor: None,
         versions: 0,
         found: 0,
-        started: cx.now(),
+        started: cx.log_time(),
         finished: None,
         parts: None,
         packs: None,
@@ -148,6 +148,6 @@ fn save(cx: &mut ApplyContext, mut scan: VolumeScan, found: &[DamagedChunk]) -> 
     let queued = replace::queue_referenced(cx, found)?;
     scan.found = scan.found.saturating_add(queued);
     let is_finished = scan.cursor.is_none() && scan.parts.is_none() && scan.packs.is_none();
-    scan.finished = if is_finished { Some(cx.now()) } else { None };
+    scan.finished = if is_finished { Some(cx.log_time()) } else { None };
     kv::put(&mut cx.txn, scan::key(scan.volume), &scan)
 }

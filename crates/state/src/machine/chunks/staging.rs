@@ -16,10 +16,11 @@ use crate::{
     reason::Reason,
 };
 use model::BlobId;
+use std::time::Duration;
 
-/// How long a staged chunk map is kept without a commit, in microseconds of log time. The GC watermark passes its
+/// How long a staged chunk map is kept without a commit. The GC watermark passes its
 /// chunks sooner than this.
-pub(crate) const STAGED_TTL: u64 = 3 * 24 * 3600 * 1_000_000;
+pub(crate) const STAGED_TTL: Duration = Duration::from_hours(3 * 24);
 
 /// Writes the next page of a chunk map.
 pub(crate) fn page(
@@ -30,7 +31,7 @@ pub(crate) fn page(
     check_page(cx, command)?;
     let blob = &command.blob;
     let mut record = find(cx, blob)?.unwrap_or(StagedRecord {
-        staged_at: cx.now(),
+        staged_at: cx.log_time(),
         method: command.method,
         chunk_blocks: command.chunk_blocks,
         summary: ChunkMapSummary::EMPTY,
@@ -63,7 +64,7 @@ fn check_container(cx: &ApplyContext, command: &StagePage) -> Result<(), ApplyEr
     let container = match container::read_including_hidden(&cx.txn, id)? {
         // A hidden container is an unfinished snapshot, and only the job that makes it knows its incarnation.
         Some(container) if container.is_hidden() => container,
-        _ => container::unfrozen(&cx.txn, id, cx.now())?,
+        _ => container::unfrozen(&cx.txn, id, cx.log_time())?,
     };
     Ok(container.check_incarnation(command.incarnation)?)
 }
@@ -136,7 +137,7 @@ pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
     let Some(oldest) = kv::scan(&cx.txn, &staged::expiry()).next() else { return Ok(()) };
     let (key, _) = oldest?;
     let (staged_at, blob) = staged::parse_expiry(&key)?;
-    if staged_at.saturating_add(STAGED_TTL) <= cx.now() {
+    if staged_at + STAGED_TTL <= cx.log_time() {
         discard(cx, &blob)?;
     }
     Ok(())

@@ -19,7 +19,7 @@ pub(crate) fn put(
 ) -> Result<(), Fatal> {
     remove(cx, at)?;
     cx.partition.transitions += 1;
-    let record = TransitionRecord { policy: policy.clone(), queued: cx.now(), reserved: None };
+    let record = TransitionRecord { policy: policy.clone(), queued: cx.log_time(), reserved: None };
     kv::put(&mut cx.txn, transition::key(at), &record)
 }
 

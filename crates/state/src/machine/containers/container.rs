@@ -2,7 +2,8 @@
 
 use super::job::{self, SettingKind};
 use crate::{
-    CommandResponse, CorrectCounters, CreateContainer, PropertyChanges, SetFrozen, UpdateContainer,
+    CommandResponse, CorrectCounters, CreateContainer, LogTime, PropertyChanges, SetFrozen,
+    UpdateContainer,
     compat::format1,
     error::ApplyError,
     kv::{
@@ -21,13 +22,14 @@ use crate::{
     reason::Reason,
 };
 use model::{AccountName, ContainerId, ContainerName, Frozen, JobId, Versioning};
+use std::time::Duration;
 
 /// Maximum number of delete markers that one command removes.
 pub(crate) const MAX_REMOVED_MARKERS: usize = 1000;
 
-/// The maximum duration of a lease between renewals, in microseconds. A job that crashed must not keep a container
+/// The maximum duration of a lease between renewals. A job that crashed must not keep a container
 /// frozen permanently.
-pub(crate) const MAX_FREEZE_LEASE: u64 = 3600 * 1_000_000;
+pub(crate) const MAX_FREEZE_LEASE: Duration = Duration::from_hours(1);
 
 /// The upper limit of `Versioning::Newest`, with which each write removes the older versions.
 const MAX_NEWEST: u32 = 100;
@@ -115,7 +117,7 @@ pub(crate) fn configurable(
     cx: &ApplyContext,
     id: &ContainerId,
 ) -> Result<ContainerRecord, ApplyError> {
-    let mut container = container::unfrozen(&cx.txn, id, cx.now())?;
+    let mut container = container::unfrozen(&cx.txn, id, cx.log_time())?;
     if cx.has_revision_links() {
         format1::upgrade_container(&cx.txn, id, &mut container)?;
     }
@@ -314,14 +316,14 @@ pub(crate) fn set_frozen(
     let mut container = container::existing(&cx.txn, id)?;
     let job = match command.frozen {
         Frozen::Lease { job, until } => {
-            check_lease(until, cx.now())?;
+            check_lease(until, cx.log_time())?;
             Some(job)
         }
         Frozen::No | Frozen::Forever => command.job,
     };
     // A command without a job comes from an operator, who may freeze or thaw any container.
     if let Some(job) = job {
-        check_not_frozen_by_others(&container, job, cx.now())?;
+        check_not_frozen_by_others(&container, job, cx.log_time())?;
     }
     // Only a permanent freeze counts as a setting.
     let was_permanent = container.frozen == Frozen::Forever;
@@ -338,21 +340,22 @@ pub(crate) fn set_frozen(
 fn check_not_frozen_by_others(
     container: &ContainerRecord,
     job: JobId,
-    now: u64,
+    now: LogTime,
 ) -> Result<(), Reason> {
     let name = &container.name;
     match container.frozen {
         Frozen::Forever => Err(Reason::LeaseOnFrozenContainer { container: name.clone() }),
-        Frozen::Lease { job: holder, until } if holder != job && until > now => {
+        Frozen::Lease { job: holder, until } if holder != job && until > now.as_micros() => {
             Err(Reason::FrozenByOtherJob { container: name.clone() })
         }
         Frozen::Lease { .. } | Frozen::No => Ok(()),
     }
 }
 
-fn check_lease(until: u64, now: u64) -> Result<(), Reason> {
-    if until <= now || until - now > MAX_FREEZE_LEASE {
-        return Err(Reason::InvalidFreezeLease { until, now });
+fn check_lease(until: u64, now: LogTime) -> Result<(), Reason> {
+    let lease = LogTime::from_micros(until).since(now);
+    if lease.is_zero() || lease > MAX_FREEZE_LEASE {
+        return Err(Reason::InvalidFreezeLease { until, now: now.as_micros() });
     }
     Ok(())
 }

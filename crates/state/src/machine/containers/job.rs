@@ -1,7 +1,7 @@
 //! Jobs that gateways share, and the event queue of a notification job.
 
 use crate::{
-    CommandResponse, ExpectedJob, Fatal, MAX_EVENT_BATCH, RecordJob,
+    CommandResponse, ExpectedJob, Fatal, LogTime, MAX_EVENT_BATCH, RecordJob,
     error::ApplyError,
     kv::{
         self, IndexEntry,
@@ -20,9 +20,10 @@ use model::{
     ContainerId, DocumentKind, EventId, Job, JobCounts, JobKind, JobStep, Pass, ReplicationMode,
     level, sites::account_remote,
 };
+use std::time::Duration;
 
-/// The maximum duration of a lease, in microseconds.
-pub(crate) const MAX_JOB_LEASE: u64 = 5 * 60 * 1_000_000;
+/// The maximum duration of a lease.
+pub(crate) const MAX_JOB_LEASE: Duration = Duration::from_mins(5);
 
 const MAX_CURSOR_BYTES: usize = 4096;
 
@@ -78,7 +79,7 @@ pub(crate) fn start(
         record.added = before.added;
         record.removed = before.removed;
     }
-    save(cx, id, &mut record, cx.now())?;
+    save(cx, id, &mut record, cx.log_time())?;
     // A replica runs no lifecycle rules, so their job must not stay due.
     if container.role.replica {
         reschedule_lifecycle(cx, id, container)?;
@@ -97,7 +98,7 @@ pub(crate) fn reschedule_lifecycle(
     record.job.cursor.clear();
     record.job.counts = JobCounts::default();
     let is_read_only = container.role.replica || container.role.fenced;
-    let due = if is_read_only { None } else { Some(cx.now()) };
+    let due = if is_read_only { None } else { Some(cx.log_time()) };
     schedule(cx, id, &mut record.job, due)?;
     kv::put(&mut cx.txn, job::key(id, JobKind::Lifecycle), &record)
 }
@@ -112,13 +113,14 @@ pub(crate) fn record(
     let job = &mut record.job;
     let due = match command.step.clone() {
         JobStep::Hold { lease, cursor, counts } => {
+            let lease = Duration::from_micros(lease);
             if lease > MAX_JOB_LEASE || cursor.len() > MAX_CURSOR_BYTES {
                 return Err(Reason::InvalidJobStep.into());
             }
             job.cursor = if is_touched(cx, job) { SENDING.to_vec() } else { cursor };
             job.holder = Some(command.holder);
             job.counts = counts;
-            cx.now().saturating_add(lease)
+            cx.log_time() + lease
         }
         JobStep::End { counts, pause } => {
             // A notification job pauses only after a failure.
@@ -128,7 +130,7 @@ pub(crate) fn record(
             job.cursor = if has_unsent_touch { TOUCHED.to_vec() } else { Vec::new() };
             job.holder = None;
             job.counts = JobCounts::default();
-            job.last = Some(Pass { ended: cx.date(), counts });
+            job.last = Some(Pass { ended: cx.date().as_micros(), counts });
             cx.after_pause(pause)
         }
     };
@@ -142,7 +144,7 @@ fn available_job(cx: &ApplyContext, command: &RecordJob) -> Result<JobRecord, Ap
         job::read(&cx.txn, &command.container, command.kind)?.ok_or(Reason::JobNotAvailable)?;
     let is_as_expected = ExpectedJob::from(&record.job) == command.expected;
     let is_holder = record.job.holder == Some(command.holder);
-    let is_due = record.job.due.is_some_and(|due| due <= cx.now());
+    let is_due = record.job.due.is_some_and(|due| due <= cx.log_time().as_micros());
     if is_as_expected && (is_holder || is_due) {
         Ok(record)
     } else {
@@ -182,7 +184,7 @@ pub(crate) fn touch(cx: &mut ApplyContext, id: &ContainerId) -> Result<(), Fatal
     }
     let Some(mut record) = job::read(&cx.txn, id, JobKind::Notifications)? else { return Ok(()) };
     record.job.cursor = TOUCHED.to_vec();
-    let due = record.job.due.unwrap_or(cx.now());
+    let due = record.job.due.map_or(cx.log_time(), LogTime::from_micros);
     save(cx, id, &mut record, due)
 }
 
@@ -215,7 +217,7 @@ pub(crate) fn enqueue(
     kv::put(&mut cx.txn, event::key(id, added), event)?;
     record.added = Some(added);
     record.job.waiting += 1;
-    let due = record.job.due.unwrap_or(cx.now());
+    let due = record.job.due.map_or(cx.log_time(), LogTime::from_micros);
     save(cx, id, &mut record, due)
 }
 
@@ -239,7 +241,7 @@ fn dequeue(cx: &mut ApplyContext, id: &ContainerId, through: EventId) -> Result<
     let complete = events.len() <= MAX_EVENT_BATCH;
     events.truncate(MAX_EVENT_BATCH);
     remove_events(cx, id, &mut record, &events);
-    let due = record.job.due.unwrap_or(cx.now());
+    let due = record.job.due.map_or(cx.log_time(), LogTime::from_micros);
     save(cx, id, &mut record, due)?;
     Ok(complete)
 }
@@ -277,7 +279,7 @@ fn save(
     cx: &mut ApplyContext,
     id: &ContainerId,
     record: &mut JobRecord,
-    due: u64,
+    due: LogTime,
 ) -> Result<(), Fatal> {
     let job = &mut record.job;
     let is_empty = job.waiting == 0 && job.cursor.is_empty();
@@ -292,12 +294,12 @@ fn schedule(
     cx: &mut ApplyContext,
     id: &ContainerId,
     job: &mut Job,
-    due: Option<u64>,
+    due: Option<LogTime>,
 ) -> Result<(), Fatal> {
-    if let Some(before) = job.due {
+    if let Some(before) = job.due.map(LogTime::from_micros) {
         cx.txn.delete(job::due_key(before, id, job.kind).into_bytes());
     }
-    job.due = due;
+    job.due = due.map(LogTime::as_micros);
     if let Some(due) = due {
         kv::put(&mut cx.txn, job::due_key(due, id, job.kind), &IndexEntry)?;
     }

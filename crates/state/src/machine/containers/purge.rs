@@ -5,7 +5,7 @@
 
 use super::container;
 use crate::{
-    CommandResponse, Fatal, MAX_REMOVED, Purge, PurgeCursor,
+    CommandResponse, Date, Fatal, MAX_REMOVED, Purge, PurgeCursor,
     error::ApplyError,
     kv::{
         self,
@@ -213,7 +213,7 @@ pub(super) fn unvisited_keys(command: &Purge) -> KeyRange {
 
 /// Whether the object with this newest revision has had no current version since before `markers_before`.
 fn is_deleted_long_enough(command: &Purge, newest: &VersionRecord) -> bool {
-    let Some(cutoff) = command.markers_before else { return false };
+    let Some(cutoff) = command.markers_before.map(Date::from_micros) else { return false };
     match newest.current() {
         Some(link) => link.version.is_none() && link.since < cutoff,
         None => newest.is_marker() && newest.created < cutoff,

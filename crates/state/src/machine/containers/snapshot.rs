@@ -2,8 +2,8 @@
 
 use super::{container, empty};
 use crate::{
-    CommandResponse, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportObject,
-    MAX_REMOVED, PublishSnapshot,
+    CommandResponse, CreateSnapshot, Date, DiscardSnapshot, DropImported, ImportBody, ImportObject,
+    LogTime, MAX_REMOVED, PublishSnapshot, UnixSeconds,
     compat::format1::pointed_version,
     error::ApplyError,
     kv::{
@@ -27,12 +27,13 @@ use crate::{
     reason::Reason,
 };
 use model::{ContainerId, Frozen, JobId, Version, VersionId};
+use std::time::Duration;
 
-/// How far the versions of other partitions may be ahead of log time, in microseconds.
-pub(crate) const MAX_VERSION_LEAD: u64 = 24 * 3600 * 1_000_000;
+/// How far the versions of other partitions may be ahead of log time.
+pub(crate) const MAX_VERSION_LEAD: Duration = Duration::from_hours(24);
 
 /// How far the log time of another partition may be ahead: a hundred years.
-const MAX_LOG_TIME_LEAD: u64 = 36_500 * MAX_VERSION_LEAD;
+const MAX_LOG_TIME_LEAD: Duration = Duration::from_hours(36_500 * 24);
 
 /// Creates a hidden target, or takes over one that another job abandoned.
 pub(crate) fn create(
@@ -84,8 +85,13 @@ pub(crate) fn import_object(
     let mut container = target(cx, object.container, Some(command.job))?;
     validate::description(&command.description)?;
     let version = command.version;
-    let marker = VersionRecord::marker(command.policy.clone(), command.created, command.modified);
-    let record = VersionRecord { delete_at: command.delete_at, ..marker };
+    let marker = VersionRecord::marker(
+        command.policy.clone(),
+        Date::from_micros(command.created),
+        Date::from_micros(command.modified),
+    );
+    let record =
+        VersionRecord { delete_at: command.delete_at.map(UnixSeconds::from_secs), ..marker };
     let authenticated = cx.is_authenticated(&command.protection);
     let mut record =
         with_body(cx, object, &mut container, version, record, &command.body, authenticated)?;
@@ -97,7 +103,11 @@ pub(crate) fn import_object(
     };
     let current = if command.latest {
         let since = command.current_since.unwrap_or(command.created);
-        Some(CurrentLink { version: Some(version), until: command.current_until, since })
+        Some(CurrentLink {
+            version: Some(version),
+            until: command.current_until.map(UnixSeconds::from_secs),
+            since: Date::from_micros(since),
+        })
     } else {
         None
     };
@@ -113,17 +123,19 @@ pub(crate) fn import_object(
 /// Keeps later commits from using the number of an imported revision. Rejects a number so far in the future that it
 /// could leave none for them.
 fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason> {
+    // A version's number is a log time.
+    let numbered_at = LogTime::from_micros(version.0);
     let limit = if cx.has_dates() {
-        cx.now().saturating_add(MAX_LOG_TIME_LEAD)
+        cx.log_time() + MAX_LOG_TIME_LEAD
     } else {
-        cx.now().max(cx.partition.last_version).saturating_add(MAX_VERSION_LEAD)
+        cx.log_time().max(LogTime::from_micros(cx.partition.last_version)) + MAX_VERSION_LEAD
     };
-    if version.0 > limit {
+    if numbered_at > limit {
         return Err(Reason::VersionInFuture { version });
     }
     // From feature level 13 on, the source's log time may be years ahead. Such a number raises only the later numbers
     // of its own object (see `next_version`), not those of the whole partition.
-    let is_far_ahead = cx.has_dates() && version.0 > cx.now().saturating_add(MAX_VERSION_LEAD);
+    let is_far_ahead = cx.has_dates() && numbered_at > cx.log_time() + MAX_VERSION_LEAD;
     if !is_far_ahead {
         cx.partition.last_version = cx.partition.last_version.max(version.0);
     }

@@ -113,7 +113,7 @@ impl PartAssembly {
         let Self { upload, digest, open, mut selected, method, .. } = self;
         orphan_parts::close(cx, container, &upload, &open);
         if selected.parts < open.parts {
-            let key = kv::multipart::orphan_parts::key(cx.now(), &upload);
+            let key = kv::multipart::orphan_parts::key(cx.log_time(), &upload);
             kv::put(&mut cx.txn, key, &IndexEntry)?;
         }
         selected.stage = UploadStage::Completed { version, digest };

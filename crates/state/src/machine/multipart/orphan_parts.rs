@@ -1,7 +1,7 @@
 //! Closes and aborts multipart uploads, and removes their orphan parts in bounded steps.
 
 use crate::{
-    CommandResponse, Fatal, PartId, RemoveParts,
+    CommandResponse, Fatal, LogTime, PartId, RemoveParts,
     error::ApplyError,
     kv::{
         self, IndexEntry,
@@ -16,6 +16,7 @@ use crate::{
     machine::{ApplyContext, chunks::remove},
 };
 use model::{BlobId, ContainerId, ObjectName, UploadId};
+use std::time::Duration;
 
 /// Maximum number of uploads that one command aborts or cleans up.
 pub(crate) const MAX_UPLOADS_PER_COMMAND: usize = 250;
@@ -69,7 +70,7 @@ pub(crate) fn abort_some(
 
 /// Queues all parts of an upload for removal after `grace`.
 pub(crate) fn drop_parts(cx: &mut ApplyContext, id: &UploadId, grace: u64) -> Result<(), Fatal> {
-    let due = cx.now().saturating_add(grace);
+    let due = cx.log_time() + Duration::from_micros(grace);
     let mut dropped = layout::referenced(&cx.txn, id)?;
     dropped.stage = UploadStage::Dropped { due };
     kv::put(&mut cx.txn, layout::key(id), &dropped)?;
@@ -104,7 +105,7 @@ pub(crate) fn remove_due(
 fn remove_queued(
     cx: &mut ApplyContext,
     upload: UploadId,
-    due: u64,
+    due: LogTime,
     budget: &mut u64,
 ) -> Result<bool, ApplyError> {
     let Some(layout) = layout::read(&cx.txn, &upload)? else { return Ok(true) };

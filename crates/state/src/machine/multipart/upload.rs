@@ -98,7 +98,7 @@ fn check_metadata(mut description: Description) -> Result<(), Reason> {
 fn new_upload_id(cx: &ApplyContext, command: &CreateUpload) -> Result<UploadId, ApplyError> {
     // The low seven bytes of log time are enough for two thousand years.
     let mut rest = [0; 14];
-    rest[..7].copy_from_slice(&cx.now().to_be_bytes()[1..]);
+    rest[..7].copy_from_slice(&cx.log_time().as_micros().to_be_bytes()[1..]);
     rest[7..].copy_from_slice(&command.random);
     let blob = BlobId::new(command.container.slot(), rest);
     blob::check_committable(cx, &blob)?;
@@ -162,7 +162,7 @@ pub(crate) fn store_part(
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
     Ok(CommandResponse::PartStored {
         blob,
-        time,
+        time: time.as_micros(),
         tolerance: added.tolerance(),
         dropped: added.dropped(),
     })
@@ -264,7 +264,7 @@ fn as_store(
     description.notes.etag = Some(command.etag.clone());
     description.checksum.clone_from(&command.checksum);
     // A retention that ended during the upload must not make the completion fail.
-    let now_seconds = cx.expiry_clock() / 1_000_000;
+    let now_seconds = cx.clock().second().as_secs();
     if lock.retention.is_some_and(|retention| retention.until <= now_seconds) {
         lock.retention = None;
     }

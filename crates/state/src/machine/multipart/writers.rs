@@ -28,7 +28,7 @@ pub(super) fn record_sender(
         return Ok(None);
     }
     if !is_creator {
-        writers.record_edit(sender, cx.date());
+        writers.record_edit(sender, cx.date().as_micros());
         kv::put(&mut cx.txn, key, &record)?;
     }
     cx.record_irreversible(container, ChangeKind::SharedUpload, Some(object))?;

@@ -5,7 +5,8 @@ use super::{
     revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
-    CommandResponse, Commit, CommitExtent, CommitMode, StoreObject, StoredVersion, VersionPayload,
+    CommandResponse, Commit, CommitExtent, CommitMode, StoreObject, StoredVersion, UnixSeconds,
+    VersionPayload,
     error::ApplyError,
     kv::{
         self,
@@ -268,7 +269,7 @@ fn add_version(
         Some(at) => Expiry::Deleted(at),
     };
     if let Expiry::Deleted(at) = expiry {
-        record.delete_at = Some(at);
+        record.delete_at = Some(UnixSeconds::from_secs(at));
     }
     // Until the record is added, it does not say whether it is the null revision.
     let is_null = !numbered;
@@ -280,7 +281,7 @@ fn add_version(
         revisions.protect(cx, version, command.extras.protection.clone())?;
     }
     if let Expiry::StopsBeingCurrent(at) = expiry {
-        revisions.set_current_until(cx, version, Some(at))?;
+        revisions.set_current_until(cx, version, Some(UnixSeconds::from_secs(at)))?;
     }
     Ok(stored)
 }
@@ -322,7 +323,7 @@ fn remove_surplus(
     let ObjectAddress { container, name } = revisions.object;
     let mut cost = 0;
     let is_locked = |record: &VersionRecord| cx.is_locked(record);
-    let surplus = version::surplus(&cx.txn, container, name, kept, cx.expiry_clock(), is_locked)?;
+    let surplus = version::surplus(&cx.txn, container, name, kept, cx.clock(), is_locked)?;
     for (version, _) in surplus.iter().rev() {
         if cost > remove::MAX_REMOVED_METACHUNKS {
             break;
@@ -361,13 +362,13 @@ fn append(
         Some(at) => Expiry::Deleted(at),
     };
     if let Expiry::Deleted(at) = expiry {
-        record.delete_at = Some(at);
+        record.delete_at = Some(UnixSeconds::from_secs(at));
     }
 
     let stored = revisions.stored(version, &record);
     revisions.change(cx, (version, record), Some(description))?;
     if let Expiry::StopsBeingCurrent(at) = expiry {
-        revisions.set_current_until(cx, version, Some(at))?;
+        revisions.set_current_until(cx, version, Some(UnixSeconds::from_secs(at)))?;
     }
     revisions.record_edit(cx, version)?;
     event::record_write(cx, revisions, EventKind::Stored, version, command.extras.cause.as_ref())?;

@@ -2,7 +2,7 @@
 
 use super::revisions::ObjectRevisions;
 use crate::{
-    Fatal,
+    Date, Fatal, UnixSeconds,
     error::ApplyError,
     kv::objects::version::{StoredRevision, VersionRecord},
     machine::ApplyContext,
@@ -25,7 +25,7 @@ struct AddressedRevision {
     /// Whether the revision exists, and is neither the current nor the newest one.
     is_covered: bool,
     /// When the version stops being current or else expires, in seconds since 1970.
-    ends_at: Option<u64>,
+    ends_at: Option<UnixSeconds>,
 }
 
 impl AddressedRevision {
@@ -42,7 +42,7 @@ impl AddressedRevision {
         let current = revisions.current(cx)?;
         let Some((number, record)) = revision else { return Ok(Self::MISSING) };
         // A version that only an unconfirmed jump of the clock has expired must not be replaced as absent.
-        if record.is_expired(cx.undoubted_clock(&record)) {
+        if record.is_expired(cx.lock_clock(&record).undoubted()) {
             return Ok(Self::MISSING);
         }
         let is_current = current.is_some_and(|(current, _)| current == number);
@@ -129,10 +129,10 @@ fn check_all(
             Condition::Etag(expected) => has_etag(expected),
             Condition::NotEtag(excluded) => !has_etag(excluded),
             Condition::Modified(seconds) => {
-                version.is_some_and(|record| record.modified / 1_000_000 == *seconds)
+                version.is_some_and(|record| record.modified.second().as_secs() == *seconds)
             }
             Condition::Size(bytes) => version.is_some_and(|record| record.clear_size() == *bytes),
-            Condition::EndsAt(at) => addressed.ends_at == Some(*at),
+            Condition::EndsAt(at) => addressed.ends_at == Some(UnixSeconds::from_secs(*at)),
             Condition::Covered => addressed.is_covered,
             // This condition is on the current version, and has its own rejection.
             Condition::Latest(precondition) => {
@@ -160,7 +160,7 @@ fn matches_etag(cx: &ApplyContext, record: &VersionRecord, expected: &str) -> bo
 
 /// Whether an object with this latest revision is absent at `now`, in microseconds since 1970. A delete marker or an
 /// expired version counts as absent.
-pub(crate) fn is_absent(latest: Option<&StoredRevision>, now: u64) -> bool {
+pub(crate) fn is_absent(latest: Option<&StoredRevision>, now: Date) -> bool {
     latest.is_none_or(|(_, record)| record.is_marker() || record.is_expired(now))
 }
 
@@ -174,7 +174,7 @@ pub(crate) fn check_latest(
     let met = match condition {
         Precondition::None => true,
         Precondition::Absent => match &latest {
-            Some((_, record)) => is_absent(latest.as_ref(), cx.undoubted_clock(record)),
+            Some((_, record)) => is_absent(latest.as_ref(), cx.lock_clock(record).undoubted()),
             None => true,
         },
         Precondition::Version(expected) => {

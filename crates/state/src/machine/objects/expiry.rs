@@ -63,7 +63,7 @@ fn clear_current_if_lapsed(
     revisions: &mut ObjectRevisions,
 ) -> Result<bool, ApplyError> {
     let Some((_, newest)) = revisions.newest() else { return Ok(false) };
-    let has_lapsed = newest.has_current_lapsed(cx.expiry_clock());
+    let has_lapsed = newest.has_current_lapsed(cx.clock());
     if has_lapsed {
         revisions.clear_current(cx)?;
         event::record_deletion(cx, revisions, Deletion::default(), event::AUTOMATIC)?;
@@ -79,7 +79,7 @@ fn find_expired(
 ) -> Result<Option<StoredRevision>, ApplyError> {
     let Some((_, record)) = revisions.find(cx, version)? else { return Ok(None) };
     let is_expired =
-        record.is_expired(cx.expiry_clock()) && record.is_expired(cx.undoubted_clock(&record));
+        record.is_expired(cx.clock()) && record.is_expired(cx.lock_clock(&record).undoubted());
     if is_expired { Ok(Some((version, record))) } else { Ok(None) }
 }
 
@@ -91,7 +91,7 @@ fn postpone_if_retained(
     version: Version,
 ) -> Result<(), ApplyError> {
     let Some((_, mut record)) = revisions.find(cx, version)? else { return Ok(()) };
-    let lock = record.lock_at(cx.expiry_clock());
+    let lock = record.lock_at(cx.clock());
     if lock != record.lock {
         record.lock = lock;
         record.later_retention = None;

@@ -6,7 +6,7 @@ use super::{
     revisions::{self, ObjectAddress},
 };
 use crate::{
-    CommandResponse, LockContainer, LockObject,
+    CommandResponse, Date, LockContainer, LockObject, UnixSeconds,
     error::ApplyError,
     kv::{
         containers::{container::ContainerRecord, irreversible::ChangeKind},
@@ -18,7 +18,7 @@ use crate::{
 };
 use model::{
     BlobId, ContainerId, ContainerLock, Lock, LockMode, Method, ObjectName, PolicyName, Retention,
-    Rules, Version, clock::is_future, level, sites::is_site_user,
+    Rules, Version, level, sites::is_site_user,
 };
 use std::collections::BTreeSet;
 
@@ -44,22 +44,21 @@ pub(crate) fn permit_retention(
     record: &VersionRecord,
     bypass: bool,
 ) -> Result<(), Reason> {
-    let Some(Retention { mode, until }) = record.retention(cx.lock_clock(record)) else {
+    let now = cx.lock_clock(record);
+    let Some(Retention { mode, until }) = record.retention(now) else {
         return Ok(());
     };
     if bypass && mode == LockMode::Governance {
         return Ok(());
     }
     let object = name.clone();
-    let seconds_left = |clock: u64| until.saturating_sub(clock / 1_000_000);
-    let clock = cx.expiry_clock();
-    let undoubted_clock = cx.undoubted_clock(record);
-    let ended_in_unconfirmed_jump = seconds_left(clock) == 0 && undoubted_clock < clock;
+    let seconds_left = |date: Date| until.saturating_sub(date.second().as_secs());
+    let ended_in_unconfirmed_jump = seconds_left(now.clock()) == 0 && now.undoubted() < now.clock();
     if ended_in_unconfirmed_jump {
-        let seconds = seconds_left(undoubted_clock);
+        let seconds = seconds_left(now.undoubted());
         return Err(Reason::RetentionEndedInJump { object, version, seconds });
     }
-    Err(Reason::UnderRetention { object, version, mode, seconds: seconds_left(clock) })
+    Err(Reason::UnderRetention { object, version, mode, seconds: seconds_left(now.clock()) })
 }
 
 /// How to know whether a conversion lowers redundancy.
@@ -123,16 +122,17 @@ pub(crate) fn for_new_version(
     let Some(default) = container.lock.and_then(|lock| lock.default) else {
         return Ok((requested, None));
     };
-    let end_seconds = |start: u64| start.div_ceil(1_000_000) + default.period.seconds();
+    let end_seconds =
+        |start: Date| start.as_micros().div_ceil(1_000_000) + default.period.seconds();
     let start = cx.retention_start(container)?;
     let retention = Retention { mode: default.mode, until: end_seconds(start) };
     let lock = Lock { retention: Some(retention), ..requested };
 
     // If log time is ahead of the clock, either may be the wrong one. So the period is also counted from log time.
-    let log_time = cx.now();
-    if is_future(log_time, start) {
-        let later = LaterRetention { start: log_time, until: end_seconds(log_time) };
-        return Ok((lock, Some(later)));
+    let later_start = cx.log_time().assumed_date();
+    if later_start.is_future(start) {
+        let until = UnixSeconds::from_secs(end_seconds(later_start));
+        return Ok((lock, Some(LaterRetention { start: later_start, until })));
     }
     Ok((lock, None))
 }
@@ -150,7 +150,7 @@ fn check_requested(
         return Err(Reason::ObjectLockOff { container: container.name.clone() });
     }
     let Some(retention) = requested else { return Ok(()) };
-    let now_seconds = cx.expiry_clock() / 1_000_000;
+    let now_seconds = cx.clock().second().as_secs();
     if retention.until <= now_seconds || retention.until > MAX_RETAIN_UNTIL {
         return Err(Reason::InvalidRetentionEnd);
     }
@@ -249,7 +249,7 @@ pub(crate) fn lock_object(
         let (version, mut record) = revisions.unexpired(cx, command.which)?;
         if let Some(requested) = command.retention {
             // A retention may always be extended. For any other change, it must have ended or be bypassed.
-            let existing = record.lock_at(cx.expiry_clock()).retention;
+            let existing = record.lock_at(cx.clock()).retention;
             if !extends(existing, requested) {
                 permit_retention(cx, object.name, version, &record, command.bypass)?;
                 record.later_retention = None;

@@ -5,7 +5,7 @@ use super::{
     revisions::{self, ObjectAddress, ObjectRevisions},
 };
 use crate::{
-    CommandResponse, DescribeObject, UpdateObject,
+    CommandResponse, DescribeObject, UnixSeconds, UpdateObject,
     error::ApplyError,
     kv::objects::version::StoredRevision,
     machine::{ApplyContext, validate},
@@ -138,7 +138,7 @@ fn apply(
     validate::description(&after)?;
     let delete_at = match expiry {
         ExpiryChange::Unchanged => record.delete_at,
-        ExpiryChange::DeleteAt(time) => time,
+        ExpiryChange::DeleteAt(time) => time.map(UnixSeconds::from_secs),
         ExpiryChange::CurrentUntil(_) => None,
     };
     let changes_delete_at = delete_at != record.delete_at;
@@ -164,7 +164,7 @@ fn apply(
         revisions.change(cx, (version, record.clone()), Some(after))?;
     }
     if let ExpiryChange::CurrentUntil(until) = expiry {
-        set_current_until(cx, revisions, version, until)?;
+        set_current_until(cx, revisions, version, until.map(UnixSeconds::from_secs))?;
     }
     Ok((version, record))
 }
@@ -174,7 +174,7 @@ fn set_current_until(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
     version: Version,
-    until: Option<u64>,
+    until: Option<UnixSeconds>,
 ) -> Result<(), ApplyError> {
     let is_current = revisions.current(cx)?.is_some_and(|(current, _)| current == version);
     if !is_current && until.is_some() {

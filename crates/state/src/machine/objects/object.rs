@@ -7,7 +7,7 @@ use super::{
     revisions::{self, CutPoint, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
-    CommandResponse, Drain, MakeCurrent, RemoveObject, error::ApplyError,
+    CommandResponse, Drain, MakeCurrent, RemoveObject, UnixSeconds, error::ApplyError,
     kv::objects::version::VersionBody, machine::ApplyContext,
 };
 use model::{EventKind, PolicyName, Removal, Rules, Versioning, Which};
@@ -92,7 +92,7 @@ pub(crate) struct MarkerOptions<'a> {
     /// If set, even an object without revisions gets a marker, with the container's policy or else this one.
     pub(crate) policy_if_missing: Option<&'a PolicyName>,
     /// When the object expired, in seconds since 1970; `None` if it was deleted.
-    pub(crate) expired_at: Option<u64>,
+    pub(crate) expired_at: Option<UnixSeconds>,
 }
 
 /// Leaves an object without a current version. `which` is `Current`, or `Null` for Swift's deletion without a marker.
@@ -179,7 +179,7 @@ pub(crate) fn make_current(
     revisions::edit(cx, object, Rules::S3, |cx, revisions| {
         condition::check(cx, revisions, Which::Current, &command.conditions)?;
         let (version, record) = revisions.unexpired(cx, Which::Number(command.version))?;
-        revisions.make_current(cx, version, command.until)?;
+        revisions.make_current(cx, version, command.until.map(UnixSeconds::from_secs))?;
         event::record_write(cx, revisions, EventKind::Stored, version, None)?;
         revisions.modifies = true;
         Ok(CommandResponse::Stored(revisions.stored(version, &record)))

@@ -21,7 +21,7 @@ pub(crate) use find::stored;
 
 use super::lock;
 use crate::{
-    Fatal,
+    Fatal, LogTime, UnixSeconds,
     error::ApplyError,
     kv::{
         self,
@@ -45,6 +45,7 @@ use crate::{
         multipart::orphan_parts,
         packs::inline,
     },
+    micros,
 };
 use counters::LiveVersion;
 use model::{
@@ -215,19 +216,20 @@ impl<'a> ObjectRevisions<'a> {
         let last_of_object = self.newest_when_opened.map_or(0, |version| version.0);
         let last_of_partition = cx.partition.last_version;
         let is_far_ahead = last_of_object > last_of_partition
-            && last_of_object > cx.now().saturating_add(MAX_VERSION_LEAD);
+            && LogTime::from_micros(last_of_object) > cx.log_time() + MAX_VERSION_LEAD;
         if cx.has_dates() && is_far_ahead {
             // The object came from a partition whose log time is far ahead. Its numbers keep that lead, and so rise
             // with time even if the newest revision is removed.
             let elapsed = match &self.newest {
-                Some((_, newest)) => cx.date().saturating_sub(newest.created),
+                Some((_, newest)) => micros(cx.date().since(newest.created)),
                 None => 0,
             };
             let steps = elapsed / VERSION_STEP + 1;
             return Version(last_of_object.saturating_add(steps * VERSION_STEP));
         }
         let after_last = last_of_partition.max(last_of_object).saturating_add(VERSION_STEP);
-        let now_rounded_up = cx.now().div_ceil(VERSION_STEP).saturating_mul(VERSION_STEP);
+        let now_rounded_up =
+            cx.log_time().as_micros().div_ceil(VERSION_STEP).saturating_mul(VERSION_STEP);
         cx.partition.last_version = now_rounded_up.max(after_last);
         Version(cx.partition.last_version)
     }
@@ -264,7 +266,7 @@ impl<'a> ObjectRevisions<'a> {
         cx: &mut ApplyContext,
         numbered: bool,
         policy: PolicyName,
-        expired_at: Option<u64>,
+        expired_at: Option<UnixSeconds>,
     ) -> Result<Revision, Fatal> {
         let version = self.next_version(cx);
         let marker = VersionRecord {

@@ -36,7 +36,7 @@ pub(crate) fn write(
         container: *target.container,
         object: target.object.clone(),
         version: target.version,
-        since: cx.now(),
+        since: cx.log_time(),
         reserved: None,
         size: bytes.len(),
         bytes: bytes.clone(),

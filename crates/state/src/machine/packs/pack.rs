@@ -24,9 +24,11 @@ use crate::{
         },
         objects::lock::{self, Rating},
     },
+    micros,
     reason::Reason,
 };
 use model::{BlobId, ContainerId, Method, ObjectName, PolicyName};
+use std::time::Duration;
 
 /// What one command has moved into a pack.
 #[derive(Default)]
@@ -80,7 +82,7 @@ fn create(cx: &mut ApplyContext, command: &StorePack) -> Result<(PackRecord, Pac
     let extent = [command.extent.clone().into()];
     let added = extents::check_within(cx, &container, &extent, MAX_PACK_METACHUNKS)?;
     let mut written = extents::write(cx, owner, &[], &added)?;
-    let record = PackRecord { created: cx.now(), extent: written.remove(0), reserved: None };
+    let record = PackRecord { created: cx.log_time(), extent: written.remove(0), reserved: None };
     kv::put(&mut cx.txn, pack::key(&id), &record)?;
     cx.partition.small.packs += 1;
     cx.partition.small.pack_bytes += record.extent.bytes;
@@ -209,7 +211,7 @@ fn check_move(
 /// Keeps the chunks of a pack for at least `grace`, however its last object is removed.
 pub(crate) fn keep(cx: &mut ApplyContext, id: &BlobId, grace: u64) -> Result<(), Fatal> {
     let key = pack::use_key(id);
-    let keep_until = cx.now().saturating_add(grace);
+    let keep_until = cx.log_time() + Duration::from_micros(grace);
     let used: PackUse = kv::required(&cx.txn, &key)?;
     if keep_until > used.keep_until {
         kv::put(&mut cx.txn, key, &PackUse { keep_until, ..used })?;
@@ -233,7 +235,7 @@ pub(crate) fn release(
     let is_last = before.objects == 1 && before.bytes == size;
     let others_remain = before.objects > 1 && before.bytes > size;
     if is_last {
-        let promised_grace = before.keep_until.saturating_sub(cx.now());
+        let promised_grace = micros(before.keep_until.since(cx.log_time()));
         discard(cx, id, grace.max(promised_grace))
     } else if others_remain {
         let used = PackUse { objects: before.objects - 1, bytes: before.bytes - size, ..before };
@@ -252,7 +254,7 @@ fn save_use(
     before: PackUse,
     used: PackUse,
 ) -> Result<(), Fatal> {
-    let used = used.with_timestamps(cx.now());
+    let used = used.with_timestamps(cx.log_time());
     // A new pack has no objects and no index entry yet.
     let is_indexed = before.objects > 0 && before.is_fragmented();
     if used.is_fragmented() && !is_indexed {

@@ -1,7 +1,7 @@
 //! Comparisons of a whole source with its target, which queue the names that differ.
 
 use crate::{
-    Fatal,
+    Fatal, LogTime,
     kv::replication::{queue, source::SourceRecord},
     machine::ApplyContext,
 };
@@ -12,7 +12,7 @@ const MAX_LISTED_NAMES: usize = 20;
 
 /// Starts an *initial* comparison: nothing is known about the target's contents until it ends.
 pub(super) fn start_initial(cx: &ApplyContext, record: &mut SourceRecord) {
-    record.reset = cx.now();
+    record.reset = cx.log_time();
     record.compared = None;
     let mut comparison = new_comparison(cx);
     comparison.initial = true;
@@ -29,7 +29,7 @@ pub(super) fn start(cx: &ApplyContext, record: &mut SourceRecord) {
 fn new_comparison(cx: &ApplyContext) -> Comparison {
     let mut comparison = Comparison::default();
     comparison.number = cx.index;
-    comparison.started = cx.now();
+    comparison.started = cx.log_time().as_micros();
     comparison
 }
 
@@ -40,7 +40,7 @@ pub(super) fn record_range(
     record: &mut SourceRecord,
     range: &ComparedRange,
 ) -> Result<(), Fatal> {
-    let now = cx.now();
+    let now = cx.log_time();
     for name in &range.differing {
         queue::push(&mut cx.txn, (id, name), None, now, cx.index, cx.partition.feature_level)?;
         // The name is queued only now, but the target may lack much older changes.
@@ -68,13 +68,13 @@ pub(super) fn record_range(
 }
 
 /// Ends the running comparison, and with it an operator's permission to discard the target's data.
-fn finish(record: &mut SourceRecord, now: u64) {
+fn finish(record: &mut SourceRecord, now: LogTime) {
     let Some(mut comparison) = record.comparison.take() else { return };
     if comparison.initial {
         // The target may lack older versions of the queued names, which the comparison left out.
         record.unproven = now;
     }
-    comparison.ended = Some(now);
+    comparison.ended = Some(now.as_micros());
     comparison.cursor = None;
     record.compared = Some(comparison);
     record.discard = false;

@@ -1,7 +1,7 @@
 //! Replaces lost data with equal bytes from another site.
 
 use crate::{
-    CommandResponse, HealData, PartId, VersionKey,
+    CommandResponse, Date, HealData, PartId, VersionKey,
     error::ApplyError,
     kv::{
         self,
@@ -105,7 +105,8 @@ fn known_hash(record: &VersionRecord) -> Option<Hash> {
 
 /// Whether `modified` is the time of the version's last change, or of the last change of its data.
 fn is_data_unchanged_since(record: &VersionRecord, modified: u64) -> bool {
-    record.modified == modified || record.data_modified == Some(modified)
+    record.modified == Date::from_micros(modified)
+        || record.data_modified == Some(Date::from_micros(modified))
 }
 
 fn heal_whole(

@@ -4,10 +4,17 @@
 //! A *checkpoint* is a log time that the source records and then sends to its replica. If the two disagree about their
 //! checkpoints, one of them was rolled back. `discard` is an operator's permission to remove data that only the target
 //! has.
+//!
+//! | Checkpoint | Kept by | Is | A rollback shows as |
+//! |---|---|---|---|
+//! | `issued` | the source | the last one that it sent | `received` above it: the source was rolled back |
+//! | `received` | the replica, also after its promotion | the last one that it got | |
+//! | `settled` | the source | the last one issued when a write reached the replica | `received` below it: the replica was rolled back |
+//! | `required` | a replica that was the source | its `settled` of that time | the new source's `received` below it: that source lacks data |
 
 use super::comparison;
 use crate::{
-    CommandResponse, Fatal, RecordReplication,
+    CommandResponse, Fatal, LogTime, RecordReplication,
     error::ApplyError,
     kv::{
         self,
@@ -24,6 +31,7 @@ use model::{
     ChangeOutcome, Checkpoints, ContainerId, MAX_STEP_NAMES, PauseReason, Peer, ReplicationFailure,
     ReplicationMode, ReplicationStep,
 };
+use std::time::Duration;
 
 pub(crate) fn record(
     cx: &mut ApplyContext,
@@ -36,7 +44,7 @@ pub(crate) fn record(
     }
     match &command.step {
         ReplicationStep::Take { lease } | ReplicationStep::Renew { lease } => {
-            record.lease(Some(command.holder), cx.now().saturating_add(*lease));
+            record.lease(Some(command.holder), cx.log_time() + Duration::from_micros(*lease));
         }
         ReplicationStep::Opened { peer, checkpoints } => {
             detect_rollback(cx, id, &mut record, *peer, *checkpoints)?;
@@ -49,7 +57,7 @@ pub(crate) fn record(
                 record.failed_turns = 0;
                 require_checkpoint(cx, id, &record)?;
             }
-            record.confirmed = cx.now();
+            record.confirmed = cx.log_time();
         }
         ReplicationStep::Compare if record.comparison.is_some() => {}
         ReplicationStep::Compare => comparison::start(cx, &mut record),
@@ -58,7 +66,7 @@ pub(crate) fn record(
                 require_checkpoint(cx, id, &record)?;
             }
             comparison::record_range(cx, id, &mut record, range)?;
-            record.confirmed = cx.now();
+            record.confirmed = cx.log_time();
         }
         ReplicationStep::Pause(reason) => record.set_paused(*reason),
         ReplicationStep::Release { pause, idle, error } => {
@@ -82,7 +90,7 @@ fn available_job(
     }
     let record = source::running(&cx.txn, id, None)?;
     let queue = Queue::read(&cx.txn, id)?;
-    if record.due(&queue) > cx.now() {
+    if record.due(&queue) > cx.log_time() {
         return Err(Reason::JobNotAvailable.into());
     }
     Ok(record)
@@ -92,7 +100,7 @@ fn is_valid(step: &ReplicationStep, record: &SourceRecord) -> bool {
     let has_target = record.target.is_some();
     match step {
         ReplicationStep::Take { lease } | ReplicationStep::Renew { lease } => {
-            *lease <= MAX_JOB_LEASE
+            Duration::from_micros(*lease) <= MAX_JOB_LEASE
         }
         ReplicationStep::Settle(outcomes) => has_target && outcomes.len() <= MAX_STEP_NAMES,
         ReplicationStep::Compared(range) => has_target && range.differing.len() <= MAX_STEP_NAMES,
@@ -116,9 +124,12 @@ fn detect_rollback(
 ) -> Result<(), Fatal> {
     let at_source = peers::read(&cx.txn, id, peer)?;
 
+    let received = LogTime::from_micros(at_replica.received);
+    let required = LogTime::from_micros(at_replica.required);
+
     // `discard` excuses a rollback only until the next connection records a target, because an old disk image of the
     // source may still have the flag.
-    let is_source_rolled_back = at_replica.received > at_source.issued;
+    let is_source_rolled_back = received > at_source.issued;
     let is_rollback_excused = record.discard && record.target.is_none();
     if is_source_rolled_back && !is_rollback_excused {
         record.set_paused(PauseReason::Diverged);
@@ -126,13 +137,13 @@ fn detect_rollback(
     }
 
     // If the two have swapped roles, this source must have received all that the former source had sent.
-    let lacks_data_of_former_source = at_replica.required > at_source.received;
+    let lacks_data_of_former_source = required > at_source.received;
     if lacks_data_of_former_source && !record.discard {
         record.set_paused(PauseReason::Diverged);
         return Ok(());
     }
 
-    let is_replica_rolled_back = at_replica.received < at_source.settled;
+    let is_replica_rolled_back = received < at_source.settled;
     if is_replica_rolled_back {
         comparison::start_initial(cx, record);
     }
@@ -161,7 +172,7 @@ fn connect(
     if is_other_target {
         comparison::start_initial(cx, record);
     }
-    let now = cx.now();
+    let now = cx.log_time();
     record.target = Some(target);
     record.connected = Some(now);
     record.confirmed = now;
@@ -206,7 +217,7 @@ fn count_failure(
     earlier_attempts: u32,
 ) -> ReplicationFailure {
     let mut failure = ReplicationFailure::new(reported.reason, &reported.message);
-    failure.time = cx.now();
+    failure.time = cx.log_time().as_micros();
     failure.attempts = earlier_attempts.saturating_add(1);
     failure
 }
@@ -221,7 +232,8 @@ fn settle(
     let mut queue = Queue::read(&cx.txn, id)?;
     for outcome in outcomes {
         // A transfer proves nothing if the target's contents have become unknown since.
-        if outcome.read < record.reset {
+        let read_at = LogTime::from_micros(outcome.read);
+        if read_at < record.reset {
             continue;
         }
         let Some(mut change) = queue.take(&mut cx.txn, (id, &outcome.name))? else { continue };
@@ -229,7 +241,7 @@ fn settle(
         match &outcome.failure {
             None if has_changed_again => {
                 // Otherwise a name that changes faster than it is sent would keep its first time for ever.
-                let sent_up_to = outcome.read.min(cx.now());
+                let sent_up_to = read_at.min(cx.log_time());
                 change.since = change.since.max(sent_up_to);
             }
             // The target is up to date, so the name stays out of the queue.

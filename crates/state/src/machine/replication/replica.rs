@@ -4,7 +4,7 @@
 //! *generation* rises with each restore. `job` explains checkpoints.
 
 use crate::{
-    CommandResponse, SetReplica,
+    CommandResponse, LogTime, SetReplica,
     error::ApplyError,
     kv::{
         self,
@@ -166,7 +166,7 @@ fn accepted_record(
         let source = safe_source(cx, id, container, contents)?;
         record.source = Some(source);
         // The new source must prove that it still has all that this container sent to it.
-        record.checkpoints.required = peers::read(&cx.txn, id, source)?.settled;
+        record.checkpoints.required = peers::read(&cx.txn, id, source)?.settled.as_micros();
     }
     Ok(record)
 }
@@ -269,7 +269,7 @@ fn open_session(
 
 /// The log time, followed by the log index. A disk image that is rolled back repeats log indexes, but not their times.
 fn new_session_id(cx: &ApplyContext) -> JobId {
-    let id = (u128::from(cx.now()) << 64) | u128::from(cx.index);
+    let id = (u128::from(cx.log_time().as_micros()) << 64) | u128::from(cx.index);
     JobId(id.to_be_bytes())
 }
 
@@ -292,7 +292,7 @@ pub(crate) fn promote(
         && record.checkpoints.received > 0
     {
         peers::update(&mut cx.txn, id, peer, |history| {
-            history.received = record.checkpoints.received;
+            history.received = LogTime::from_micros(record.checkpoints.received);
             history.paused = None;
         })?;
     }

@@ -48,7 +48,7 @@ fn verify(
         record.connected = None;
     }
     if record.holder.is_none() {
-        record.lease(None, cx.now());
+        record.lease(None, cx.log_time());
     }
     Ok(kv::put(&mut cx.txn, source::key(id), &record)?)
 }
@@ -102,7 +102,7 @@ fn reconnect(cx: &ApplyContext, record: &mut SourceRecord) {
     record.connected = None;
     record.error = None;
     record.failed_turns = 0;
-    record.lease(None, cx.now());
+    record.lease(None, cx.log_time());
 }
 
 /// Sets the rule. Returns false if the queue for another target is not removed yet, so that the command must be
@@ -164,7 +164,7 @@ fn begin_revision(
     rule: &ReplicationRule,
 ) -> Result<(), ApplyError> {
     record.revision = cx.index;
-    record.started = cx.now();
+    record.started = cx.log_time();
     comparison::start_initial(cx, record);
     reconnect(cx, record);
     container.role.rule = Some(cx.index);

@@ -1,7 +1,8 @@
 //! The writes of a replica's session.
 
 use crate::{
-    CommandResponse, ImportBody, MAX_REMOVED, SyncObject, SyncedVersion,
+    CommandResponse, Date, ImportBody, LogTime, MAX_REMOVED, SyncObject, SyncedVersion,
+    UnixSeconds,
     error::ApplyError,
     kv::{
         containers::{container::ContainerRecord, irreversible::ChangeKind},
@@ -81,22 +82,22 @@ fn write(
 
 /// The new `modified` of a replica that changes now. A later date stays, because the source's clock may be ahead. A
 /// date that is more than a day ahead comes from a wrong clock, and is replaced from feature level 13 on.
-pub(super) fn last_change(cx: &ApplyContext, container: &ContainerRecord) -> u64 {
+pub(super) fn last_change(cx: &ApplyContext, container: &ContainerRecord) -> Date {
     let now = cx.latest_date(container);
-    let is_too_far_ahead = container.modified > now.saturating_add(snapshot::MAX_VERSION_LEAD);
+    let is_too_far_ahead = container.modified > now + snapshot::MAX_VERSION_LEAD;
     if is_too_far_ahead && cx.has_dates() { now } else { container.modified.max(now) }
 }
 
 /// The latest time that the command carries, but at least `now` and at most a day later.
-fn latest_time(now: u64, command: &SyncObject) -> u64 {
+fn latest_time(now: Date, command: &SyncObject) -> Date {
     let mut time = now;
     if let Some(SyncedVersion { attributes, .. }) = &command.write {
-        time = time.max(attributes.created).max(attributes.modified);
+        time = time.max(Date::from_micros(attributes.created.max(attributes.modified)));
     }
     if let CurrentVersion::Version { since: Some(since), .. } = command.current {
-        time = time.max(since);
+        time = time.max(Date::from_micros(since));
     }
-    time.min(now.saturating_add(snapshot::MAX_VERSION_LEAD))
+    time.min(now + snapshot::MAX_VERSION_LEAD)
 }
 
 /// Removes the revisions that the command lists, the oldest first. Returns false if that is too much work for one
@@ -165,7 +166,7 @@ fn check_not_in_future(cx: &ApplyContext, attributes: &VersionAttributes) -> Res
         latest = latest.max(version.0);
     }
     // The limit follows log time. If it followed the highest version number, each write could add another day.
-    if latest > cx.now().saturating_add(snapshot::MAX_VERSION_LEAD) {
+    if LogTime::from_micros(latest) > cx.log_time() + snapshot::MAX_VERSION_LEAD {
         return Err(Reason::VersionInFuture { version });
     }
     Ok(())
@@ -198,7 +199,17 @@ fn with_attributes(record: VersionRecord, attributes: &VersionAttributes) -> Sto
     // A delete marker takes no lock.
     let lock = if record.is_marker() { record.lock } else { attributes.lock };
     let foreign = attributes.foreign.clone();
-    (version, VersionRecord { created, modified, delete_at, lock, foreign, ..record })
+    (
+        version,
+        VersionRecord {
+            created: Date::from_micros(created),
+            modified: Date::from_micros(modified),
+            delete_at: delete_at.map(UnixSeconds::from_secs),
+            lock,
+            foreign,
+            ..record
+        },
+    )
 }
 
 /// Writes a new revision. `used_before` is the container's usage before the command.
@@ -212,7 +223,7 @@ fn insert(
 ) -> Result<(), ApplyError> {
     let VersionAttributes { version, null, description, protection, .. } = attributes.clone();
     // The record begins as a delete marker without dates, and then gets its body and its attributes.
-    let empty = VersionRecord::marker(policy.clone(), 0, 0);
+    let empty = VersionRecord::marker(policy.clone(), Date::MIN, Date::MIN);
     let authenticated = cx.is_authenticated(&protection);
     let record = snapshot::with_body(
         cx,
@@ -262,7 +273,7 @@ fn is_allowed_under_retention(
 ) -> bool {
     let with_new_tags = Description { tags: new.description.tags.clone(), ..old_description };
     new.description == with_new_tags
-        && new.created == old.created
+        && new.created == old.created.as_micros()
         && new.foreign.id == old.foreign.id
         && lock::extends(old.lock.retention, new.lock.retention)
 }

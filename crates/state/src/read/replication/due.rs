@@ -1,7 +1,7 @@
 //! Hides idle sources, so that an excerpt for the list of due sources does not grow with their number.
 
 use crate::{
-    Failure,
+    Failure, LogTime,
     kv::{
         self, RecordKind,
         key::RecordKey,
@@ -15,14 +15,14 @@ use std::ops::Bound;
 
 /// A view whose scans omit the sources that are not due. Only for [`super::replications`] with `due_only` and the same
 /// `now`, whose result stays the same.
-pub fn without_idle_sources(view: &dyn Read, now: u64) -> Result<Box<dyn Read + '_>, Failure> {
+pub fn without_idle_sources(view: &dyn Read, now: LogTime) -> Result<Box<dyn Read + '_>, Failure> {
     let now = now.max(PartitionRecord::read(view)?.log_time);
     Ok(Box::new(DueSources { view, now, generation: generation(view)? }))
 }
 
 struct DueSources<'a> {
     view: &'a dyn Read,
-    now: u64,
+    now: LogTime,
     generation: u64,
 }
 

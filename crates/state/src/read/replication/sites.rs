@@ -1,7 +1,7 @@
 //! Remotes, account mirrors and their shared items.
 
 use crate::{
-    Failure, Fatal,
+    Date, Failure, Fatal,
     kv::{
         self,
         admin::access_key::{self, DeletedKey},
@@ -264,7 +264,10 @@ pub fn check_not_being_fenced(
     };
     let is_mirrored = match source::read(view, id)? {
         Some(rule) => account_remote(&rule.remote).is_some(),
-        None => container.created >= mirror.term || records::bucket(view, id)?.order > 0,
+        None => {
+            container.created >= Date::from_micros(mirror.term)
+                || records::bucket(view, id)?.order > 0
+        }
     };
     if is_mirrored && !container.role.replica {
         return Err(Reason::ContainerFenced { container: container.name }.to_error().into());

@@ -3,7 +3,7 @@
 //! Records hold log times. Users see dates, which differ from log times after a clock was set back.
 
 use crate::{
-    Failure,
+    Date, Failure, LogTime,
     kv::{
         self,
         clock::{ClockHistory, TOLERANCE},
@@ -20,7 +20,7 @@ pub(super) fn source_status(
     view: &dyn Read,
     id: &ContainerId,
     record: SourceRecord,
-    now: u64,
+    now: LogTime,
 ) -> Result<ReplicationStatus, Failure> {
     let container = container::existing(view, id)?;
     let queue = Queue::read(view, id)?;
@@ -39,29 +39,28 @@ pub(super) fn source_status(
     status.failed = queue.failed.length;
     if status.paused.is_none() {
         status.holder = record.holder;
-        status.due = Some(record.due(&queue));
+        status.due = Some(record.due(&queue).as_micros());
         if let Some(time) = complete_up_to(&record, &queue, log_time) {
-            status.complete_up_to = date_passed_at(&clock, time);
+            status.complete_up_to = date_passed_at(&clock, time).map(Date::as_micros);
         }
     }
 
-    status.time = now.max(log_time);
-    status.date = clock.date_at(status.time).unwrap_or(status.time);
-    status.behind_since = behind_since(&record, &queue);
-    // The lag is measured by the clock, because log time may have jumped or run at half speed.
-    if let Some(since) = status.behind_since
-        && let Some(since_date) = clock.date_at(since)
-    {
-        let lag = status.date.saturating_sub(since_date);
-        status.behind_since = Some(status.time.saturating_sub(lag));
+    let now = now.max(log_time);
+    let date = clock.date_at(now).unwrap_or(now.assumed_date());
+    status.time = now.as_micros();
+    status.date = date.as_micros();
+    if let Some(since) = behind_since(&record, &queue) {
+        // The lag is measured by the clock, because log time may have jumped or run at half speed.
+        let since = clock.date_at(since).map_or(since, |since_date| now - date.since(since_date));
+        status.behind_since = Some(since.as_micros());
     }
     if let Some(connected) = record.connected {
-        status.connected_date = date_passed_at(&clock, connected);
+        status.connected_date = date_passed_at(&clock, connected).map(Date::as_micros);
     }
     if let Some(comparison) = &record.compared
         && let Some(ended) = comparison.ended
     {
-        status.compared_date = clock.date_at(ended);
+        status.compared_date = clock.date_at(LogTime::from_micros(ended)).map(Date::as_micros);
     }
     copy_stored_fields(record, &mut status);
     Ok(status)
@@ -69,13 +68,13 @@ pub(super) fn source_status(
 
 fn copy_stored_fields(record: SourceRecord, status: &mut ReplicationStatus) {
     status.revision = record.revision;
-    status.started = record.started;
+    status.started = record.started.as_micros();
     if let Some((mode, peer)) = record.target {
         status.mode = Some(mode);
         status.peer = Some(peer);
     }
-    status.connected = record.connected;
-    status.confirmed = record.confirmed;
+    status.connected = record.connected.map(LogTime::as_micros);
+    status.confirmed = record.confirmed.as_micros();
     status.discard = record.discard;
     status.error = record.error;
     status.comparison = record.comparison;
@@ -84,14 +83,14 @@ fn copy_stored_fields(record: SourceRecord, status: &mut ReplicationStatus) {
 }
 
 /// The latest date that had certainly passed at a log time.
-fn date_passed_at(clock: &ClockHistory, log_time: u64) -> Option<u64> {
+fn date_passed_at(clock: &ClockHistory, log_time: LogTime) -> Option<Date> {
     let date = clock.date_at(log_time)?;
-    let is_estimate = date != log_time;
-    Some(if is_estimate { date.saturating_sub(TOLERANCE) } else { date })
+    let is_estimate = date != log_time.assumed_date();
+    Some(if is_estimate { date - TOLERANCE } else { date })
 }
 
 /// The log time since which the target lacks something.
-fn behind_since(record: &SourceRecord, queue: &Queue) -> Option<u64> {
+fn behind_since(record: &SourceRecord, queue: &Queue) -> Option<LogTime> {
     let is_target_known = record.initial().is_none();
     if is_target_known {
         return queue.oldest();
@@ -105,7 +104,7 @@ fn behind_since(record: &SourceRecord, queue: &Queue) -> Option<u64> {
 
 /// The log time up to which the target has every change. Uses log time and not the clock, because a write that is not
 /// applied yet may be older than the clock.
-fn complete_up_to(record: &SourceRecord, queue: &Queue, log_time: u64) -> Option<u64> {
+fn complete_up_to(record: &SourceRecord, queue: &Queue, log_time: LogTime) -> Option<LogTime> {
     let is_target_known = record.initial().is_none();
     let may_lack_older_changes = queue.oldest().is_some_and(|since| since <= record.unproven);
     if !is_target_known || may_lack_older_changes {
@@ -117,5 +116,5 @@ fn complete_up_to(record: &SourceRecord, queue: &Queue, log_time: u64) -> Option
         complete_before = complete_before.min(oldest);
     }
     // Log time can stand still, so the next write may have the very same time.
-    complete_before.checked_sub(1)
+    complete_before.as_micros().checked_sub(1).map(LogTime::from_micros)
 }

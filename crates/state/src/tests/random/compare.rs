@@ -2,7 +2,7 @@
 
 use super::{CONTAINERS, Run};
 use crate::{
-    Command, DamagedChunk, Failure,
+    Command, DamagedChunk, Date, Failure, LogTime,
     kv::RecordKind,
     read,
     tests::{
@@ -21,7 +21,7 @@ impl Run {
         let view = &self.partition.memory;
         self.partition.check_hash();
         let status = read::status(view).unwrap();
-        assert_eq!(status.log_time, self.naive.time);
+        assert_eq!(status.log_time, LogTime::from_micros(self.naive.time));
         assert_eq!(status.staged, self.naive.staged.len() as u64);
         for (account, name) in CONTAINERS {
             let id = container_id(account, name);
@@ -197,8 +197,14 @@ impl Run {
         );
         let (mut due, mut after) = (Vec::new(), None);
         loop {
-            let page =
-                read::expired(view, after.as_ref(), self.naive.time, self.naive.time, 2).unwrap();
+            let page = read::expired(
+                view,
+                after.as_ref(),
+                Date::from_micros(self.naive.time),
+                LogTime::from_micros(self.naive.time),
+                2,
+            )
+            .unwrap();
             assert!(page.versions.len() <= 2);
             due.extend(page.versions);
             after = page.upto.or(after);

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    MAX_REMOVED,
+    LogTime, MAX_REMOVED,
     kv::RecordKind,
     tests::{dates::TEN_YEARS, harness::delete},
 };
@@ -14,10 +14,13 @@ fn state(source: &TestPartition) -> ReplicationState {
 
 fn is_due(source: &TestPartition) -> bool {
     let count = |view: &dyn kvstore::Read, due_only| {
-        read::replications(view, None, source.time, due_only, 9).unwrap().len()
+        read::replications(view, None, LogTime::from_micros(source.time), due_only, 9)
+            .unwrap()
+            .len()
     };
     let due = count(&source.memory, true);
-    let filtered = read::without_idle_sources(&source.memory, source.time).unwrap();
+    let filtered =
+        read::without_idle_sources(&source.memory, LogTime::from_micros(source.time)).unwrap();
     assert_eq!(count(&*filtered, false), due);
     due > 0
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    SetBucketSite, SetFrozen,
+    Date, SetBucketSite, SetFrozen,
     tests::{buckets::put_configuration, uploads},
 };
 use model::{
@@ -126,7 +126,7 @@ fn a_container_is_no_older_than_the_versions_from_a_source_whose_clock_is_ahead(
     replica.audited(sync(session, &[], Some(synced(1))));
     replica.audited(set_replica(ReplicaAction::Promote));
     let record = crate::kv::containers::container::read(&replica.memory, &container());
-    assert_eq!(record.unwrap().unwrap().modified, time);
+    assert_eq!(record.unwrap().unwrap().modified, Date::from_micros(time));
 }
 
 /// The harness also checks that the plan covers what the command reads.

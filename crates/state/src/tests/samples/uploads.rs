@@ -2,7 +2,7 @@
 
 use super::partition_at;
 use crate::{
-    Command, CompleteUpload, CreateUpload, DescribeObject, PartCursor, PartId, RecordScan,
+    Command, CompleteUpload, CreateUpload, DescribeObject, LogTime, PartCursor, PartId, RecordScan,
     RemoveParts, ScanStep, StoreExtras, StoreObject, StorePart, read,
     tests::{
         harness::TestPartition,
@@ -67,7 +67,7 @@ pub(super) fn commands() -> Vec<Command> {
         import(&copy),
         record(ScanStep::AdvanceParts { from, to, found }),
         abort(from.part.upload).into(),
-        RemoveParts { from: 1, upto: u64::MAX }.into(),
+        RemoveParts { from: LogTime::from_micros(1), upto: LogTime::MAX }.into(),
         StoreObject { extras, ..partition.build_store(Rules::S3, 5) }.into(),
         DescribeObject { grants: Some(None), ..update_metadata(Rules::S3, Which::Current) }.into(),
     ]

@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::{
-    Commit, CommitMode, DiscardSnapshot, DropImported, Failure, UpdateContainer, kv::RecordKind,
+    Commit, CommitMode, DiscardSnapshot, DropImported, Failure, LogTime, UpdateContainer,
+    kv::RecordKind,
 };
 use model::{Condition, MAX_SMALL_BYTES, Version};
 
@@ -12,7 +13,10 @@ fn a_small_object_is_located_wherever_its_data_is() {
     let (entry, since) = (partition.head_object(Which::Current).entry, partition.time);
     let bytes = SmallBytes(vec![3; 5].into());
     assert_eq!(format!("{bytes:?}"), "SmallBytes(5 bytes)");
-    assert_eq!(partition.data_source(), Some(SmallSource::Waiting { number: 1, since, bytes }));
+    assert_eq!(
+        partition.data_source(),
+        Some(SmallSource::Waiting { number: 1, since: LogTime::from_micros(since), bytes })
+    );
     let pack = partition.build_pack(1);
     partition.store_pack(&pack);
     let metadata = read::show_object(&partition.memory, &container(), &object(), None).unwrap();
@@ -107,7 +111,7 @@ fn assert_frees_data(partition: &TestPartition, command: &Command) {
     }
     let queued = packed.deletions().remove(0);
     assert_eq!(
-        (queued.key.due, queued.chunks),
+        (queued.key.due.as_micros(), queued.chunks),
         (packed.time + 1000, pack.extent.chunks().collect())
     );
 }
@@ -164,7 +168,10 @@ fn inline_objects_are_read_in_bounded_pages() {
         [numbers(0, 2, 9999), numbers(0, 9, 6), numbers(2, 9, 9999)],
         [[2, 3], [2, 3], [3, 4]]
     );
-    assert_eq!(read::oldest_unpacked(&partition.memory).unwrap(), Some(second_since));
+    assert_eq!(
+        read::oldest_unpacked(&partition.memory).unwrap(),
+        Some(LogTime::from_micros(second_since))
+    );
     let counters = partition.small_counters();
     assert_eq!(
         [counters.unpacked_bytes, counters.unpacked_weight, counters.lowest_unpacked],

@@ -1,7 +1,7 @@
 //! The limits and the utilization of packs.
 
 use super::*;
-use crate::{Entry, Fatal, MAX_MOVES, MAX_PACK_METACHUNKS, kv::RecordKind};
+use crate::{Entry, Fatal, LogTime, MAX_MOVES, MAX_PACK_METACHUNKS, kv::RecordKind};
 use model::{Method, Version, VolumeId, level};
 
 #[test]
@@ -70,7 +70,9 @@ fn a_pack_records_its_first_removal_and_when_it_falls_below_half_full() {
     for command in split_into_commands(&pack) {
         partition.store_pack(&command);
     }
-    let times = |usage: read::PackUse| [usage.first_removed, usage.below_half];
+    let times = |usage: read::PackUse| {
+        [usage.first_removed, usage.below_half].map(|time| time.map(LogTime::as_micros))
+    };
     assert_eq!(times(partition.pack_usage(&pack)), [None, None]);
     let (first, third) = (Some(partition.time + 1), Some(partition.time + 3));
     for (name, half) in [("o", None), ("oo", None), ("ooo", third), ("oooo", third)] {
@@ -146,7 +148,9 @@ fn a_pack_is_kept_for_the_longest_grace_of_its_moved_objects() {
         let until = partition.time + LONG;
         partition.apply_and_audit(partition.build_unpack(3, &contents[1]));
         partition.apply_and_audit(delete("ooo"));
-        let queued = read::due_deletions(&partition.memory, 0, until, 9).unwrap();
-        assert_eq!(queued[0].key.due, until);
+        let queued =
+            read::due_deletions(&partition.memory, LogTime::MIN, LogTime::from_micros(until), 9)
+                .unwrap();
+        assert_eq!(queued[0].key.due, LogTime::from_micros(until));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    Commit, CommitMode, LockObject, SetFrozen, Truncate,
+    Commit, CommitMode, LockObject, LogTime, SetFrozen, Truncate,
     tests::harness::{DAY, properties},
 };
 use model::{ErrorKind::Conflict, Frozen, RequestId};
@@ -60,7 +60,10 @@ fn an_object_whose_location_changed_is_skipped() {
         assert_eq!(partition.expect_error_kind(split_into_commands(&pack).remove(0)), Conflict);
         assert_eq!(partition.store_pack(&pack), 1);
         // The skipped bytes must eventually be deleted from the disks.
-        assert_eq!(partition.pack_usage(&pack).first_removed, Some(partition.time));
+        assert_eq!(
+            partition.pack_usage(&pack).first_removed,
+            Some(LogTime::from_micros(partition.time))
+        );
     }
 }
 

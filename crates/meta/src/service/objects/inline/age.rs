@@ -36,7 +36,7 @@ impl Services {
     /// The log time of a command proposed now. On a new leader it is reliable only once that has a view to serve.
     pub(crate) fn log_time(&self, partition: &Partition) -> Result<u64, Error> {
         self.node.admission.check_clock()?;
-        Ok(partition.time(self.node.now()))
+        Ok(partition.time(self.node.now()).as_micros())
     }
 
     /// For a commit of chunks that follows an inline attempt with an unknown outcome. Returns `None` while the commit

@@ -2,7 +2,7 @@
 
 use super::{ApplyContext, ObjectRevisions};
 use crate::{
-    Fatal, StoredVersion,
+    Fatal, StoredVersion, UnixSeconds,
     error::ApplyError,
     kv::{
         containers::container::ContainerRecord,
@@ -33,7 +33,7 @@ impl ObjectRevisions<'_> {
     /// As `marked_current`, unless the revision has stopped being current.
     pub(crate) fn current(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         match &self.newest {
-            Some((_, newest)) if newest.has_current_lapsed(cx.expiry_clock()) => Ok(None),
+            Some((_, newest)) if newest.has_current_lapsed(cx.clock()) => Ok(None),
             _ => self.marked_current(cx),
         }
     }
@@ -41,15 +41,15 @@ impl ObjectRevisions<'_> {
     /// The version that a read returns. From feature level 2 on, an expired version does not count.
     pub(crate) fn live(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         let Some((version, record)) = self.current(cx)? else { return Ok(None) };
-        let is_expired = cx.has_revision_links() && record.is_expired(cx.expiry_clock());
+        let is_expired = cx.has_revision_links() && record.is_expired(cx.clock());
         if record.is_marker() || is_expired {
             return Ok(None);
         }
         Ok(Some((version, record)))
     }
 
-    /// When the current version ceases to be current, in seconds since 1970.
-    pub(crate) fn current_until(&self) -> Option<u64> {
+    /// When the current version ceases to be current.
+    pub(crate) fn current_until(&self) -> Option<UnixSeconds> {
         self.links().current.and_then(|current| current.until)
     }
 
@@ -130,7 +130,7 @@ impl ObjectRevisions<'_> {
         which: Which,
     ) -> Result<StoredRevision, ApplyError> {
         let (version, record) = self.version(cx, which)?;
-        if record.is_expired(cx.expiry_clock()) {
+        if record.is_expired(cx.clock()) {
             return Err(Reason::missing_object(self.object.name, which).into());
         }
         Ok((version, record))
@@ -169,7 +169,7 @@ pub(crate) fn stored(
     StoredVersion {
         id: container.id_of(version, record.is_null(version)),
         version,
-        time: record.modified,
+        time: record.modified.as_micros(),
         etag: record.content_etag(),
         blob: record.blob,
         content: record.content,

@@ -2,7 +2,7 @@
 
 use super::{ApplyContext, ObjectAddress, ObjectRevisions};
 use crate::{
-    Fatal,
+    Date, Fatal,
     kv::objects::version::{self, VersionRecord},
 };
 use model::{Version, level};
@@ -21,7 +21,7 @@ impl ObjectRevisions<'_> {
         let now = cx.date();
         if !self.container.versioning.has_ids() {
             // Every overwrite comes here, and one period keeps the container's record small.
-            self.container.lost_history.add(0..now);
+            self.container.lost_history.add(0..now.as_micros());
             return Ok(());
         }
         if record.is_marker() && !self.covers_a_version(cx, version)? {
@@ -29,8 +29,8 @@ impl ObjectRevisions<'_> {
         }
         let end = self.last_current_at(cx, version)?;
         // If a wrong clock has dated this revision or the next, the period is unknown.
-        let period = if record.created <= end { record.created..end } else { 0..now };
-        self.container.lost_history.add(period);
+        let period = if record.created <= end { record.created..end } else { Date::MIN..now };
+        self.container.lost_history.add(period.start.as_micros()..period.end.as_micros());
         Ok(())
     }
 
@@ -42,7 +42,7 @@ impl ObjectRevisions<'_> {
     }
 
     /// The date until which a revision was current: now, or the creation of the next newer revision.
-    fn last_current_at(&self, cx: &ApplyContext, version: Version) -> Result<u64, Fatal> {
+    fn last_current_at(&self, cx: &ApplyContext, version: Version) -> Result<Date, Fatal> {
         let now = cx.date();
         let was_made_current =
             self.links().current.is_some_and(|link| link.version == Some(version));

@@ -2,7 +2,7 @@
 
 use super::{ApplyContext, ObjectAddress, ObjectRevisions};
 use crate::{
-    Fatal,
+    Fatal, UnixSeconds,
     kv::{
         self, IndexEntry,
         objects::expiry,
@@ -17,8 +17,8 @@ impl ObjectRevisions<'_> {
         &self,
         cx: &mut ApplyContext,
         version: Version,
-        before: Option<u64>,
-        after: Option<u64>,
+        before: Option<UnixSeconds>,
+        after: Option<UnixSeconds>,
     ) -> Result<(), Fatal> {
         let ObjectAddress { container, name } = self.object;
         let key = |at| expiry::key(at, container, name.as_str(), version);
@@ -59,7 +59,7 @@ impl ObjectRevisions<'_> {
         }
         self.queued = Some(version);
         let ObjectAddress { container, name } = self.object;
-        let (now, level) = (cx.now(), cx.partition.feature_level);
+        let (now, level) = (cx.log_time(), cx.partition.feature_level);
         queue::push(&mut cx.txn, (container, name), Some(version), now, cx.index, level)
     }
 }

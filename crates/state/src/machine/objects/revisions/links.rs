@@ -2,7 +2,7 @@
 
 use super::{ApplyContext, NextCurrent, ObjectRevisions};
 use crate::{
-    Fatal,
+    Date, Fatal, UnixSeconds,
     error::ApplyError,
     kv::objects::version::{self, CurrentLink, RevisionLinks, StoredRevision, VersionRecord},
     reason::Reason,
@@ -23,7 +23,7 @@ impl ObjectRevisions<'_> {
         &mut self,
         cx: &mut ApplyContext,
         version: Version,
-        until: Option<u64>,
+        until: Option<UnixSeconds>,
     ) -> Result<(), Fatal> {
         let Some(newest) = self.newest_version() else { return Ok(()) };
         let mut links = self.links();
@@ -47,7 +47,7 @@ impl ObjectRevisions<'_> {
         &mut self,
         cx: &mut ApplyContext,
         version: Version,
-        until: Option<u64>,
+        until: Option<UnixSeconds>,
     ) -> Result<(), Fatal> {
         let current = Some(CurrentLink { version: Some(version), until, since: cx.date() });
         self.set_links(cx, RevisionLinks { current, ..self.links() })
@@ -58,7 +58,11 @@ impl ObjectRevisions<'_> {
     pub(crate) fn keeping_current(&self, version: Version) -> CurrentVersion {
         match self.links().current {
             Some(CurrentLink { version: current, since, until }) if current == Some(version) => {
-                CurrentVersion::Version { version, since: Some(since), until }
+                CurrentVersion::Version {
+                    version,
+                    since: Some(since.as_micros()),
+                    until: until.map(UnixSeconds::as_secs),
+                }
             }
             None if self.newest_version() == Some(version) => CurrentVersion::Newest,
             _ => CurrentVersion::Unchanged,
@@ -80,7 +84,8 @@ impl ObjectRevisions<'_> {
                     let object = self.object.name.clone();
                     return Err(Reason::NoSuchVersion { object, version }.into());
                 };
-                let since = since.unwrap_or(record.created);
+                let since = since.map_or(record.created, Date::from_micros);
+                let until = until.map(UnixSeconds::from_secs);
                 Some(CurrentLink { version: Some(version), until, since })
             }
         };
@@ -219,7 +224,8 @@ impl ObjectRevisions<'_> {
         for _ in 0..MAX_SET_ASIDE {
             let Some((version, record)) = next else { break };
             if version != removed {
-                if record.is_marker() || record.delete_at != Some(SET_ASIDE) {
+                if record.is_marker() || record.delete_at != Some(UnixSeconds::from_secs(SET_ASIDE))
+                {
                     let link =
                         CurrentLink { version: Some(version), until: None, since: record.created };
                     return Ok(has_skipped.then_some(link));

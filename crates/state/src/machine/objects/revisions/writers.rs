@@ -2,7 +2,7 @@
 
 use super::{ApplyContext, ObjectAddress, ObjectRevisions};
 use crate::{
-    Fatal,
+    Date, Fatal,
     kv::{
         containers::irreversible::{ChangeKind, IrreversibleChange},
         objects::version::VersionRecord,
@@ -27,7 +27,10 @@ impl ObjectRevisions<'_> {
     ) -> Result<(), Fatal> {
         let Some(writer) = cx.writer.clone() else { return Ok(()) };
         let Some((_, mut record)) = self.find(cx, version)? else { return Ok(()) };
-        record.authorship.get_or_insert_with(Authorship::unknown).record_edit(writer, cx.date());
+        record
+            .authorship
+            .get_or_insert_with(Authorship::unknown)
+            .record_edit(writer, cx.date().as_micros());
         self.change(cx, (version, record), None)
     }
 
@@ -45,7 +48,7 @@ impl ObjectRevisions<'_> {
             .edit
             .filter(|edit| !edit.writer.is_same(&completer) || edit.other_writer_date > 0);
         if !upload.writer.is_same(&completer) {
-            authorship.record_edit(upload.writer, cx.date());
+            authorship.record_edit(upload.writer, cx.date().as_micros());
         }
         self.change(cx, (version, record), None)
     }
@@ -67,11 +70,19 @@ impl ObjectRevisions<'_> {
         let Some(Authorship { edit: Some(edit), .. }) = &record.authorship else { return Ok(()) };
         let kind = ChangeKind::EditOfDeletedVersion;
         if edit.other_writer_date > 0 {
-            let earlier = IrreversibleChange::by_unknown_writer(kind, edit.other_writer_date);
+            let earlier = IrreversibleChange::by_unknown_writer(
+                kind,
+                Date::from_micros(edit.other_writer_date),
+            );
             cx.add_irreversible(container, earlier)?;
         }
         let writer = edit.writer.clone();
-        let last = IrreversibleChange { kind, writer, date: edit.date, object: Some(name.clone()) };
+        let last = IrreversibleChange {
+            kind,
+            writer,
+            date: Date::from_micros(edit.date),
+            object: Some(name.clone()),
+        };
         cx.add_irreversible(container, last)
     }
 }
