@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
+pub mod action;
 pub mod activity;
 mod auth;
 pub mod clock;
@@ -28,6 +29,7 @@ pub mod text;
 mod trace;
 pub mod units;
 
+pub use action::Action;
 pub use auth::access_key::{
     AccessKey, AccessKeyDetails, AccessKeyId, MAX_ACCESS_KEYS, MAX_REPORTED_KEYS, Sealed, SecretKey,
 };

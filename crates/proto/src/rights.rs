@@ -4,7 +4,7 @@
 //! to a path that is not in the table is denied to every caller.
 
 use crate::rpc::Payload;
-use model::Right;
+use model::{Action, Right, action::Service};
 use std::any::Any;
 use tonic::{Status, codegen::Bytes};
 
@@ -46,7 +46,7 @@ pub struct Rpc {
     /// The right that the caller's base role must include, unless a policy allows the call.
     pub right: Right,
     /// The action in policies and in the audit log.
-    pub action: &'static str,
+    pub action: Action,
     /// What the method does.
     pub effect: Effect,
     /// Decodes a request.
@@ -68,7 +68,7 @@ impl Rpc {
 
     /// Whether a policy can allow the call to a user whose base role lacks the right.
     pub fn is_open_to_policies(&self) -> bool {
-        self.right.is_of_account() && self.action.starts_with("s3:")
+        self.right.is_of_account() && self.action.is_of(Service::S3)
     }
 }
 

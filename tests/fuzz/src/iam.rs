@@ -3,8 +3,9 @@
 use crate::{NOW, accepted, constant};
 use model::iam::{Identity, IdentityName};
 use s3::{
+    Code,
     access::{Policy, TrustPolicy},
-    iam::{Change, IamOperation, IamRequest, Parameters},
+    iam::{Change, IamOperation, IamRequest, Parameters, action_named},
 };
 
 pub fn run(input: &[u8]) -> bool {
@@ -13,8 +14,9 @@ pub fn run(input: &[u8]) -> bool {
 
 fn parse_and_apply(input: &[u8]) -> s3::Result<()> {
     let mut parameters = Parameters::parse("", input)?;
-    let IamRequest { target, operation, .. } =
-        IamRequest::parse(&parameters.required("Action")?, &mut parameters)?;
+    let action = action_named(&parameters.required("Action")?)
+        .ok_or_else(|| Code::InvalidAction.because("unknown"))?;
+    let IamRequest { target, operation, .. } = IamRequest::parse(action, &mut parameters)?;
     let IamOperation::Change(Change::Create(edits) | Change::Update(edits), _) = operation else {
         return Ok(());
     };

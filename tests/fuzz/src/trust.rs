@@ -68,8 +68,12 @@ fn check_identity(text: &str) {
     let caller = S3Caller::new(&principal, None, None);
     let (account, bucket, key) = (constant("other"), constant("bucket"), constant("home/bob/é"));
     for protocol in [Protocol::S3, Protocol::Native] {
-        let mut request =
-            AccessRequest::new(context(&caller, protocol), "s3:GetObject", &account, Some(&bucket));
+        let mut request = AccessRequest::new(
+            context(&caller, protocol),
+            model::Action::GetObject,
+            &account,
+            Some(&bucket),
+        );
         request.key = Some(&key);
         assert!(accepted(decide(&request, &BucketSettings::default())).is_none());
     }

@@ -20,16 +20,13 @@ use crate::{
 use audit::{Event, Outcome};
 use client::{Container, ErrorKind, Object, ObjectName, SYSTEM_ACCOUNT, Tags, Versioning, Which};
 use http::HeaderMap;
-use model::{ContainerRole, Right};
+use model::{Action, ContainerRole, Right, action::Verb};
 use s3::{
     access::{AccessRequest, ApiGrant, ConditionContext, Keys, ObjectFacts, S3Caller, decide},
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
     settings::BucketSettings,
 };
 use std::{ops::Deref, sync::Arc};
-
-/// The action of every upload.
-pub const PUT_OBJECT: &str = "s3:PutObject";
 
 /// The part of a bucket that an action concerns.
 #[derive(Clone, Copy)]
@@ -59,10 +56,10 @@ pub struct UserBucket<'a> {
     pub settings: Arc<BucketSettings>,
 }
 
-fn is_rejected_by_replica(action: &str) -> bool {
-    action.starts_with(PUT_OBJECT)
-        || action.starts_with("s3:DeleteObject")
-        || ["s3:PutBucketVersioning", "s3:DeleteBucket"].contains(&action)
+fn is_rejected_by_replica(action: Action) -> bool {
+    action.does_to_object(Verb::Put)
+        || action.does_to_object(Verb::Delete)
+        || matches!(action, Action::PutBucketVersioning | Action::DeleteBucket)
 }
 
 impl Deref for UserBucket<'_> {
@@ -80,7 +77,7 @@ impl<'a> UserBucket<'a> {
         let is_reachable = request.user.name.account().is_none_or(|own| own == account)
             && (account.as_str() != SYSTEM_ACCOUNT || request.may(Right::Cluster));
         let denial = || {
-            let event = event_on("s3:GetBucketLocation", Some(account), Some(name), None);
+            let event = event_on(Action::GetBucketLocation, Some(account), Some(name), None);
             request.deny(event, &format!("{} has no access to this bucket", request.user.name))
         };
         if !is_reachable {
@@ -112,7 +109,7 @@ impl<'a> UserBucket<'a> {
     }
 
     /// Whether the user may do an action.
-    pub fn may(&self, action: &'static str, scope: Scope<'_>) -> bool {
+    pub fn may(&self, action: Action, scope: Scope<'_>) -> bool {
         if self.role.replica && is_rejected_by_replica(action) {
             return false;
         }
@@ -120,7 +117,7 @@ impl<'a> UserBucket<'a> {
     }
 
     /// Whether a policy denies an action on the bucket.
-    pub fn denies(&self, action: &'static str) -> bool {
+    pub fn denies(&self, action: Action) -> bool {
         let not_denied = |request: &AccessRequest<'_>| {
             decide(&AccessRequest { grant: ApiGrant::Granted, ..*request }, &self.settings)
         };
@@ -128,7 +125,7 @@ impl<'a> UserBucket<'a> {
     }
 
     /// Rejects an action that the user may not do, and writes the rejection to the audit log.
-    pub fn require(&self, action: &'static str, scope: Scope<'_>) -> Result<()> {
+    pub fn require(&self, action: Action, scope: Scope<'_>) -> Result<()> {
         let gateway = &self.request.gateway;
         let decision =
             self.evaluate(action, scope, &|request| gateway.decide(request, &self.settings));
@@ -140,13 +137,14 @@ impl<'a> UserBucket<'a> {
         if !matches!(self.versioning, Versioning::Disabled | Versioning::Suspended) {
             return Ok(());
         }
-        self.check_not_denied("s3:DeleteObject", name, ObjectFacts::missing(), None)
+        self.check_not_denied(Action::DeleteObject, name, ObjectFacts::missing(), None)
     }
 
     /// Rejects replacing the tags of the `current` version if a policy denies that for the object.
     pub fn check_tagging(&self, current: &Object, tags: &Tags) -> Result<()> {
         let tags = (!tags.is_empty()).then_some(tags);
-        let action = if tags.is_some() { "s3:PutObjectTagging" } else { "s3:DeleteObjectTagging" };
+        let action =
+            if tags.is_some() { Action::PutObjectTagging } else { Action::DeleteObjectTagging };
         self.check_not_denied(action, &current.entry.name, current.into(), tags)
     }
 
@@ -154,7 +152,7 @@ impl<'a> UserBucket<'a> {
     /// metadata nodes decide only the action on the version.
     fn check_not_denied(
         &self,
-        action: &'static str,
+        action: Action,
         name: &ObjectName,
         facts: ObjectFacts<'_>,
         tags: Option<&Tags>,
@@ -169,12 +167,12 @@ impl<'a> UserBucket<'a> {
 
     fn evaluate(
         &self,
-        action: &'static str,
+        action: Action,
         scope: Scope<'_>,
         decide: &dyn Fn(&AccessRequest<'_>) -> s3::Result<()>,
     ) -> s3::Result<()> {
         let headers =
-            if action == PUT_OBJECT { self.upload_headers(scope) } else { HeaderMap::new() };
+            if action == Action::PutObject { self.upload_headers(scope) } else { HeaderMap::new() };
         let context =
             ConditionContext { caller: &self.caller, headers: &headers, ..self.request.context() };
         let mut request = AccessRequest::new(context, action, &self.account, Some(&self.name));
@@ -217,7 +215,7 @@ impl<'a> UserBucket<'a> {
     pub fn upload_access(&self, name: &ObjectName, replaces: bool) -> Result<ClusterAccess> {
         let scope =
             if replaces { Scope::Object(name, Which::Current) } else { Scope::NewObject(name) };
-        self.require(PUT_OBJECT, scope)?;
+        self.require(Action::PutObject, scope)?;
         let access = &self.request.access;
         Ok(if self.needs_gateway() { access.as_gateway() } else { access.clone() })
     }
@@ -225,7 +223,7 @@ impl<'a> UserBucket<'a> {
     /// Writes the audit line of a change that was made with the gateway's rights.
     pub fn audit(
         &self,
-        action: &str,
+        action: Action,
         (object, version): (Option<&ObjectName>, Option<String>),
         error: Option<&ConsoleError>,
     ) {

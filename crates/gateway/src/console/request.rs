@@ -16,7 +16,7 @@ use crate::{
 use audit::{Event, Outcome};
 use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, ObjectName, UserName};
 use http::{HeaderMap, Uri};
-use model::{ClusterFeatures, PoliciesBind, Right};
+use model::{Action, ClusterFeatures, PoliciesBind, Right};
 use quick_cache::sync::Cache;
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
@@ -33,7 +33,7 @@ const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
 pub const DEFAULT_ACCOUNT: &str = "default";
 
 /// The calls behind the cluster's report.
-const REPORT_ACTIONS: [&str; 2] = ["cairn:GetStatus", "cairn:GetUpkeep"];
+const REPORT_ACTIONS: [Action; 2] = [Action::CairnGetStatus, Action::CairnGetUpkeep];
 
 /// The console's state between requests. Cheap to clone.
 #[derive(Clone)]
@@ -218,7 +218,7 @@ impl UserRequest {
     }
 
     /// Rejects an action that the console does with the gateway's rights, if a policy of the user denies it.
-    pub fn require_not_denied(&self, action: &str) -> Result<()> {
+    pub fn require_not_denied(&self, action: Action) -> Result<()> {
         Ok(self.gateway.require_not_denied(&self.service_request(action))?)
     }
 
@@ -228,7 +228,7 @@ impl UserRequest {
         self.may(Right::Cluster) && REPORT_ACTIONS.into_iter().all(is_allowed)
     }
 
-    fn service_request<'a>(&'a self, action: &'a str) -> ServiceRequest<'a> {
+    fn service_request<'a>(&'a self, action: Action) -> ServiceRequest<'a> {
         let account = self.user.name.account();
         ServiceRequest { context: self.context(), action, account, resource: "*", granted: true }
     }
@@ -267,7 +267,7 @@ impl UserRequest {
     pub async fn create_container(&self, folder: &Folder) -> Result<()> {
         let Folder { account, container, .. } = folder;
         let creation =
-            AccessRequest::new(self.context(), "s3:CreateBucket", account, Some(container));
+            AccessRequest::new(self.context(), Action::CreateBucket, account, Some(container));
         self.gateway.decide(&creation, &BucketSettings::default())?;
         self.wait_for_rate_limit(account, None).await?;
         let is_new = self.client().create_container(account, container).await?;

@@ -5,7 +5,7 @@ use crate::{
     s3::error::{Result, S3Error},
 };
 use client::{AccountName, Client, ErrorKind, Role};
-use model::{Identity, IdentityKind, IdentityName, iam::BUILT_IN_POLICIES};
+use model::{Action, Identity, IdentityKind, IdentityName, iam::BUILT_IN_POLICIES};
 use s3::{
     Code,
     access::{ConditionContext, ServiceRequest, arn},
@@ -63,26 +63,26 @@ impl<'a> IamAccess<'a> {
         IdentityName::new(Some(self.account.clone()), kind, name)
     }
 
-    /// Authorizes an action such as `GetUser` on an identity, or on the whole account.
-    pub fn authorize(&self, action: &str, identity: Option<&Identity>) -> Result<()> {
+    /// Authorizes an action on an identity, or on the whole account.
+    pub fn authorize(&self, action: Action, identity: Option<&Identity>) -> Result<()> {
         Ok(self.decide(action, identity, &|request| self.gateway.decide_service(request))?)
     }
 
     /// Whether [`authorize`](Self::authorize) would succeed. A denial does not reach the audit log.
-    pub fn allows(&self, action: &str, identity: Option<&Identity>) -> bool {
+    pub fn allows(&self, action: Action, identity: Option<&Identity>) -> bool {
         self.decide(action, identity, &s3::access::decide_service).is_ok()
     }
 
     fn decide(
         &self,
-        action: &str,
+        action: Action,
         identity: Option<&Identity>,
         decide: &dyn Fn(&ServiceRequest<'_>) -> s3::Result<()>,
     ) -> s3::Result<()> {
         let resource = identity.map(|identity| arn::resource(&identity.name, &identity.path));
         decide(&ServiceRequest {
             context: self.context,
-            action: &format!("iam:{action}"),
+            action,
             account: Some(self.account),
             resource: resource.as_deref().unwrap_or("*"),
             granted: self.is_operator(),
@@ -91,7 +91,7 @@ impl<'a> IamAccess<'a> {
 
     /// Returns an identity on which the caller may do an action. The decision sees the stored path and spelling, and
     /// only an authorized caller learns that the identity is missing.
-    pub async fn target(&self, action: &str, target: &Reference) -> Result<Identity> {
+    pub async fn target(&self, action: Action, target: &Reference) -> Result<Identity> {
         let mut as_named = Identity::new(self.name(target.kind, &target.name));
         if let Some((_, path)) = &target.arn {
             as_named.path.clone_from(path);

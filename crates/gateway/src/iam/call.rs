@@ -2,7 +2,7 @@
 
 use crate::{http::request_info::RequestInfo, objects::gateway::Gateway};
 use http::HeaderMap;
-use model::{PoliciesBind, Protocol};
+use model::{Action, PoliciesBind, Protocol};
 use s3::{
     access::{ConditionContext, S3Caller},
     iam::Parameters,
@@ -18,8 +18,7 @@ pub struct QueryCall<'a> {
     pub(super) headers: HeaderMap,
     /// The signer.
     pub caller: S3Caller,
-    /// The action, without its service.
-    pub action: &'static str,
+    pub action: Action,
     /// The parameters that are not read yet.
     pub parameters: Parameters,
     /// The children of the response's result element.

@@ -5,7 +5,7 @@ use crate::{
     s3::error::{Result, S3Error},
 };
 use client::Role;
-use model::{Identity, IdentityKind, IdentityName};
+use model::{Action, Identity, IdentityKind, IdentityName, action::IdentityVerb};
 use s3::{
     Code,
     iam::{Change, Edit, Reference, no_such, render},
@@ -18,7 +18,7 @@ impl IamAccess<'_> {
     /// Authorizes and makes a change, and returns the changed identity.
     pub async fn change(
         &self,
-        action: &str,
+        action: Action,
         target: &Reference,
         change: &Change,
     ) -> Result<Identity> {
@@ -38,7 +38,7 @@ impl IamAccess<'_> {
 
     async fn try_change(
         &self,
-        action: &str,
+        action: Action,
         target: &Reference,
         change: &Change,
     ) -> Result<Identity> {
@@ -85,7 +85,7 @@ impl IamAccess<'_> {
     }
 
     /// Reads the target and authorizes the action on it. Rejects a built-in policy.
-    async fn changeable(&self, action: &str, target: &Reference) -> Result<Identity> {
+    async fn changeable(&self, action: Action, target: &Reference) -> Result<Identity> {
         let identity = self.target(action, target).await?;
         if render::is_built_in(&identity) {
             return Err(denied("a built-in policy cannot be changed"));
@@ -96,7 +96,7 @@ impl IamAccess<'_> {
     /// Authorizes the effects of edits that need more than the call's own action.
     fn authorize_effects(&self, before: &Identity, after: &Identity) -> Result<()> {
         if before.versions.keys().any(|number| !after.versions.contains_key(number)) {
-            self.authorize("DeletePolicyVersion", Some(before))?;
+            self.authorize(Action::IamDeletePolicyVersion, Some(before))?;
         }
         // The trust policy decides who gets the base role.
         let is_trust_kept = after.trust_policy == before.trust_policy
@@ -127,7 +127,7 @@ impl IamAccess<'_> {
     }
 
     /// Applies edits. The caller needs the action on the resulting path too.
-    fn edit(&self, action: &str, identity: &mut Identity, edits: &[Edit]) -> Result<()> {
+    fn edit(&self, action: Action, identity: &mut Identity, edits: &[Edit]) -> Result<()> {
         let now = self.gateway.env.now_micros();
         let (paths, others): (Vec<_>, Vec<_>) =
             edits.iter().cloned().partition(|edit| matches!(edit, Edit::Path(_)));
@@ -138,13 +138,13 @@ impl IamAccess<'_> {
 
     async fn create(
         &self,
-        action: &str,
+        action: Action,
         mut identity: Identity,
         edits: &[Edit],
     ) -> Result<Identity> {
         self.edit(action, &mut identity, edits)?;
         if !identity.tags.is_empty() {
-            self.authorize(&format!("Tag{}", render::noun(identity.name.kind)), Some(&identity))?;
+            self.authorize(IdentityVerb::Tag.on(identity.name.kind), Some(&identity))?;
         }
         self.written(match identity.name.kind {
             IdentityKind::User => self.client.iam().create_user(&identity).await,

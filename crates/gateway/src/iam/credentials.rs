@@ -8,7 +8,7 @@ use crate::{
     s3::error::Result,
 };
 use client::{AccessKeyId, Role, SecretKey, UserKey, UserName};
-use model::Identity;
+use model::{Action, Identity};
 use s3::{
     Code,
     iam::{CredentialChange, Reference, View, no_such, render},
@@ -24,7 +24,7 @@ impl IamAccess<'_> {
     /// Authorizes and makes a change, and writes the response. Returns the ID of a new access key.
     pub(super) async fn change_credentials(
         &self,
-        action: &str,
+        action: Action,
         target: &Reference,
         change: &CredentialChange,
         xml: &mut XmlWriter,

@@ -10,7 +10,7 @@ use crate::{
     s3::error::Result,
 };
 use model::{
-    AccessKeyId, Identity,
+    AccessKeyId, Action, Identity,
     IdentityKind::{self, Group, Policy, Provider, Role, User},
     MAX_ACCESS_KEYS, iam,
 };
@@ -61,7 +61,7 @@ impl IamAccess<'_> {
     /// Returns the ID of a new access key.
     async fn respond(
         &self,
-        action: &str,
+        action: Action,
         IamRequest { target, operation }: &IamRequest,
         xml: &mut XmlWriter,
     ) -> Result<Option<AccessKeyId>> {
@@ -99,7 +99,7 @@ impl IamAccess<'_> {
     /// account, because a denial would name that user.
     async fn key_last_used(
         &self,
-        action: &str,
+        action: Action,
         id: &AccessKeyId,
         xml: &mut XmlWriter,
     ) -> Result<()> {

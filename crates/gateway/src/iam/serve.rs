@@ -17,6 +17,7 @@ use audit::{Event, Outcome};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{HeaderMap, Method, Request, Response, header, request::Parts};
+use model::Action;
 use s3::{
     Code,
     access::S3Caller,
@@ -44,7 +45,7 @@ pub async fn handle(
         }
     };
     if let Some(progress) = gateway.progress() {
-        progress.set_operation(call.action);
+        progress.set_operation(call.action.short_name());
     }
     let mut is_admitted = false;
     let run = async {
@@ -59,7 +60,7 @@ pub async fn handle(
     let error = result.as_ref().err();
     gateway.audit(Event {
         api: service.name(),
-        action: &format!("{}:{}", service.name(), call.action),
+        action: call.action.name(),
         outcome: match error.map(|error| error.code) {
             None => Outcome::Ok,
             Some(Code::InvalidIdentityToken | Code::ExpiredTokenException) => Outcome::Denied,
@@ -73,11 +74,12 @@ pub async fn handle(
         ..Event::default()
     });
     let details = LogDetails {
-        operation: Some(call.action),
+        operation: Some(call.action.short_name()),
         key: call.caller.key().cloned(),
         ..LogDetails::default()
     };
-    let result = result.map(|()| service.response(call.action, call.result, &info.transaction_id));
+    let result = result
+        .map(|()| service.response(call.action.short_name(), call.result, &info.transaction_id));
     finish(info, service, result, details)
 }
 
@@ -136,7 +138,7 @@ async fn admit(
     let gateway = call.gateway;
     gateway.check_iam_level().await?;
     let signature = signature::read_form(head, form, service.name(), gateway.env.now_seconds())?;
-    if signature.is_none() && call.action != "AssumeRoleWithWebIdentity" {
+    if signature.is_none() && call.action != Action::StsAssumeRoleWithWebIdentity {
         return Err(Code::MissingAuthenticationToken
             .because("The call must be signed with an access key.")
             .into());

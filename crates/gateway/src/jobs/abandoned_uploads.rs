@@ -11,7 +11,7 @@ use client::{
     AccountName, Client, ContainerName, Error, ListedName, SYSTEM_ACCOUNT, Upload, UploadsQuery,
 };
 use futures::TryStreamExt;
-use model::clock::ClockSteps;
+use model::{Action, clock::ClockSteps};
 use s3::lifecycle::LifecycleDay;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -127,7 +127,7 @@ impl UploadSearch<'_> {
         let aborted = self.client.abort_upload(bucket.account(), bucket.name(), object, *id).await;
         if let Ok(()) | Err(Error::Indeterminate(_)) = aborted {
             let outcome = if aborted.is_ok() { Outcome::Ok } else { Outcome::Unknown };
-            let action = "s3:AbortMultipartUpload";
+            let action = Action::AbortMultipartUpload;
             let event = event_on(action, Some(bucket.account()), Some(bucket.name()), Some(object));
             self.gateway.audit(Event { api: "lifecycle", outcome, ..event });
         }

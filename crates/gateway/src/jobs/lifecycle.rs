@@ -23,7 +23,7 @@ use client::{
     Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, ObjectName, PolicyName, Upload,
     UploadId, UploadsQuery, Via, Which,
 };
-use model::{ClusterMap, Liveness, Policy, clock::ClockSteps};
+use model::{Action, ClusterMap, Liveness, Policy, clock::ClockSteps};
 use s3::{
     lifecycle::{
         DueActions, DueTransition, ExpiredVersion, LifecycleConfig, LifecycleDay, LifecycleScan,
@@ -288,7 +288,7 @@ impl LifecyclePass<'_> {
         Ok(())
     }
 
-    fn audit(&self, action: &str, key: &ObjectName, outcome: Outcome, version: Option<&str>) {
+    fn audit(&self, action: Action, key: &ObjectName, outcome: Outcome, version: Option<&str>) {
         let Job { account, container, .. } = &self.lease.job;
         let event = event_on(action, Some(account), Some(container), Some(key));
         self.gateway.audit(Event { api: "lifecycle", outcome, version, ..event });
@@ -401,7 +401,7 @@ impl LifecyclePass<'_> {
             let aborted = self.lease.client.abort_upload(account, container, &object, id).await;
             if let Ok(()) | Err(Error::Indeterminate(_)) = aborted {
                 let outcome = if aborted.is_ok() { Outcome::Ok } else { Outcome::Unknown };
-                self.audit("s3:AbortMultipartUpload", &object, outcome, None);
+                self.audit(Action::AbortMultipartUpload, &object, outcome, None);
             }
             match aborted {
                 Err(error @ (Error::Unavailable(_) | Error::Indeterminate(_))) => Err(error)?,

@@ -32,10 +32,6 @@ pub enum ArchiveMode {
     History,
 }
 
-const GET: &str = "s3:GetObject";
-const PUT: &str = "s3:PutObject";
-const DELETE: &str = "s3:DeleteObject";
-
 /// The page size for listing archived versions.
 const PAGE_SIZE: u32 = 100;
 

@@ -12,6 +12,7 @@ use client::{
     AccessKeyId, AccountName, ContainerName, ObjectName, Removal, UserName, VersionId, Which,
 };
 use http::StatusCode;
+use model::Action;
 use parking_lot::MutexGuard;
 use s3::{
     access::{self, AccessRequest, ServiceRequest},
@@ -34,14 +35,14 @@ pub fn outcome_of(status: StatusCode) -> Outcome {
 
 /// The event of an action on an account, a bucket or an object.
 pub fn event_on<'a>(
-    action: &'a str,
+    action: Action,
     account: Option<&'a AccountName>,
     bucket: Option<&'a ContainerName>,
     object: Option<&'a ObjectName>,
 ) -> Event<'a> {
     Event {
-        kind: Kind::of(action),
-        action,
+        kind: Kind::of(action.name()),
+        action: action.name(),
         account: account.map(AccountName::as_str),
         bucket: bucket.map(ContainerName::as_str),
         object: object.map(ObjectName::as_str),
@@ -102,7 +103,7 @@ impl Gateway {
             self.note_resource(request.account, request.bucket, request.key);
             trail.was_allowed = true;
             // The reads of segments belong to the action before them.
-            trail.key_refusal.take_if(|_| Kind::of(request.action) != Kind::Read);
+            trail.key_refusal.take_if(|_| Kind::of(request.action.name()) != Kind::Read);
         }
         decision
     }

@@ -12,19 +12,17 @@ use client::{
     AccountName, ContainerName, ErrorKind, KeyId, KmsKey, KmsKeyRef, ObjectName, Subject,
     WrappingKey,
 };
-use model::{AccountNumber, PoliciesBind, Protocol};
+use model::{AccountNumber, Action, PoliciesBind, Protocol};
 use s3::access::{ServiceRequest, decide_service, explain_service};
 use std::sync::Arc;
 
 /// The maximum number of times that a write reads a key whose newest version is empty.
 const MAX_ATTEMPTS: u32 = 4;
 
-const DECRYPT: &str = "kms:Decrypt";
-
 /// What a key is needed for.
 #[derive(Debug, Clone, Copy)]
 pub struct KeyUse<'a> {
-    action: &'static str,
+    action: Action,
     /// The account of the bucket.
     pub(super) account: &'a AccountName,
     bucket: &'a ContainerName,
@@ -38,13 +36,13 @@ impl<'a> KeyUse<'a> {
         bucket: &'a ContainerName,
         object: Option<&'a ObjectName>,
     ) -> Self {
-        Self { action: "kms:GenerateDataKey", account, bucket, object }
+        Self { action: Action::KmsGenerateDataKey, account, bucket, object }
     }
 
     /// Reading an object's data.
     pub fn decrypt(name: &'a FullObjectName) -> Self {
         let FullObjectName { account, container: bucket, object } = name;
-        Self { action: DECRYPT, account, bucket, object: Some(object) }
+        Self { action: Action::KmsDecrypt, account, bucket, object: Some(object) }
     }
 }
 
@@ -98,7 +96,7 @@ impl Gateway {
     ) -> Result<WrappingKey, Error> {
         self.authorize_kms(key_use.account, name, key_use)?;
         let result = self.newest_version(name, key_use).await;
-        result.inspect_err(|error| self.audit_console_failure("s3:PutObject", key_use, error))
+        result.inspect_err(|error| self.audit_console_failure(Action::PutObject, key_use, error))
     }
 
     async fn newest_version(&self, name: &str, key_use: KeyUse<'_>) -> Result<WrappingKey, Error> {
@@ -127,13 +125,17 @@ impl Gateway {
         let key = self.kms_key_of(id).await?.ok_or(Error::Unreadable("its KMS key is missing"))?;
         self.authorize_kms(&key.account, &key.name, key_use)?;
         self.check_enabled(&key, key_use)?;
-        let action = if key_use.action == DECRYPT { "s3:GetObject" } else { "s3:PutObject" };
+        let action = if key_use.action == Action::KmsDecrypt {
+            Action::GetObject
+        } else {
+            Action::PutObject
+        };
         let result = self.wrapping_key(&key, version).await;
         result.inspect_err(|error| self.audit_console_failure(action, key_use, error))
     }
 
     /// The metadata nodes write the console's audit lines, but a transfer without its key never reaches them.
-    fn audit_console_failure(&self, action: &str, key_use: KeyUse<'_>, error: &Error) {
+    fn audit_console_failure(&self, action: Action, key_use: KeyUse<'_>, error: &Error) {
         let is_console =
             self.scope.as_ref().is_some_and(|scope| scope.protocol == Protocol::Console);
         if is_console && let Error::KeyUnavailable(reason) = error {

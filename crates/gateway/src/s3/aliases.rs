@@ -14,6 +14,7 @@ use crate::{
     },
 };
 use client::{ObjectName, Replication, Version, VersionId, Which};
+use model::Action;
 use s3::{operation::Operation, version};
 
 /// Above the number of every version.
@@ -104,7 +105,7 @@ pub async fn show(call: &S3Call, bucket: &S3Bucket, mut outcome: S3Result) -> S3
     };
     // A write reports a new version, and a delete a new marker or the requested ID.
     let is_final =
-        call.action() == "s3:PutObject" || call.route.operation == Operation::DeleteObject;
+        call.action() == Action::PutObject || call.route.operation == Operation::DeleteObject;
     let Some(number) = reported.and_then(version::number).filter(|_| !is_final) else {
         return outcome;
     };

@@ -6,18 +6,18 @@ use crate::{
 };
 use client::{Condition, ObjectName, Tags, Which};
 use http::header::{IF_MATCH, IF_NONE_MATCH};
-use model::{PoliciesBind, Protocol};
+use model::{Action, PoliciesBind, Protocol};
 use s3::{
     Code,
     access::{AccessRequest, ConditionContext, ObjectFacts, acl, arn, decide},
 };
 
 /// Headers of a PUT, each with the action that it needs besides `s3:PutObject`.
-const NEEDED_FOR_HEADERS: [(&str, &str); 4] = [
-    ("x-amz-tagging", "s3:PutObjectTagging"),
-    ("x-amz-object-lock-mode", "s3:PutObjectRetention"),
-    ("x-amz-object-lock-retain-until-date", "s3:PutObjectRetention"),
-    ("x-amz-object-lock-legal-hold", "s3:PutObjectLegalHold"),
+const NEEDED_FOR_HEADERS: [(&str, Action); 4] = [
+    ("x-amz-tagging", Action::PutObjectTagging),
+    ("x-amz-object-lock-mode", Action::PutObjectRetention),
+    ("x-amz-object-lock-retain-until-date", Action::PutObjectRetention),
+    ("x-amz-object-lock-legal-hold", Action::PutObjectLegalHold),
 ];
 
 impl S3Call {
@@ -42,12 +42,12 @@ impl S3Call {
     pub fn access_request<'a>(
         &'a self,
         bucket: &'a S3Bucket,
-        action: &'static str,
+        action: Action,
         key: Option<&'a ObjectName>,
         facts: Option<ObjectFacts<'a>>,
     ) -> AccessRequest<'a> {
         // A `versionId` applies only to the key in the path, and not when a new version is stored.
-        let uses_version = self.route.key.is_some() && self.action() != "s3:PutObject";
+        let uses_version = self.route.key.is_some() && self.action() != Action::PutObject;
         let which = if uses_version { self.which().unwrap_or_default() } else { Which::Current };
         let request =
             AccessRequest::new(self.context(), action, bucket.account(), Some(bucket.name()));
@@ -69,7 +69,7 @@ impl S3Call {
     pub fn authorize(
         &self,
         bucket: &S3Bucket,
-        action: &'static str,
+        action: Action,
         key: Option<&ObjectName>,
         facts: Option<ObjectFacts<'_>>,
     ) -> Result<ClusterAccess> {
@@ -80,7 +80,7 @@ impl S3Call {
     pub fn require(
         &self,
         bucket: &S3Bucket,
-        action: &'static str,
+        action: Action,
         key: Option<&ObjectName>,
         facts: Option<ObjectFacts<'_>>,
     ) -> Result<()> {
@@ -93,7 +93,7 @@ impl S3Call {
     pub fn is_allowed(
         &self,
         bucket: &S3Bucket,
-        action: &'static str,
+        action: Action,
         key: Option<&ObjectName>,
         facts: Option<ObjectFacts<'_>>,
     ) -> bool {
@@ -102,7 +102,7 @@ impl S3Call {
 
     /// Authorizes a PUT and everything that its headers set, and returns access to the cluster.
     pub fn authorize_put(&self, bucket: &S3Bucket, key: &ObjectName) -> Result<ClusterAccess> {
-        let access = self.authorize(bucket, "s3:PutObject", Some(key), None)?;
+        let access = self.authorize(bucket, Action::PutObject, Some(key), None)?;
         let owner = self.new_owner(bucket);
         let new_object_facts = Some(self.new_object(bucket));
         for (header, action) in NEEDED_FOR_HEADERS {
@@ -114,7 +114,7 @@ impl S3Call {
         // right.
         let grants = self.upload_acl(bucket)?;
         if grants.is_some_and(|grants| acl::grants_others(&grants, &[owner, bucket.account()])) {
-            self.require(bucket, "s3:PutObjectAcl", Some(key), new_object_facts)?;
+            self.require(bucket, Action::PutObjectAcl, Some(key), new_object_facts)?;
         }
         self.authorize_write_conditions(bucket, key)?;
         Ok(access)
@@ -125,7 +125,7 @@ impl S3Call {
         let excludes_etag =
             self.headers.get(IF_NONE_MATCH).is_some_and(|value| !value.is_empty() && value != "*");
         if self.headers.contains_key(IF_MATCH) || excludes_etag {
-            self.require(bucket, "s3:GetObject", Some(key), None)?;
+            self.require(bucket, Action::GetObject, Some(key), None)?;
         }
         Ok(())
     }
@@ -143,15 +143,17 @@ impl S3Call {
             .iter()
             .all(|condition| matches!(condition, Condition::Present | Condition::Absent))
         {
-            self.gateway
-                .decide(&AccessRequest { action: "s3:GetObject", ..request }, &bucket.settings)?;
+            self.gateway.decide(
+                &AccessRequest { action: Action::GetObject, ..request },
+                &bucket.settings,
+            )?;
         }
         Ok(access)
     }
 
     /// Rejects tags from a copy's source that the caller could not have set by a header.
     pub fn authorize_copied_tags(&self, bucket: &S3Bucket, tags: &Tags) -> Result<()> {
-        for action in ["s3:PutObject", "s3:PutObjectTagging"] {
+        for action in [Action::PutObject, Action::PutObjectTagging] {
             let request = self.access_request(
                 bucket,
                 action,

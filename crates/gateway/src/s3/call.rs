@@ -7,6 +7,7 @@ use crate::{
 };
 use client::{ContainerName, ObjectName, Which};
 use http::{HeaderMap, Method, Uri};
+use model::Action;
 use s3::{Code, access::S3Caller, query::Query, route::S3Route};
 
 /// A routed and authenticated request.
@@ -43,7 +44,7 @@ impl S3Call {
     }
 
     /// The operation's policy action.
-    pub fn action(&self) -> &'static str {
+    pub fn action(&self) -> Action {
         self.route.operation.action(self.query.has("versionId"))
     }
 

@@ -16,6 +16,7 @@ use crate::{
     },
 };
 use client::{Object, ObjectEntry, ObjectName, VersionId, Which};
+use model::Action;
 use s3::{Code, access::AccessRequest, time, version};
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ impl S3Call {
     pub async fn resolve_object(
         &self,
         bucket: &S3Bucket,
-        action: &'static str,
+        action: Action,
         key: &ObjectName,
         which: Which,
         options: ResolveOptions,
@@ -55,7 +56,7 @@ impl S3Call {
     pub async fn find_version(
         &self,
         bucket: &S3Bucket,
-        action: &'static str,
+        action: Action,
         key: &ObjectName,
         which: Which,
     ) -> Result<(ClusterAccess, Object)> {
@@ -111,7 +112,7 @@ impl S3Call {
         request: AccessRequest<'_>,
         error: Error,
     ) -> Result<S3Error> {
-        let listing = self.access_request(bucket, "s3:ListBucket", None, None);
+        let listing = self.access_request(bucket, Action::ListBucket, None, None);
         let listing = AccessRequest { prefix: Some(address.object.as_str()), ..listing };
         let access = self.authorize_request(bucket, &listing).or_else(|failure| {
             // The denial must be identical to that for an existing object.

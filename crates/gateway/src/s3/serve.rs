@@ -25,6 +25,7 @@ use crate::{
 use audit::{Event, Outcome};
 use client::ObjectName;
 use http::{HeaderMap, Method, Request, Response, StatusCode, header};
+use model::Action;
 use s3::{
     Code,
     access::S3Caller,
@@ -42,7 +43,7 @@ struct RequestState {
     caller: S3Caller,
     bucket: Option<S3Bucket>,
     /// The policy action, once the request is routed.
-    action: Option<&'static str>,
+    action: Option<Action>,
     key: Option<ObjectName>,
     version: Option<String>,
 }

@@ -8,7 +8,7 @@ use crate::{
 use client::{AccountName, ContainerName, Object};
 use futures::{FutureExt, future::BoxFuture};
 use http::HeaderMap;
-use model::PoliciesBind;
+use model::{Action, PoliciesBind};
 use s3::{
     access::{AccessRequest, ConditionContext},
     operation::Operation,
@@ -37,7 +37,7 @@ impl TargetRights {
 
     fn access_request<'a>(
         &'a self,
-        action: &'static str,
+        action: Action,
         account: &'a AccountName,
         container: &'a ContainerName,
     ) -> AccessRequest<'a> {
@@ -76,7 +76,7 @@ impl CallerRights for TargetRights {
         let Some(target) = target else {
             return self.permit_prefix(account, container, object.as_str());
         };
-        let request = self.access_request("s3:GetObject", account, container);
+        let request = self.access_request(Action::GetObject, account, container);
         self.allow(container, AccessRequest { key: Some(object), facts: target.into(), ..request })
             .boxed()
     }
@@ -87,7 +87,7 @@ impl CallerRights for TargetRights {
         container: &'a ContainerName,
         prefix: &'a str,
     ) -> BoxFuture<'a, Result<(), Error>> {
-        let request = self.access_request("s3:ListBucket", account, container);
+        let request = self.access_request(Action::ListBucket, account, container);
         self.allow(container, AccessRequest { prefix: Some(prefix), ..request }).boxed()
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     s3::error::{Result, S3Error},
     sts::assume::{self, DEFAULT_SECONDS, HIDDEN_CAUSE, MAX_NAME_BYTES, SessionRequest},
 };
-use model::{AccountNumber, IdentityKind, IdentityName, Session};
+use model::{AccountNumber, Action, IdentityKind, IdentityName, Session};
 use s3::{
     Code,
     access::{Policy, ServiceRequest, arn},
@@ -30,9 +30,11 @@ const PLACEHOLDER_ARN: &str = "arn:xxx:xxx:xxx:xxxx";
 pub async fn run(call: &mut QueryCall<'_>) -> Result<()> {
     let mut request = SessionRequest::default();
     let session = match call.action {
-        "AssumeRole" => Box::pin(assume_role(call, &mut request)).await,
-        "AssumeRoleWithWebIdentity" => Box::pin(assume_with_token(call, &mut request)).await,
-        "GetSessionToken" => {
+        Action::StsAssumeRole => Box::pin(assume_role(call, &mut request)).await,
+        Action::StsAssumeRoleWithWebIdentity => {
+            Box::pin(assume_with_token(call, &mut request)).await
+        }
+        Action::StsGetSessionToken => {
             let seconds =
                 call.parameters.number("DurationSeconds", MIN_SECONDS..=MAX_USER_SECONDS)?;
             request.seconds = seconds.or(Some(MAX_ROLE_SECONDS));
@@ -86,7 +88,7 @@ fn with_placeholder_advice(S3Error(mut error): S3Error) -> S3Error {
 async fn own_session(call: &QueryCall<'_>, request: &mut SessionRequest) -> Result<Session> {
     call.gateway.decide_service(&ServiceRequest {
         context: call.context(),
-        action: &format!("sts:{}", call.action),
+        action: call.action,
         account: call.caller.user().and_then(|user| user.account()),
         resource: "*",
         granted: true,

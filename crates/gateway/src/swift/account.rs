@@ -4,7 +4,7 @@ use crate::{
     http::{headers, time},
     objects::{attributes::properties, cluster_access::ClusterAccess},
     swift::{
-        access::{acl::AccountAcl, action::PUT_ACL},
+        access::acl::AccountAcl,
         authorize::ACCOUNT_ACL,
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
@@ -15,7 +15,7 @@ use crate::{
 };
 use client::{Account, Error, ListedName};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
-use model::{Quota, TEMP_URL_KEYS};
+use model::{Action, Quota, TEMP_URL_KEYS};
 use transport::full_body;
 
 /// Handles a request to an account.
@@ -131,10 +131,10 @@ async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
     call.note_properties(&changes);
     call.note_properties(acl.as_ref().map(|acl| (&acl_key, acl)));
     if Quota::ACCOUNT_PROPERTIES.iter().any(|key| changes.contains_key(*key)) {
-        call.require(call.action().named("cairn:SetAccountQuota")).await?;
+        call.require(call.action().named(Action::CairnSetAccountQuota)).await?;
     }
     if acl.is_some() || TEMP_URL_KEYS.iter().any(|key| changes.contains_key(*key)) {
-        call.authorize(call.action().named(PUT_ACL)).await?;
+        call.authorize(call.action().named(Action::PutBucketAcl)).await?;
     }
     let account = call.account();
     let client = access.client();

@@ -13,7 +13,7 @@ use crate::{
     swift::{
         access::{
             acl::{AccountAcl, ContainerAcl},
-            action::{FIND_PAGE, GET_ACL, PUT_ACL, SwiftAction},
+            action::SwiftAction,
             caller::SwiftCaller,
         },
         call::SwiftCall,
@@ -25,11 +25,13 @@ use crate::{
 use audit::{Event, Outcome};
 use client::{AccountName, Container, ContainerName, Object, SYSTEM_ACCOUNT, Which};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use model::PoliciesBind;
+use model::{
+    Action, PoliciesBind,
+    action::{Service, Verb},
+};
 use s3::{
     access::{
-        AccessRequest, ApiGrant, Keys, ObjectFacts, decide, has_policies, is_cairn_action,
-        needs_object_tags,
+        AccessRequest, ApiGrant, Keys, ObjectFacts, decide, has_policies, needs_object_tags,
         swift::{self, SwiftAccessRequest, acl_property},
     },
     describe,
@@ -96,7 +98,7 @@ impl SwiftCall {
         if let Ok(at @ Some(_)) = expiry::from_headers(&self.headers, self.now()) {
             self.gateway.note_change(&describe::expiry(at));
         }
-        for name in ["s3:DeleteObject", "s3:DeleteObjectVersion"] {
+        for name in [Action::DeleteObject, Action::DeleteObjectVersion] {
             self.require(write.named(name)).await?;
         }
         Ok(())
@@ -136,14 +138,14 @@ impl SwiftCall {
 
     /// Whether the caller may see the target's ACLs and temporary URL keys.
     pub(crate) async fn sees_secrets(&self, access: &ClusterAccess) -> Result<bool, SwiftError> {
-        Ok(access.is_owner() && self.is_allowed(self.action().named(GET_ACL)).await?)
+        Ok(access.is_owner() && self.is_allowed(self.action().named(Action::GetBucketAcl)).await?)
     }
 
     /// Those of `actions` on the target container that a policy denies.
     pub(crate) async fn denied_among(
         &self,
-        mut actions: BTreeSet<&'static str>,
-    ) -> Result<BTreeSet<&'static str>, SwiftError> {
+        mut actions: BTreeSet<Action>,
+    ) -> Result<BTreeSet<Action>, SwiftError> {
         let container = Some(self.container()?);
         let settings = self.gateway.settings_by_name(self.account(), container).await?;
         let headers = self.rights().condition_headers(self.action(), &settings);
@@ -151,7 +153,7 @@ impl SwiftCall {
             self.gateway.condition_context(policies_bind(&self.gateway, &settings).await?);
         context.headers = &headers;
         actions.retain(|action| {
-            let request = AccessRequest::new(context, action, self.account(), container);
+            let request = AccessRequest::new(context, *action, self.account(), container);
             decide(&AccessRequest { grant: ApiGrant::Granted, ..request }, &settings).is_err()
         });
         Ok(actions)
@@ -165,7 +167,7 @@ impl SwiftCall {
         if settings.public_access_block().block_acls
             && gateway.policies_bind().await? == PoliciesBind::All
         {
-            let event = self.action().named(PUT_ACL).event();
+            let event = self.action().named(Action::PutBucketAcl).event();
             gateway.audit(Event { outcome: Outcome::Denied, reason: Some(REASON), ..event });
             return Err(SwiftError::with_message(StatusCode::FORBIDDEN, REASON));
         }
@@ -242,14 +244,15 @@ impl SwiftRights {
         }
         let is_reserved =
             account.owner == SYSTEM_ACCOUNT || account.prefix == AccountPrefix::Service;
-        if matches!(grant, ApiGrant::Withheld) && (is_cairn_action(action.name) || is_reserved) {
+        if matches!(grant, ApiGrant::Withheld) && (action.name.is_of(Service::Cairn) || is_reserved)
+        {
             if !self.is_probe {
                 let reason = Some("no base role or ACL allows it");
                 gateway.audit(Event { outcome: Outcome::Denied, reason, ..action.event() });
             }
             return Err(denied(&self.caller, &account));
         }
-        if action.name == FIND_PAGE {
+        if action.name == Action::CairnShowContainer {
             return Ok(SwiftPermit { is_owner, used_tags: false });
         }
         let settings = gateway.settings_by_name(action.account, action.container).await?;
@@ -301,7 +304,7 @@ impl SwiftRights {
     /// The headers that conditions see. Swift ignores a request's `x-amz-*` headers, so they must satisfy no condition.
     fn condition_headers(&self, action: SwiftAction<'_>, settings: &BucketSettings) -> HeaderMap {
         let kms_key = settings.default_kms_key();
-        let is_encrypted = action.name == "s3:PutObject" && settings.encrypts_by_default();
+        let is_encrypted = action.name == Action::PutObject && settings.encrypts_by_default();
         let mut map = HeaderMap::new();
         map.extend(self.user_agent.clone().map(|agent| (header::USER_AGENT, agent)));
         for (name, text) in [
@@ -371,7 +374,7 @@ impl SwiftRights {
 fn read_address(action: SwiftAction<'_>) -> Option<VersionAddress<'_>> {
     let SwiftAction { account, which, .. } = action;
     let (container, object) = action.container.zip(action.object)?;
-    action.name.starts_with("s3:GetObject").then_some(VersionAddress {
+    action.name.does_to_object(Verb::Read).then_some(VersionAddress {
         account,
         container,
         object,

@@ -20,13 +20,11 @@ use crate::{
 };
 use client::{Container, ContainerName, PolicyName, Versioning};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
-use model::TEMP_URL_KEYS;
+use model::{Action, TEMP_URL_KEYS};
 use s3::access::swift::action_to_read;
 use s3::archive;
 use std::sync::Arc;
 use transport::full_body;
-
-const GET_VERSIONING: &str = "s3:GetBucketVersioning";
 
 /// The internal properties that only owners can read and set.
 const OWNER_ONLY: [&str; 2] = [READ_ACL, WRITE_ACL];
@@ -86,8 +84,9 @@ async fn write_headers(
         &time::format_http(changed.unwrap_or(container.created)),
     );
     let actions = container.properties.keys().filter_map(|key| action_to_read(key));
-    let denied = Box::pin(call.denied_among(actions.chain([GET_VERSIONING]).collect())).await?;
-    if !denied.contains(GET_VERSIONING) {
+    let denied =
+        Box::pin(call.denied_among(actions.chain([Action::GetBucketVersioning]).collect())).await?;
+    if !denied.contains(&Action::GetBucketVersioning) {
         versions_location::write_headers(headers, container);
         if let Some(enabled) = versions::enabled(container) {
             headers::set(headers, ENABLED_HEADER, if enabled { "True" } else { "False" });
@@ -97,7 +96,7 @@ async fn write_headers(
     let classes = call.gateway.storage_classes().await?;
     headers::set(headers, "x-storage-policy", classes.standard(container.policy.as_ref()).as_str());
     let mut visible = container.properties.clone();
-    visible.retain(|key, _| action_to_read(key).is_none_or(|action| !denied.contains(action)));
+    visible.retain(|key, _| action_to_read(key).is_none_or(|action| !denied.contains(&action)));
     metadata::write_headers(headers, &visible, ResourceKind::Container);
     if call.sees_secrets(access).await? {
         for name in OWNER_ONLY {
@@ -119,7 +118,7 @@ async fn list(call: &SwiftCall) -> SwiftResult {
     let prefix = params.as_ref().map_or("", |params| params.prefix.as_str());
     let mut action = SwiftAction::listing(call.account(), call.container()?, prefix);
     if versions {
-        let name = "s3:ListBucketVersions";
+        let name = Action::ListBucketVersions;
         action =
             SwiftAction { needs_owner: s3::access::swift::needs_owner(name), ..action.named(name) };
     }
@@ -218,7 +217,7 @@ async fn put(call: &SwiftCall) -> SwiftResult {
     let policy = policy(call).await?;
     if let Some(policy) = &policy {
         call.gateway.note_change(&format!("storage policy {policy}"));
-        call.require(call.action().named("cairn:SetStoragePolicy")).await?;
+        call.require(call.action().named(Action::CairnSetStoragePolicy)).await?;
     }
     let container = call.container()?;
     let client = access.client();

@@ -35,6 +35,7 @@ use bytes::Bytes;
 use client::{Container, Description, Notes, Source};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt;
+use model::Action;
 use s3::{describe, operation::Operation};
 
 /// `PUT` with `X-Copy-From`: the target is the copy.
@@ -137,7 +138,7 @@ async fn run_copy(call: &SwiftCall, from: FullObjectName) -> SwiftResult {
         let tagged = if resolved.via_symlink { resolved.full_name.address() } else { source };
         let get_tags = Operation::GetObjectTagging.action(tagged.which != client::Which::Current);
         call.require(SwiftAction::on_object(&Method::GET, tagged).named(get_tags)).await?;
-        call.require(put.named("s3:PutObjectTagging")).await?;
+        call.require(put.named(Action::PutObjectTagging)).await?;
     }
     let version = versions::reported_version(call, source, &resolved).await?;
     // A copy's conditions apply to its source.

@@ -32,6 +32,7 @@ use crate::{
 };
 use client::{Condition, Error, Revision, VersionId, Which};
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use model::Action;
 
 /// The maximum attempts of a POST that races with an overwrite.
 const MAX_ATTEMPTS: u32 = 8;
@@ -94,7 +95,7 @@ async fn authorize(call: &SwiftCall) -> Result<ClusterAccess, SwiftError> {
     if matches!(call.method, Method::PUT | Method::POST) {
         if address.which != Which::Current {
             // An old version that is made current can be read without its id.
-            call.require(action.named("s3:GetObjectVersion")).await?;
+            call.require(action.named(Action::GetObjectVersion)).await?;
         }
         if expiry::is_set(&call.headers) {
             call.require_expiry(action).await?;
@@ -202,7 +203,7 @@ async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
             && model::redirects_of(after) != model::redirects_of(&before.properties)
             && call.container_for_write().await?.versioning.has_ids()
         {
-            call.require(call.action().named("s3:DeleteObjectVersion")).await?;
+            call.require(call.action().named(Action::DeleteObjectVersion)).await?;
         }
         let describe = access
             .client()

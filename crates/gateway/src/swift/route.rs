@@ -20,6 +20,7 @@ use crate::{
     },
 };
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
+use model::Action;
 use transport::{Body, full_body};
 
 /// Handles a Swift request.
@@ -101,7 +102,7 @@ async fn dispatch(
     }
     let mut action = SwiftAction::on_target(method, &target);
     if formpost::boundary(method, headers).is_some() {
-        action = action.named("s3:PutObject");
+        action = action.named(Action::PutObject);
     }
     audit_lines::finish(gateway, action, &outcome);
     let mut response = outcome.unwrap_or_else(SwiftError::into_response);

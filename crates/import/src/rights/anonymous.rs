@@ -14,7 +14,7 @@ use crate::{
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use http::Method;
-use model::{AccountName, ContainerName, Error, ObjectName, PoliciesBind, Protocol};
+use model::{AccountName, Action, ContainerName, Error, ObjectName, PoliciesBind, Protocol};
 use provider::api::{ApiRequest, ApiResponse, ApiResult, ListEntry};
 use s3::{
     access::{AccessRequest, ConditionContext, Policy, S3Caller, decide},
@@ -57,12 +57,7 @@ impl Exposure {
         })
     }
 
-    fn allows(
-        &self,
-        settings: &BucketSettings,
-        action: &'static str,
-        key: Option<&ObjectName>,
-    ) -> bool {
+    fn allows(&self, settings: &BucketSettings, action: Action, key: Option<&ObjectName>) -> bool {
         let caller = S3Caller::Anonymous;
         let context =
             ConditionContext::new(&caller, Protocol::S3, PoliciesBind::All, None, true, 0);
@@ -70,7 +65,7 @@ impl Exposure {
         decide(&AccessRequest { key, ..request }, settings).is_ok()
     }
 
-    fn includes(&self, action: &'static str, version: &ListEntry) -> bool {
+    fn includes(&self, action: Action, version: &ListEntry) -> bool {
         let key: Option<ObjectName> = version.key.parse().ok();
         !version.is_marker && key.is_some() && self.allows(&self.at_most, action, key.as_ref())
     }
@@ -78,7 +73,7 @@ impl Exposure {
     /// Tries at the source the listing and each version that would be public. Returns why the bucket must stay private.
     pub async fn check(&self, source: &Bucket) -> Result<Option<String>, Error> {
         let mut is_confirmed = false;
-        if self.allows(&self.as_written, "s3:ListBucket", None) {
+        if self.allows(&self.as_written, Action::ListBucket, None) {
             let list = || ApiRequest::object(Method::GET, &source.name, "").query("max-keys", "1");
             if ask(&self.anonymous, &list).await.map_err(at_source)? != Answer::Served {
                 return Ok(Some("anonymous requests cannot list the bucket at the source".into()));
@@ -118,10 +113,10 @@ impl Exposure {
 
     async fn probe(&self, source: &Bucket, version: &ListEntry) -> ApiResult<Answer> {
         let is_current = version.is_latest || !source.has_versions;
-        if is_current && self.includes("s3:GetObject", version) {
+        if is_current && self.includes(Action::GetObject, version) {
             let head = || ApiRequest::object(Method::HEAD, &source.name, &version.key);
             ask(&self.anonymous, &head).await
-        } else if self.includes("s3:GetObjectVersion", version) {
+        } else if self.includes(Action::GetObjectVersion, version) {
             ask(&self.anonymous, &|| source.request(Method::HEAD, version)).await
         } else {
             Ok(Answer::Missing)

@@ -1,6 +1,7 @@
 //! Keeps the meaning of MinIO's policies, in which `BUCKET/*` also covers actions on the bucket.
 
-use s3::access::{is_on_object, known_action};
+use model::Action;
+use s3::access::known_action;
 use serde_json::{Map, Value};
 
 /// Adds `BUCKET` beside `BUCKET/*` in statements with actions on buckets, and returns a note for each case.
@@ -50,7 +51,8 @@ fn covered_bucket(arn: &str) -> Option<&str> {
 }
 
 fn can_be_on_bucket(action: &str) -> bool {
-    action == "*" || (action.starts_with("s3:") && !known_action(action).is_some_and(is_on_object))
+    action == "*"
+        || (action.starts_with("s3:") && !known_action(action).is_some_and(Action::is_on_object))
 }
 
 /// An element is one value or a list.

@@ -53,7 +53,9 @@ pub fn from_minio(
         notes.push("dropped the statements that name principals, which MinIO ignores".into());
     }
     let allows_new_action = |action: &String| {
-        NEW_ACTIONS.iter().any(|new| pattern::matches(&action.to_lowercase(), &new.to_lowercase()))
+        NEW_ACTIONS
+            .iter()
+            .any(|new| pattern::matches(&action.to_lowercase(), &new.name().to_lowercase()))
     };
     if public_actions(&mut policy).iter().any(allows_new_action)
         && let Some(Value::Array(all)) = policy.get_mut("Statement")

@@ -1,6 +1,7 @@
 //! The calls that are compared, with the actions that each store checks.
 
 use super::policy::NEW_ACTIONS;
+use model::Action;
 use std::sync::LazyLock;
 
 /// What a call is about.
@@ -36,10 +37,10 @@ pub enum Kind {
 /// One check of MinIO.
 #[derive(Clone, Copy)]
 pub enum Need {
-    Allowed(&'static str),
-    Either(&'static str, &'static str),
-    NotDenied(&'static str),
-    OnBucket(&'static str),
+    Allowed(Action),
+    Either(Action, Action),
+    NotDenied(Action),
+    OnBucket(Action),
     /// MinIO lacks the call.
     Impossible,
 }
@@ -50,56 +51,63 @@ pub struct Call {
     pub scope: Scope,
     pub kind: Kind,
     pub at_minio: Vec<Need>,
-    pub at_cairn: Vec<&'static str>,
+    pub at_cairn: Vec<Action>,
 }
 
-const GET: &str = "s3:GetObject";
-const PUT: &str = "s3:PutObject";
-const GET_VERSION: &str = "s3:GetObjectVersion";
-const DELETE_VERSION: &str = "s3:DeleteObjectVersion";
-const GET_TAGS: &str = "s3:GetObjectTagging";
-const PUT_TAGS: &str = "s3:PutObjectTagging";
-const DELETE_TAGS: &str = "s3:DeleteObjectTagging";
-const RETAIN: &str = "s3:PutObjectRetention";
-const HOLD: &str = "s3:PutObjectLegalHold";
-const BYPASS: &str = "s3:BypassGovernanceRetention";
-const GET_POLICY: &str = "s3:GetBucketPolicy";
-const PUT_POLICY: &str = "s3:PutBucketPolicy";
-
-const BUCKET_ACTIONS: &str = "s3:DeleteBucket s3:GetBucketLocation s3:GetBucketPolicy s3:PutBucketPolicy \
-    s3:DeleteBucketPolicy s3:GetBucketPolicyStatus s3:GetLifecycleConfiguration s3:PutLifecycleConfiguration \
-    s3:GetBucketNotification s3:PutBucketNotification s3:GetBucketObjectLockConfiguration \
-    s3:PutBucketObjectLockConfiguration s3:GetBucketTagging s3:PutBucketTagging \
-    s3:GetEncryptionConfiguration s3:PutEncryptionConfiguration s3:GetBucketVersioning \
-    s3:PutBucketVersioning s3:GetReplicationConfiguration s3:PutReplicationConfiguration";
+const BUCKET_ACTIONS: &[Action] = &[
+    Action::DeleteBucket,
+    Action::GetBucketLocation,
+    Action::GetBucketPolicy,
+    Action::PutBucketPolicy,
+    Action::DeleteBucketPolicy,
+    Action::GetBucketPolicyStatus,
+    Action::GetLifecycleConfiguration,
+    Action::PutLifecycleConfiguration,
+    Action::GetBucketNotification,
+    Action::PutBucketNotification,
+    Action::GetBucketObjectLockConfiguration,
+    Action::PutBucketObjectLockConfiguration,
+    Action::GetBucketTagging,
+    Action::PutBucketTagging,
+    Action::GetEncryptionConfiguration,
+    Action::PutEncryptionConfiguration,
+    Action::GetBucketVersioning,
+    Action::PutBucketVersioning,
+    Action::GetReplicationConfiguration,
+    Action::PutReplicationConfiguration,
+];
 
 /// The actions that both stores check for the call of that name.
-const COMMON: [(Scope, Kind, &str); 11] = [
-    (Scope::Account, Kind::Plain, "s3:ListAllMyBuckets"),
-    (Scope::Bucket, Kind::Creation, "s3:CreateBucket"),
+const COMMON: [(Scope, Kind, &[Action]); 11] = [
+    (Scope::Account, Kind::Plain, &[Action::ListAllMyBuckets]),
+    (Scope::Bucket, Kind::Creation, &[Action::CreateBucket]),
     (Scope::Bucket, Kind::Plain, BUCKET_ACTIONS),
-    (Scope::Bucket, Kind::Listing, "s3:ListBucket s3:ListBucketMultipartUploads"),
-    (Scope::Object, Kind::Read, "s3:GetObject s3:GetObjectTagging s3:DeleteObjectTagging"),
+    (Scope::Bucket, Kind::Listing, &[Action::ListBucket, Action::ListBucketMultipartUploads]),
+    (
+        Scope::Object,
+        Kind::Read,
+        &[Action::GetObject, Action::GetObjectTagging, Action::DeleteObjectTagging],
+    ),
     (
         Scope::Object,
         Kind::Inspection,
-        "s3:GetObjectRetention s3:GetObjectLegalHold s3:RestoreObject",
+        &[Action::GetObjectRetention, Action::GetObjectLegalHold, Action::RestoreObject],
     ),
     (
         Scope::Object,
         Kind::Plain,
-        "s3:DeleteObject s3:AbortMultipartUpload s3:ListMultipartUploadParts",
+        &[Action::DeleteObject, Action::AbortMultipartUpload, Action::ListMultipartUploadParts],
     ),
-    (Scope::Object, Kind::Upload, PUT),
-    (Scope::Object, Kind::NewTags, PUT_TAGS),
-    (Scope::Object, Kind::NewRetention, RETAIN),
-    (Scope::Object, Kind::NewHold, HOLD),
+    (Scope::Object, Kind::Upload, &[Action::PutObject]),
+    (Scope::Object, Kind::NewTags, &[Action::PutObjectTagging]),
+    (Scope::Object, Kind::NewRetention, &[Action::PutObjectRetention]),
+    (Scope::Object, Kind::NewHold, &[Action::PutObjectLegalHold]),
 ];
 
 pub static CALLS: LazyLock<Vec<Call>> = LazyLock::new(|| {
     let mut calls = Vec::new();
     for (scope, kind, actions) in COMMON {
-        for action in actions.split_whitespace() {
+        for &action in actions {
             calls.push(Call::new(scope, kind, action, &[Need::Allowed(action)]));
         }
     }
@@ -112,63 +120,97 @@ pub static CALLS: LazyLock<Vec<Call>> = LazyLock::new(|| {
 });
 
 const DELETES_VERSION: [Need; 2] =
-    [Need::Allowed("s3:DeleteObject"), Need::NotDenied(DELETE_VERSION)];
+    [Need::Allowed(Action::DeleteObject), Need::NotDenied(Action::DeleteObjectVersion)];
 
 fn with_other_actions() -> Vec<Call> {
     use {Kind::*, Need::*, Scope::*};
-    let list_versions = "s3:ListBucketVersions";
+    let list_versions = Action::ListBucketVersions;
     vec![
-        Call::new(Bucket, Listing, list_versions, &[Either(list_versions, "s3:ListBucket")]),
-        Call::new(Bucket, Plain, "s3:GetBucketWebsite", &[Allowed(GET_POLICY)]),
-        Call::new(Bucket, Plain, "s3:GetBucketAcl", &[Allowed(GET_POLICY)]),
-        Call::new(Bucket, Plain, "s3:PutBucketAcl", &[Allowed(PUT_POLICY)]),
-        Call::new(Object, Inspection, "s3:GetObjectAcl", &[OnBucket(GET_POLICY)]),
-        Call::new(Object, Inspection, "s3:PutObjectAcl", &[OnBucket(PUT_POLICY)]),
-        Call::new(Version, Read, GET_VERSION, &[Allowed(GET)]),
-        Call::new(Version, Read, "s3:GetObjectVersionTagging", &[Allowed(GET_TAGS)]),
-        Call::new(Version, NewTags, "s3:PutObjectVersionTagging", &[Allowed(PUT_TAGS)]),
-        Call::new(Version, Read, "s3:DeleteObjectVersionTagging", &[Allowed(DELETE_TAGS)]),
-        Call::new(Version, Plain, DELETE_VERSION, &DELETES_VERSION),
-        Call::new(Version, BulkDeletion, DELETE_VERSION, &DELETES_VERSION).named("in bulk"),
+        Call::new(Bucket, Listing, list_versions, &[Either(list_versions, Action::ListBucket)]),
+        Call::new(Bucket, Plain, Action::GetBucketWebsite, &[Allowed(Action::GetBucketPolicy)]),
+        Call::new(Bucket, Plain, Action::GetBucketAcl, &[Allowed(Action::GetBucketPolicy)]),
+        Call::new(Bucket, Plain, Action::PutBucketAcl, &[Allowed(Action::PutBucketPolicy)]),
+        Call::new(Object, Inspection, Action::GetObjectAcl, &[OnBucket(Action::GetBucketPolicy)]),
+        Call::new(Object, Inspection, Action::PutObjectAcl, &[OnBucket(Action::PutBucketPolicy)]),
+        Call::new(Version, Read, Action::GetObjectVersion, &[Allowed(Action::GetObject)]),
+        Call::new(
+            Version,
+            Read,
+            Action::GetObjectVersionTagging,
+            &[Allowed(Action::GetObjectTagging)],
+        ),
+        Call::new(
+            Version,
+            NewTags,
+            Action::PutObjectVersionTagging,
+            &[Allowed(Action::PutObjectTagging)],
+        ),
+        Call::new(
+            Version,
+            Read,
+            Action::DeleteObjectVersionTagging,
+            &[Allowed(Action::DeleteObjectTagging)],
+        ),
+        Call::new(Version, Plain, Action::DeleteObjectVersion, &DELETES_VERSION),
+        Call::new(Version, BulkDeletion, Action::DeleteObjectVersion, &DELETES_VERSION)
+            .named("in bulk"),
     ]
 }
 
 fn with_several_actions() -> Vec<Call> {
     use {Kind::*, Need::*, Scope::*};
-    let upload = |kind, needs: &[Need]| Call::new(Object, kind, PUT, needs);
+    let upload = |kind, needs: &[Need]| Call::new(Object, kind, Action::PutObject, needs);
     let attributes = |scope, action, read| {
         Call::new(scope, Inspection, action, &[Allowed(action), Allowed(read)]).and(read)
     };
     let [delete, not_denied] = DELETES_VERSION;
-    let copy = [Allowed(PUT), Allowed(GET)];
+    let copy = [Allowed(Action::PutObject), Allowed(Action::GetObject)];
     vec![
-        attributes(Object, "s3:GetObjectAttributes", GET),
-        attributes(Version, "s3:GetObjectVersionAttributes", GET_VERSION),
-        upload(TaggedUpload, &[Allowed(PUT)]).and(PUT_TAGS).named("with tags"),
-        upload(Upload, &[Allowed(PUT)]).and(GET).named("with If-Match"),
-        upload(RetainedUpload, &[Allowed(PUT), Allowed(RETAIN)])
-            .and(RETAIN)
+        attributes(Object, Action::GetObjectAttributes, Action::GetObject),
+        attributes(Version, Action::GetObjectVersionAttributes, Action::GetObjectVersion),
+        upload(TaggedUpload, &[Allowed(Action::PutObject)])
+            .and(Action::PutObjectTagging)
+            .named("with tags"),
+        upload(Upload, &[Allowed(Action::PutObject)]).and(Action::GetObject).named("with If-Match"),
+        upload(RetainedUpload, &[Allowed(Action::PutObject), Allowed(Action::PutObjectRetention)])
+            .and(Action::PutObjectRetention)
             .named("with retention"),
-        upload(HeldUpload, &[Allowed(PUT), Allowed(HOLD)]).and(HOLD).named("with a legal hold"),
-        upload(Kind::Copy, &copy).and(GET).named("by copying"),
-        upload(Kind::Copy, &copy).and(GET).and(GET_TAGS).and(PUT_TAGS).named("by copying tags"),
-        Call::new(Version, Plain, BYPASS, &[delete, not_denied, Allowed(BYPASS)])
-            .and(DELETE_VERSION)
-            .named("to delete"),
-        Call::new(Object, NewRetention, BYPASS, &[Either(RETAIN, BYPASS)])
-            .and(RETAIN)
-            .named("to shorten"),
+        upload(HeldUpload, &[Allowed(Action::PutObject), Allowed(Action::PutObjectLegalHold)])
+            .and(Action::PutObjectLegalHold)
+            .named("with a legal hold"),
+        upload(Kind::Copy, &copy).and(Action::GetObject).named("by copying"),
+        upload(Kind::Copy, &copy)
+            .and(Action::GetObject)
+            .and(Action::GetObjectTagging)
+            .and(Action::PutObjectTagging)
+            .named("by copying tags"),
+        Call::new(
+            Version,
+            Plain,
+            Action::BypassGovernanceRetention,
+            &[delete, not_denied, Allowed(Action::BypassGovernanceRetention)],
+        )
+        .and(Action::DeleteObjectVersion)
+        .named("to delete"),
+        Call::new(
+            Object,
+            NewRetention,
+            Action::BypassGovernanceRetention,
+            &[Either(Action::PutObjectRetention, Action::BypassGovernanceRetention)],
+        )
+        .and(Action::PutObjectRetention)
+        .named("to shorten"),
     ]
 }
 
 impl Call {
-    fn new(scope: Scope, kind: Kind, action: &'static str, at_minio: &[Need]) -> Self {
-        let name = action.to_owned();
+    fn new(scope: Scope, kind: Kind, action: Action, at_minio: &[Need]) -> Self {
+        let name = action.to_string();
         Self { name, scope, kind, at_minio: at_minio.to_vec(), at_cairn: vec![action] }
     }
 
     /// Adds an action that Cairn checks.
-    fn and(mut self, action: &'static str) -> Self {
+    fn and(mut self, action: Action) -> Self {
         self.at_cairn.push(action);
         self
     }
@@ -178,7 +220,7 @@ impl Call {
     }
 
     pub fn is_upload(&self) -> bool {
-        self.at_cairn[0] == PUT
+        self.at_cairn[0] == Action::PutObject
     }
 
     /// Whether the value of a condition key can describe this call.

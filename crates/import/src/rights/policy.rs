@@ -6,7 +6,7 @@ use super::{
     pattern::{self, Renames, S3_ARN},
     version_actions::add_version_actions,
 };
-use model::error_condition::STATEMENT_NEVER_APPLIES;
+use model::{Action, error_condition::STATEMENT_NEVER_APPLIES};
 use s3::access::{MINIO_POLICY_ID, MINIO_RULES_ID, Policy, known_action};
 use serde_json::{Map, Value, json};
 
@@ -18,11 +18,11 @@ pub const VERSION: &str = "2012-10-17";
 pub const ALLOWS_NOTHING: &str = r#"{"Statement":{"Effect":"Allow","Action":"admin:ServerInfo"}}"#;
 
 /// What `s3:*` covers in Cairn, and nobody can do at MinIO. Each opens a bucket further.
-pub const NEW_ACTIONS: [&str; 4] = [
-    "s3:PutBucketCORS",
-    "s3:PutBucketOwnershipControls",
-    "s3:PutBucketPublicAccessBlock",
-    "s3:PutBucketWebsite",
+pub const NEW_ACTIONS: [Action; 4] = [
+    Action::PutBucketCORS,
+    Action::PutBucketOwnershipControls,
+    Action::PutBucketPublicAccessBlock,
+    Action::PutBucketWebsite,
 ];
 
 /// The policy that every imported user gets. The principal type of the account's admins is `Account`.
@@ -32,7 +32,7 @@ pub fn minio_rules() -> String {
         json!({"Effect": "Deny", "Action": actions, "Resource": "*", "Condition": condition})
     };
     let statements = [
-        deny(&NEW_ACTIONS, json!({"aws:principaltype": "Account"})),
+        deny(&NEW_ACTIONS.map(Action::name), json!({"aws:principaltype": "Account"})),
         // Only the S3 gateway keeps ACLs private, and checks the principals of a new bucket policy.
         deny(&["s3:PutBucketAcl", "s3:PutObject*Acl"], json!({"cairn:Protocol": "s3"})),
         deny(

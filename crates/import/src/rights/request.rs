@@ -10,7 +10,8 @@ use super::{
 };
 use http::{HeaderMap, HeaderName, HeaderValue};
 use model::{
-    AccountName, ContainerName, Lock, ObjectName, PoliciesBind, Protocol, Retention, Tags, Which,
+    AccountName, Action, ContainerName, Lock, ObjectName, PoliciesBind, Protocol, Retention, Tags,
+    Which, action::Verb,
 };
 use s3::{
     access::{AccessRequest, ConditionContext, ObjectFacts, S3Caller, decide},
@@ -53,15 +54,17 @@ impl Request<'_> {
     pub fn is_allowed_at_minio(&self, caller: &minio::Caller, bucket: &str) -> bool {
         let resource = format!("{bucket}/{}", self.key);
         let values = |key: &str| self.minio_values(caller, key);
-        let allows = |action| caller.is_allowed(action, &resource, &values);
+        let allows = |action: Action| caller.is_allowed(action.name(), &resource, &values);
         self.call.at_minio.iter().all(|need| match *need {
             Need::Allowed(action) => allows(action),
             Need::Either(first, second) => allows(first) || allows(second),
             // MinIO skips this check for anonymous requests.
             Need::NotDenied(action) => {
-                caller.user.is_empty() || !caller.is_denied(action, &resource, &values)
+                caller.user.is_empty() || !caller.is_denied(action.name(), &resource, &values)
             }
-            Need::OnBucket(action) => caller.is_allowed(action, &format!("{bucket}/"), &values),
+            Need::OnBucket(action) => {
+                caller.is_allowed(action.name(), &format!("{bucket}/"), &values)
+            }
             Need::Impossible => false,
         })
     }
@@ -132,7 +135,7 @@ impl Request<'_> {
         let existing_tags = self.tags(EXISTING_TAG);
         let new_tags = self.tags(NEW_TAG);
         self.call.at_cairn.iter().all(|&action| {
-            let is_on_upload = self.call.is_upload() && action.starts_with("s3:Put");
+            let is_on_upload = self.call.is_upload() && action.rules().verb == Verb::Put;
             let facts = match is_on_upload {
                 true => ObjectFacts { is_new: true, ..ObjectFacts::default() },
                 false => ObjectFacts { tags: Some(&existing_tags), ..ObjectFacts::default() },

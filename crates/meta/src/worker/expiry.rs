@@ -8,7 +8,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,
 };
-use model::{Container, ContainerId, Error, ObjectName, Subject, Version};
+use model::{Action, Container, ContainerId, Error, ObjectName, Subject, Version};
 use state::{Command, CommandResponse, Date, Expire, MAX_EXPIRED, read::ExpiryCursor};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
@@ -136,14 +136,14 @@ fn audit_expired(
             state::read::show_object(&*view, &container.id, object, version).is_err()
         };
         let action = match is_gone(Some(*version)) {
-            true => "s3:DeleteObjectVersion",
-            false if is_gone(None) => "s3:DeleteObject",
+            true => Action::DeleteObjectVersion,
+            false if is_gone(None) => Action::DeleteObject,
             false => continue,
         };
         node.config.audit.record(&audit::Event {
             kind: audit::Kind::Deletion,
             api: "expiry",
-            action,
+            action: action.name(),
             account: Some(container.account.as_str()),
             bucket: Some(container.name.as_str()),
             object: Some(object.as_str()),

@@ -61,7 +61,7 @@ pub fn generate(pool: &DescriptorPool) -> Result<TokenStream, String> {
 fn table_entry(method: &MethodDescriptor, right: &Ident) -> Result<TokenStream, String> {
     let (name, request) = (method.name(), format_ident!("{}", method.input().name()));
     let (action, effect) = if right == "Daemon" {
-        (format!("cairn:{name}"), format_ident!("Step"))
+        (format_ident!("CairnDaemon"), format_ident!("Step"))
     } else {
         if method.is_client_streaming() {
             return Err("a stream of requests is not supervised, and needs RIGHT_DAEMON".to_owned());
@@ -70,15 +70,18 @@ fn table_entry(method: &MethodDescriptor, right: &Ident) -> Result<TokenStream, 
         let action = action.as_str().unwrap_or_default();
         let mut methods = method.parent_service().methods();
         let names_rpc = methods.any(|other| action.strip_prefix("cairn:") == Some(other.name()));
-        if !(action.starts_with("s3:") || action.starts_with("iam:") || names_rpc) {
-            return Err("add `option (action) = ...;`, as described in options.proto".to_owned());
-        }
-        (action.to_owned(), variant(method, "effect")?)
+        let action = match action.split_once(':') {
+            Some(("s3", name)) => format_ident!("{name}"),
+            Some(("iam", name)) => format_ident!("Iam{name}"),
+            Some(("cairn", name)) if names_rpc => format_ident!("Cairn{name}"),
+            _ => return Err("add `option (action) = ...;`, as described in options.proto".to_owned()),
+        };
+        (action, variant(method, "effect")?)
     };
     Ok(quote!(Rpc {
         name: #name,
         right: Right::#right,
-        action: #action,
+        action: Action::#action,
         effect: Effect::#effect,
         decode: decode::<crate::v1::#request>,
     }))

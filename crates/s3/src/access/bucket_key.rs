@@ -3,32 +3,32 @@
 //! The policy allows no deletion by version ID and no change of the bucket's settings, so that a leaked key cannot
 //! destroy the versions that a rewind needs.
 
-use model::{ContainerName, Error};
+use model::{Action, ContainerName, Error};
 use serde_json::json;
 
-const BUCKET_READS: [&str; 5] = [
-    "s3:ListBucket",
-    "s3:ListBucketVersions",
-    "s3:GetBucketLocation",
-    "s3:GetBucketVersioning",
-    "s3:GetBucketObjectLockConfiguration",
+const BUCKET_READS: [Action; 5] = [
+    Action::ListBucket,
+    Action::ListBucketVersions,
+    Action::GetBucketLocation,
+    Action::GetBucketVersioning,
+    Action::GetBucketObjectLockConfiguration,
 ];
 
-const OBJECT_READS: [&str; 6] = [
-    "s3:GetObject",
-    "s3:GetObjectVersion",
-    "s3:GetObjectAttributes",
-    "s3:GetObjectVersionAttributes",
-    "s3:GetObjectTagging",
-    "s3:GetObjectVersionTagging",
+const OBJECT_READS: [Action; 6] = [
+    Action::GetObject,
+    Action::GetObjectVersion,
+    Action::GetObjectAttributes,
+    Action::GetObjectVersionAttributes,
+    Action::GetObjectTagging,
+    Action::GetObjectVersionTagging,
 ];
 
-const OBJECT_WRITES: [&str; 5] = [
-    "s3:PutObject",
-    "s3:PutObjectTagging",
-    "s3:DeleteObject",
-    "s3:AbortMultipartUpload",
-    "s3:ListMultipartUploadParts",
+const OBJECT_WRITES: [Action; 5] = [
+    Action::PutObject,
+    Action::PutObjectTagging,
+    Action::DeleteObject,
+    Action::AbortMultipartUpload,
+    Action::ListMultipartUploadParts,
 ];
 
 /// What a key may do in its bucket.
@@ -55,7 +55,7 @@ pub fn bucket_key_policy(bucket: &ContainerName, access: BucketAccess) -> Result
     let mut on_bucket = BUCKET_READS.to_vec();
     let mut on_objects = OBJECT_READS.to_vec();
     if access == BucketAccess::ReadWrite {
-        on_bucket.push("s3:ListBucketMultipartUploads");
+        on_bucket.push(Action::ListBucketMultipartUploads);
         on_objects.extend(OBJECT_WRITES);
     }
     let policy = json!({

@@ -11,7 +11,7 @@ mod request;
 pub mod swift;
 mod web_trust;
 
-pub use action::{is_cairn_action, is_cairn_action_in_bucket, is_on_object, known_action};
+pub use action::known_action;
 pub use bucket_key::{BucketAccess, bucket_key_policy};
 pub use caller::parsed_principal::{
     MAX_PARSED_POLICY_BYTES, ParsedPrincipal, PolicyParser, TOO_MANY_POLICIES,

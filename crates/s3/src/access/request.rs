@@ -10,8 +10,8 @@ use crate::{
 };
 use http::HeaderMap;
 use model::{
-    AccountName, ContainerName, Grant, Identity, Lock, Object, ObjectName, PoliciesBind, Protocol,
-    Tags, Upload, UserName, Which, iam::TlsVersion,
+    AccountName, Action, ContainerName, Grant, Identity, Lock, Object, ObjectName, PoliciesBind,
+    Protocol, Tags, Upload, UserName, Which, iam::TlsVersion,
 };
 use std::{collections::BTreeMap, net::IpAddr, sync::LazyLock};
 
@@ -163,8 +163,7 @@ impl<'a> From<&'a Upload> for ObjectFacts<'a> {
 #[derive(Clone, Copy)]
 pub struct AccessRequest<'a> {
     pub context: ConditionContext<'a>,
-    /// The action, like `s3:GetObject`.
-    pub action: &'static str,
+    pub action: Action,
     /// The bucket's account.
     pub account: &'a AccountName,
     /// The bucket; `None` for ListBuckets.
@@ -196,7 +195,7 @@ impl<'a> AccessRequest<'a> {
     /// An action on a bucket of `account`.
     pub fn new(
         context: ConditionContext<'a>,
-        action: &'static str,
+        action: Action,
         account: &'a AccountName,
         bucket: Option<&'a ContainerName>,
     ) -> Self {
@@ -238,8 +237,14 @@ impl<'a> AccessRequest<'a> {
     pub(super) fn sets_legal_hold(&self) -> bool {
         match self.context.protocol {
             Protocol::S3 => self.context.operation == Operation::PutObjectLegalHold,
-            _ => self.action == "s3:PutObjectLegalHold",
+            _ => self.action == Action::PutObjectLegalHold,
         }
+    }
+
+    pub(super) fn releases_legal_hold(&self) -> bool {
+        self.action == Action::PutObjectLegalHold
+            && self.sets_legal_hold()
+            && !self.lock.is_some_and(|lock| lock.hold)
     }
 
     /// The account that the caller acts for.
@@ -257,8 +262,7 @@ impl<'a> AccessRequest<'a> {
 #[derive(Clone, Copy)]
 pub struct ServiceRequest<'a> {
     pub context: ConditionContext<'a>,
-    /// The action in its usual spelling, like `iam:CreateUser`.
-    pub action: &'a str,
+    pub action: Action,
     /// The resource's account.
     pub account: Option<&'a AccountName>,
     /// The end of the resource's ARN as it is stored, like `user/team/bob` or `key/payroll`; or `*`.
@@ -322,12 +326,12 @@ impl<'a> AnyRequest<'a> {
         self.context().caller.signer()
     }
 
-    pub fn action(self) -> &'a str {
+    pub fn action(self) -> Action {
         match self {
             Self::S3(request) => request.action,
             Self::Service(request) => request.action,
-            Self::Assume(AssumeRequest { web_identity: None, .. }) => "sts:AssumeRole",
-            Self::Assume(_) => "sts:AssumeRoleWithWebIdentity",
+            Self::Assume(AssumeRequest { web_identity: None, .. }) => Action::StsAssumeRole,
+            Self::Assume(_) => Action::StsAssumeRoleWithWebIdentity,
         }
     }
 

@@ -14,65 +14,154 @@ use crate::{
 };
 use model::{
     AccessKeyId,
+    Action::{self, *},
     IdentityKind::{self, Group, Policy, Provider, Role, User},
     UserKey,
 };
 
 /// The actions, by the kind of their target.
-pub(super) const ACTIONS: [(IdentityKind, &str); 5] = [
+pub(super) const ACTIONS: [(IdentityKind, &[Action]); 5] = [
     (
         User,
-        "CreateUser GetUser ListUsers UpdateUser DeleteUser TagUser UntagUser ListUserTags \
-         PutUserPolicy GetUserPolicy ListUserPolicies DeleteUserPolicy AttachUserPolicy \
-         DetachUserPolicy ListAttachedUserPolicies ListGroupsForUser CreateAccessKey ListAccessKeys \
-         UpdateAccessKey DeleteAccessKey CreateLoginProfile GetLoginProfile UpdateLoginProfile \
-         DeleteLoginProfile GetAccountSummary ListMFADevices ListVirtualMFADevices ListSSHPublicKeys \
-         ListSigningCertificates ListServiceSpecificCredentials GetAccessKeyLastUsed",
+        &[
+            IamCreateUser,
+            IamGetUser,
+            IamListUsers,
+            IamUpdateUser,
+            IamDeleteUser,
+            IamTagUser,
+            IamUntagUser,
+            IamListUserTags,
+            IamPutUserPolicy,
+            IamGetUserPolicy,
+            IamListUserPolicies,
+            IamDeleteUserPolicy,
+            IamAttachUserPolicy,
+            IamDetachUserPolicy,
+            IamListAttachedUserPolicies,
+            IamListGroupsForUser,
+            IamCreateAccessKey,
+            IamListAccessKeys,
+            IamUpdateAccessKey,
+            IamDeleteAccessKey,
+            IamCreateLoginProfile,
+            IamGetLoginProfile,
+            IamUpdateLoginProfile,
+            IamDeleteLoginProfile,
+            IamGetAccountSummary,
+            IamListMFADevices,
+            IamListVirtualMFADevices,
+            IamListSSHPublicKeys,
+            IamListSigningCertificates,
+            IamListServiceSpecificCredentials,
+            IamGetAccessKeyLastUsed,
+        ],
     ),
     (
         Group,
-        "CreateGroup GetGroup ListGroups UpdateGroup DeleteGroup AddUserToGroup RemoveUserFromGroup \
-         PutGroupPolicy GetGroupPolicy ListGroupPolicies DeleteGroupPolicy AttachGroupPolicy \
-         DetachGroupPolicy ListAttachedGroupPolicies",
+        &[
+            IamCreateGroup,
+            IamGetGroup,
+            IamListGroups,
+            IamUpdateGroup,
+            IamDeleteGroup,
+            IamAddUserToGroup,
+            IamRemoveUserFromGroup,
+            IamPutGroupPolicy,
+            IamGetGroupPolicy,
+            IamListGroupPolicies,
+            IamDeleteGroupPolicy,
+            IamAttachGroupPolicy,
+            IamDetachGroupPolicy,
+            IamListAttachedGroupPolicies,
+        ],
     ),
     (
         Role,
-        "CreateRole GetRole ListRoles UpdateRole UpdateRoleDescription UpdateAssumeRolePolicy \
-         DeleteRole TagRole UntagRole ListRoleTags PutRolePolicy GetRolePolicy ListRolePolicies \
-         DeleteRolePolicy AttachRolePolicy DetachRolePolicy ListAttachedRolePolicies \
-         ListInstanceProfilesForRole",
+        &[
+            IamCreateRole,
+            IamGetRole,
+            IamListRoles,
+            IamUpdateRole,
+            IamUpdateRoleDescription,
+            IamUpdateAssumeRolePolicy,
+            IamDeleteRole,
+            IamTagRole,
+            IamUntagRole,
+            IamListRoleTags,
+            IamPutRolePolicy,
+            IamGetRolePolicy,
+            IamListRolePolicies,
+            IamDeleteRolePolicy,
+            IamAttachRolePolicy,
+            IamDetachRolePolicy,
+            IamListAttachedRolePolicies,
+            IamListInstanceProfilesForRole,
+        ],
     ),
     (
         Policy,
-        "CreatePolicy GetPolicy ListPolicies DeletePolicy TagPolicy UntagPolicy ListPolicyTags \
-         CreatePolicyVersion GetPolicyVersion ListPolicyVersions DeletePolicyVersion \
-         SetDefaultPolicyVersion ListEntitiesForPolicy",
+        &[
+            IamCreatePolicy,
+            IamGetPolicy,
+            IamListPolicies,
+            IamDeletePolicy,
+            IamTagPolicy,
+            IamUntagPolicy,
+            IamListPolicyTags,
+            IamCreatePolicyVersion,
+            IamGetPolicyVersion,
+            IamListPolicyVersions,
+            IamDeletePolicyVersion,
+            IamSetDefaultPolicyVersion,
+            IamListEntitiesForPolicy,
+        ],
     ),
     (
         Provider,
-        "CreateOpenIDConnectProvider GetOpenIDConnectProvider ListOpenIDConnectProviders \
-         DeleteOpenIDConnectProvider TagOpenIDConnectProvider UntagOpenIDConnectProvider \
-         ListOpenIDConnectProviderTags AddClientIDToOpenIDConnectProvider \
-         RemoveClientIDFromOpenIDConnectProvider UpdateOpenIDConnectProviderThumbprint",
+        &[
+            IamCreateOpenIDConnectProvider,
+            IamGetOpenIDConnectProvider,
+            IamListOpenIDConnectProviders,
+            IamDeleteOpenIDConnectProvider,
+            IamTagOpenIDConnectProvider,
+            IamUntagOpenIDConnectProvider,
+            IamListOpenIDConnectProviderTags,
+            IamAddClientIDToOpenIDConnectProvider,
+            IamRemoveClientIDFromOpenIDConnectProvider,
+            IamUpdateOpenIDConnectProviderThumbprint,
+        ],
     ),
 ];
 
 /// The actions whose `UserName` defaults to the caller.
-const ON_CALLER: &str = "GetUser CreateAccessKey ListAccessKeys UpdateAccessKey DeleteAccessKey \
-    ListMFADevices ListSSHPublicKeys ListSigningCertificates ListServiceSpecificCredentials";
+const ON_CALLER: &[Action] = &[
+    IamGetUser,
+    IamCreateAccessKey,
+    IamListAccessKeys,
+    IamUpdateAccessKey,
+    IamDeleteAccessKey,
+    IamListMFADevices,
+    IamListSSHPublicKeys,
+    IamListSigningCertificates,
+    IamListServiceSpecificCredentials,
+];
 
 /// The shortest password, as in AWS's default password policy.
 const MIN_PASSWORD_CHARACTERS: usize = 8;
 
-fn find(name: &str) -> Option<(IdentityKind, &'static str)> {
-    ACTIONS
-        .iter()
-        .find_map(|(kind, names)| Some((*kind, names.split(' ').find(|action| *action == name)?)))
+/// The kind of an action's target, if Cairn serves the action.
+fn target_kind(action: Action) -> Option<IdentityKind> {
+    ACTIONS.iter().find(|(_, actions)| actions.contains(&action)).map(|(kind, _)| *kind)
 }
 
 /// The action of IAM with this name, if Cairn serves it.
-pub fn action_named(name: &str) -> Option<&'static str> {
-    find(name).map(|(_, action)| action)
+pub fn action_named(name: &str) -> Option<Action> {
+    ACTIONS
+        .iter()
+        .flat_map(|(_, actions)| *actions)
+        .copied()
+        .find(|action| action.short_name() == name)
 }
 
 fn unknown_action() -> crate::Error {
@@ -84,16 +173,16 @@ impl IamRequest {
     ///
     /// # Errors
     /// The action is not served, or a parameter is missing, invalid or not supported.
-    pub fn parse(action: &str, form: &mut Parameters) -> Result<Self> {
-        let (kind, action) = find(action).ok_or_else(unknown_action)?;
+    pub fn parse(action: Action, form: &mut Parameters) -> Result<Self> {
+        let kind = target_kind(action).ok_or_else(unknown_action)?;
         // Actions that differ only in their kind share a pattern, such as `Put*Policy`.
-        let pattern = action.replacen(noun(kind), "*", 1);
+        let pattern = action.short_name().replacen(noun(kind), "*", 1);
         let request = if pattern == "Create*" {
             form.creation(kind)?
         } else if let Some(operation) = form.on_account(&pattern, kind)? {
             Self { target: Reference::new(kind, ""), operation }
         } else {
-            let target = match ON_CALLER.split(' ').any(|name| name == action) {
+            let target = match ON_CALLER.contains(&action) {
                 true => match form.optional("UserName") {
                     Some(name) if name.is_empty() => return Err(invalid("UserName", "is empty")),
                     name => Reference::new(kind, &name.unwrap_or_default()),

@@ -5,9 +5,14 @@ use crate::{
     Code, Error, Result,
     xml::{DECLARATION, XmlWriter, lossy},
 };
+use model::Action;
 
-const STS_ACTIONS: [&str; 4] =
-    ["AssumeRole", "AssumeRoleWithWebIdentity", "GetCallerIdentity", "GetSessionToken"];
+const STS_ACTIONS: [Action; 4] = [
+    Action::StsAssumeRole,
+    Action::StsAssumeRoleWithWebIdentity,
+    Action::StsGetCallerIdentity,
+    Action::StsGetSessionToken,
+];
 
 /// A service that speaks the query protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,9 +28,9 @@ impl Service {
     ///
     /// # Errors
     /// `InvalidAction` for an action that is not served; `ValidationError`.
-    pub fn route(parameters: &mut Parameters) -> Result<(Self, &'static str)> {
+    pub fn route(parameters: &mut Parameters) -> Result<(Self, Action)> {
         let name = parameters.required("Action")?;
-        let of_sts = STS_ACTIONS.into_iter().find(|action| *action == name);
+        let of_sts = STS_ACTIONS.into_iter().find(|action| action.short_name() == name);
         let (service, action) = match (action_named(&name), of_sts) {
             (Some(action), _) => (Self::Iam, action),
             (_, Some(action)) => (Self::Sts, action),

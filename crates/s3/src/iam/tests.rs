@@ -26,7 +26,7 @@ const REQUIRED: [&str; 15] = [
 ];
 
 fn actions() -> Vec<&'static str> {
-    ACTIONS.iter().flat_map(|(_, names)| names.split(' ')).collect()
+    ACTIONS.iter().flat_map(|(_, names)| names.iter().map(|action| action.short_name())).collect()
 }
 
 fn parse(form: &str) -> Result<IamRequest> {

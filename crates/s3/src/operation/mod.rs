@@ -4,6 +4,8 @@ mod setting;
 
 pub use setting::BucketSetting;
 
+use model::Action;
+
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -24,10 +26,10 @@ macro_rules! operations {
                 match self {
                     $(
                         $(Self::$operation if with_version => {
-                            (stringify!($operation), concat!("s3:", stringify!($of_version)))
+                            (stringify!($operation), Action::$of_version)
                         })?
                         Self::$operation => {
-                            (stringify!($operation), concat!("s3:", stringify!($action)))
+                            (stringify!($operation), Action::$action)
                         }
                     )+
                     Self::GetSetting(setting) => setting.row().get,
@@ -86,7 +88,7 @@ impl Operation {
 
     /// The policy action that the operation needs, like `s3:GetObject`. Some operations need another action if a
     /// version is specified.
-    pub fn action(self, with_version: bool) -> &'static str {
+    pub fn action(self, with_version: bool) -> Action {
         self.names(with_version).1
     }
 

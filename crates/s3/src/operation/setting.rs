@@ -1,7 +1,9 @@
 //! The table of bucket settings, with the query parameter, operations and policy actions of each.
 
+use model::Action;
+
 /// The name of an operation, and its policy action.
-pub(super) type OperationNames = (&'static str, &'static str);
+pub(super) type OperationNames = (&'static str, Action);
 
 /// The operations on one setting.
 pub(super) struct SettingRow {
@@ -12,7 +14,7 @@ pub(super) struct SettingRow {
 }
 
 macro_rules! settings {
-    ($($setting:ident: $parameter:literal, $name:literal, $action:literal;)+) => {
+    ($($setting:ident: $parameter:literal, $name:literal, $get:ident, $put:ident;)+) => {
         /// A setting of a bucket. Cairn does not implement `Accelerate` and the later variants, so they always have
         /// AWS's default.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,9 +28,9 @@ macro_rules! settings {
                 match self {
                     $(Self::$setting => SettingRow {
                         parameter: $parameter,
-                        get: (concat!("Get", $name), concat!("s3:Get", $action)),
-                        put: (concat!("Put", $name), concat!("s3:Put", $action)),
-                        delete: (concat!("Delete", $name), concat!("s3:Put", $action)),
+                        get: (concat!("Get", $name), Action::$get),
+                        put: (concat!("Put", $name), Action::$put),
+                        delete: (concat!("Delete", $name), Action::$put),
                     },)+
                 }
             }
@@ -36,31 +38,44 @@ macro_rules! settings {
     };
 }
 
+// The policy status and the location cannot be set, so their second action is never used.
 settings! {
-    Acl: "acl", "BucketAcl", "BucketAcl";
-    Policy: "policy", "BucketPolicy", "BucketPolicy";
-    PolicyStatus: "policyStatus", "BucketPolicyStatus", "BucketPolicyStatus";
-    PublicAccess: "publicAccessBlock", "PublicAccessBlock", "BucketPublicAccessBlock";
-    Ownership: "ownershipControls", "BucketOwnershipControls", "BucketOwnershipControls";
-    Cors: "cors", "BucketCors", "BucketCORS";
-    Lifecycle: "lifecycle", "BucketLifecycleConfiguration", "LifecycleConfiguration";
-    Website: "website", "BucketWebsite", "BucketWebsite";
-    Notifications: "notification", "BucketNotificationConfiguration", "BucketNotification";
-    Encryption: "encryption", "BucketEncryption", "EncryptionConfiguration";
-    Tags: "tagging", "BucketTagging", "BucketTagging";
-    Versioning: "versioning", "BucketVersioning", "BucketVersioning";
-    ObjectLock: "object-lock", "ObjectLockConfiguration", "BucketObjectLockConfiguration";
-    Location: "location", "BucketLocation", "BucketLocation";
-    Replication: "replication", "BucketReplication", "ReplicationConfiguration";
-    Accelerate: "accelerate", "BucketAccelerateConfiguration", "AccelerateConfiguration";
-    Logging: "logging", "BucketLogging", "BucketLogging";
-    RequestPayment: "requestPayment", "BucketRequestPayment", "BucketRequestPayment";
-    Analytics: "analytics", "BucketAnalyticsConfiguration", "AnalyticsConfiguration";
-    Inventory: "inventory", "BucketInventoryConfiguration", "InventoryConfiguration";
-    Metrics: "metrics", "BucketMetricsConfiguration", "MetricsConfiguration";
+    Acl: "acl", "BucketAcl", GetBucketAcl, PutBucketAcl;
+    Policy: "policy", "BucketPolicy", GetBucketPolicy, PutBucketPolicy;
+    PolicyStatus: "policyStatus", "BucketPolicyStatus", GetBucketPolicyStatus, PutBucketPolicy;
+    PublicAccess: "publicAccessBlock", "PublicAccessBlock",
+        GetBucketPublicAccessBlock, PutBucketPublicAccessBlock;
+    Ownership: "ownershipControls", "BucketOwnershipControls",
+        GetBucketOwnershipControls, PutBucketOwnershipControls;
+    Cors: "cors", "BucketCors", GetBucketCORS, PutBucketCORS;
+    Lifecycle: "lifecycle", "BucketLifecycleConfiguration",
+        GetLifecycleConfiguration, PutLifecycleConfiguration;
+    Website: "website", "BucketWebsite", GetBucketWebsite, PutBucketWebsite;
+    Notifications: "notification", "BucketNotificationConfiguration",
+        GetBucketNotification, PutBucketNotification;
+    Encryption: "encryption", "BucketEncryption",
+        GetEncryptionConfiguration, PutEncryptionConfiguration;
+    Tags: "tagging", "BucketTagging", GetBucketTagging, PutBucketTagging;
+    Versioning: "versioning", "BucketVersioning", GetBucketVersioning, PutBucketVersioning;
+    ObjectLock: "object-lock", "ObjectLockConfiguration",
+        GetBucketObjectLockConfiguration, PutBucketObjectLockConfiguration;
+    Location: "location", "BucketLocation", GetBucketLocation, PutBucketPolicy;
+    Replication: "replication", "BucketReplication",
+        GetReplicationConfiguration, PutReplicationConfiguration;
+    Accelerate: "accelerate", "BucketAccelerateConfiguration",
+        GetAccelerateConfiguration, PutAccelerateConfiguration;
+    Logging: "logging", "BucketLogging", GetBucketLogging, PutBucketLogging;
+    RequestPayment: "requestPayment", "BucketRequestPayment",
+        GetBucketRequestPayment, PutBucketRequestPayment;
+    Analytics: "analytics", "BucketAnalyticsConfiguration",
+        GetAnalyticsConfiguration, PutAnalyticsConfiguration;
+    Inventory: "inventory", "BucketInventoryConfiguration",
+        GetInventoryConfiguration, PutInventoryConfiguration;
+    Metrics: "metrics", "BucketMetricsConfiguration",
+        GetMetricsConfiguration, PutMetricsConfiguration;
     IntelligentTiering: "intelligent-tiering", "BucketIntelligentTieringConfiguration",
-        "IntelligentTieringConfiguration";
-    Abac: "abac", "BucketAbac", "BucketAbac";
+        GetIntelligentTieringConfiguration, PutIntelligentTieringConfiguration;
+    Abac: "abac", "BucketAbac", GetBucketAbac, PutBucketAbac;
 }
 
 impl BucketSetting {
@@ -85,8 +100,8 @@ impl BucketSetting {
     pub(super) fn row(self) -> SettingRow {
         let mut row = self.regular_row();
         match self {
-            Self::Policy => row.delete.1 = "s3:DeleteBucketPolicy",
-            Self::Website => row.delete.1 = "s3:DeleteBucketWebsite",
+            Self::Policy => row.delete.1 = Action::DeleteBucketPolicy,
+            Self::Website => row.delete.1 = Action::DeleteBucketWebsite,
             Self::Lifecycle => row.delete.0 = "DeleteBucketLifecycle",
             _ => {}
         }

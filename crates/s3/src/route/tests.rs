@@ -26,7 +26,11 @@ fn requests_find_their_operations_and_actions() {
     ] {
         let operation = route_request("localhost", line).unwrap().operation;
         let with_version = line.contains("versionId");
-        assert_eq!((operation.name(), operation.action(with_version)), (name, action), "{line}");
+        assert_eq!(
+            (operation.name(), operation.action(with_version).name()),
+            (name, action),
+            "{line}"
+        );
     }
 }
 

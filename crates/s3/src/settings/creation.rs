@@ -3,7 +3,7 @@
 use super::{BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig, ownership, tags};
 use crate::{Code, Error, Result, access::acl, xml::XmlElement};
 use http::HeaderMap;
-use model::{AccountName, Container, Grant, Tags};
+use model::{AccountName, Action, Container, Grant, Tags};
 
 /// The settings that CreateBucket asks for.
 #[derive(Debug)]
@@ -52,13 +52,13 @@ impl CreateBucketParams {
     }
 
     /// The actions that the caller needs besides `s3:CreateBucket`.
-    pub fn actions(&self) -> impl Iterator<Item = &'static str> {
+    pub fn actions(&self) -> impl Iterator<Item = Action> {
         let actions = [
-            (self.acl.is_some(), "s3:PutBucketAcl"),
-            (self.lock, "s3:PutBucketObjectLockConfiguration"),
-            (self.lock, "s3:PutBucketVersioning"),
-            (self.ownership.is_some(), "s3:PutBucketOwnershipControls"),
-            (self.tags.is_some(), "s3:TagResource"),
+            (self.acl.is_some(), Action::PutBucketAcl),
+            (self.lock, Action::PutBucketObjectLockConfiguration),
+            (self.lock, Action::PutBucketVersioning),
+            (self.ownership.is_some(), Action::PutBucketOwnershipControls),
+            (self.tags.is_some(), Action::TagResource),
         ];
         actions.into_iter().filter_map(|(is_needed, action)| is_needed.then_some(action))
     }

@@ -8,7 +8,9 @@ use crate::{
     output::printable,
 };
 use client::{AccessQuestion, Client, Error, UserName};
-use model::{AccountName, ContainerName, Identity, IdentityName, Right, Subject, text::shell_word};
+use model::{
+    AccountName, Action, ContainerName, Identity, IdentityName, Right, Subject, text::shell_word,
+};
 use s3::access::{BucketAccess, bucket_key_policy};
 use serde_json::Value;
 
@@ -117,9 +119,9 @@ impl BucketKey {
     /// As in the console, a role that has the rights is enough, because a `Deny` may depend on the request.
     async fn check_rights(&self, client: &Client) -> anyhow::Result<()> {
         let (right, action, verb, advice) = match self.access {
-            BucketAccess::Read => (Right::Read, "s3:GetObject", "read", ""),
+            BucketAccess::Read => (Right::Read, Action::GetObject, "read", ""),
             BucketAccess::ReadWrite => {
-                (Right::Write, "s3:PutObject", "write", "add --read-only, or ")
+                (Right::Write, Action::PutObject, "write", "add --read-only, or ")
             }
         };
         let role = match client.logged_in_user() {
@@ -130,7 +132,8 @@ impl BucketKey {
             return Ok(());
         }
         for bucket in &self.buckets {
-            let mut question = AccessQuestion::new(IdentityName::of_user(&self.user), action);
+            let mut question =
+                AccessQuestion::new(IdentityName::of_user(&self.user), action.name());
             question.resource = Some(format!("{bucket}/*"));
             if !client.iam().check(question).await?.allowed {
                 return Err(usage!(

@@ -20,7 +20,7 @@ use client::{
     AccessKeyDetails, AccessKeyId, AccessKeyInfo, ErrorKind, Role, SecretKey, Suspension,
     UserDetails, UserName,
 };
-use model::Right;
+use model::{Action, Right};
 use s3::sts::TemporaryKey;
 
 /// The number of users per page.
@@ -191,11 +191,11 @@ fn s3_url(request: &UserRequest) -> String {
 pub async fn temporary_key(request: &UserRequest) -> HandlerResult {
     let session = request.user.caller.session();
     let session = session.ok_or_else(|| ConsoleError::invalid("this needs a single sign-on"))?;
-    request.require_not_denied("sts:GetSessionToken")?;
+    request.require_not_denied(Action::StsGetSessionToken)?;
     let key = assume::temporary_key(&request.gateway, session).await?;
     let reason = format!("issued the temporary key {}", key.id);
     request.gateway.audit(Event {
-        action: "sts:GetSessionToken",
+        action: Action::StsGetSessionToken.name(),
         reason: Some(&reason),
         ..Event::default()
     });

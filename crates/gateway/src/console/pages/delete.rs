@@ -22,6 +22,7 @@ use crate::{
 };
 use askama::Template;
 use client::{Container, ErrorKind, ListedName, ObjectName, Version, Versioning, Which};
+use model::Action;
 use std::{collections::VecDeque, time::Duration};
 use tokio::time::Instant;
 
@@ -97,13 +98,15 @@ async fn ask_or_delete(request: &UserRequest, is_confirmed: bool) -> HandlerResu
     let (folder, deletes_container) = (request.folder()?, request.query.has("whole"));
     let container = UserBucket::open(request, &folder).await?;
     match deletes_container {
-        true => container.require("s3:DeleteBucket", Scope::Bucket)?,
-        false => container.require("s3:DeleteObject", Scope::Any)?,
+        true => container.require(Action::DeleteBucket, Scope::Bucket)?,
+        false => container.require(Action::DeleteObject, Scope::Any)?,
     }
     let mut progress = DeleteProgress {
         selection: match deletes_container && !request.query.has("chosen") {
             // Without a listing, only an empty container can be deleted.
-            true if !container.may("s3:ListBucketVersions", Scope::Listing("")) => VecDeque::new(),
+            true if !container.may(Action::ListBucketVersions, Scope::Listing("")) => {
+                VecDeque::new()
+            }
             // The root folder is selected twice, once for each pass.
             true => vec![SelectedEntry::Folder(String::new()); 2].into(),
             false => SelectedEntry::from_request(request)?.into(),
@@ -262,8 +265,11 @@ impl DeleteProgress<'_> {
         // An archive needs the gateway's rights.
         let (access, mut outcomes) = (access.as_gateway(), Vec::new());
         for (name, which) in batch {
-            let action =
-                if which == Which::Current { "s3:DeleteObject" } else { "s3:DeleteObjectVersion" };
+            let action = if which == Which::Current {
+                Action::DeleteObject
+            } else {
+                Action::DeleteObjectVersion
+            };
             let mut outcome = bucket.require(action, Scope::Object(&name, which));
             if outcome.is_ok() {
                 let address = VersionAddress {

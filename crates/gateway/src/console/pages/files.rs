@@ -15,7 +15,7 @@ use crate::console::{
 use askama::Template;
 use client::{AccountName, ContainerEntry, Error, ListedName};
 use futures::{StreamExt, TryStreamExt, stream};
-use model::Right;
+use model::{Action, Right};
 use s3::{
     access::{AccessRequest, decide},
     settings::BucketSettings,
@@ -69,7 +69,7 @@ struct SafetyPanel {
 /// Renders a page of containers.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let (account, after) = (request.account()?, request.text("after"));
-    let listing = AccessRequest::new(request.context(), "s3:ListAllMyBuckets", &account, None);
+    let listing = AccessRequest::new(request.context(), Action::ListAllMyBuckets, &account, None);
     // A policy may allow single buckets without the list of all.
     let is_unlisted =
         account == request.own_account()? && decide(&listing, &BucketSettings::default()).is_err();

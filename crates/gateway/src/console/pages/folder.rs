@@ -4,7 +4,7 @@ mod listing;
 mod view;
 
 use crate::console::{
-    bucket::{PUT_OBJECT, Scope, UserBucket},
+    bucket::{Scope, UserBucket},
     failure::{AtField, ConsoleError, Result},
     format::{format_bytes, format_count, timestamp},
     links::Folder,
@@ -20,6 +20,7 @@ use askama::Template;
 use client::{Error, ErrorKind, FolderSizes, ListedName, ObjectName, Source, Upload, UploadsQuery};
 use http::StatusCode;
 use listing::{Entry, FolderListing};
+use model::Action;
 use view::{FolderView, Order};
 
 /// The maximum number of versions that are read for the sizes of folders.
@@ -92,8 +93,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let listed = Box::pin(listing::read(client, &folder, &view, sizes.as_ref())).await;
     let is_unlisted = matches!(listed, Err(Error::Denied(_)));
     let listing = if is_unlisted { FolderListing::default() } else { listed? };
-    let (may_upload, mut incomplete) = (container.may(PUT_OBJECT, Scope::Any), Vec::new());
-    if may_upload && container.may("s3:ListBucketMultipartUploads", Scope::Listing(&folder.prefix))
+    let (may_upload, mut incomplete) = (container.may(Action::PutObject, Scope::Any), Vec::new());
+    if may_upload
+        && container.may(Action::ListBucketMultipartUploads, Scope::Listing(&folder.prefix))
     {
         incomplete = Box::pin(incomplete_uploads(request, &folder)).await?;
     }
@@ -108,7 +110,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         folder: &folder,
         crumbs: crumbs(parents),
         title: name(title),
-        contents: container.may("s3:ListBucket", Scope::Listing("")).then(|| {
+        contents: container.may(Action::ListBucket, Scope::Listing("")).then(|| {
             format!(
                 "{}, {}",
                 format_count(container.live_objects, "object"),
@@ -117,7 +119,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         }),
         is_unlisted,
         is_replica: container.role.replica,
-        may_delete: container.may("s3:DeleteObject", Scope::Any),
+        may_delete: container.may(Action::DeleteObject, Scope::Any),
         uploads: may_upload.then(|| UploadForm::for_folder(&folder, false)),
         incomplete,
         view,

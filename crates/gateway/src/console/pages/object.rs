@@ -8,7 +8,7 @@ pub use changes::change;
 
 use crate::{
     console::{
-        bucket::{PUT_OBJECT, Scope, UserBucket},
+        bucket::{Scope, UserBucket},
         failure::{ConsoleError, Result},
         format::{format_bytes, format_number, timestamp, timestamp_seconds},
         links::Folder,
@@ -31,6 +31,7 @@ use askama::Template;
 use chunks::ChunkTable;
 use client::{ErrorKind, KeyHolder, KeyId, Lock, Object, ObjectName, Which};
 use futures::TryStreamExt;
+use model::Action;
 use versions::{VersionRow, list_versions};
 
 /// The maximum size of a text preview.
@@ -95,7 +96,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     };
     let (mut versions, mut older) = (Vec::new(), None);
     if container.versioning.has_ids()
-        && container.may("s3:ListBucketVersions", Scope::Listing(object.as_str()))
+        && container.may(Action::ListBucketVersions, Scope::Listing(object.as_str()))
     {
         let (entries, next) = Box::pin(list_versions(request, address)).await?;
         versions = entries.iter().map(|revision| VersionRow::new(&folder, revision)).collect();
@@ -120,12 +121,12 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         crumbs: crumbs(folder.breadcrumbs()),
         title: name(title),
         label: plain_name(title),
-        may_delete: may("s3:DeleteObject"),
-        may_tag: may("s3:PutObjectVersionTagging"),
-        may_lock: may("s3:PutObjectRetention") || may("s3:PutObjectLegalHold"),
-        may_release: may("s3:PutObjectLegalHold"),
-        may_change_versions: may(PUT_OBJECT) || may("s3:DeleteObjectVersion"),
-        may_rewind: container.versioning.keeps_versions() && may(PUT_OBJECT),
+        may_delete: may(Action::DeleteObject),
+        may_tag: may(Action::PutObjectVersionTagging),
+        may_lock: may(Action::PutObjectRetention) || may(Action::PutObjectLegalHold),
+        may_release: may(Action::PutObjectLegalHold),
+        may_change_versions: may(Action::PutObject) || may(Action::DeleteObjectVersion),
+        may_rewind: container.versioning.keeps_versions() && may(Action::PutObject),
         current,
         versions,
         older,

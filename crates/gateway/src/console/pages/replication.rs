@@ -9,7 +9,7 @@ use crate::console::{
     request::UserRequest,
 };
 use diagnosis::ReplicationReport;
-use model::{ContainerRole, ReplicationStatus};
+use model::{Action, ContainerRole, ReplicationStatus};
 
 /// A source in the health page's table.
 pub struct SourceRow {
@@ -38,8 +38,8 @@ impl SourceRow {
 
 /// The facts about a source or a replica, if the user may see them.
 pub async fn facts(request: &UserRequest, bucket: &UserBucket<'_>) -> Result<Option<Markup>> {
-    let may_see = bucket.may("s3:GetReplicationConfiguration", Scope::Bucket)
-        && bucket.may("s3:ListBucketVersions", Scope::Listing(""));
+    let may_see = bucket.may(Action::GetReplicationConfiguration, Scope::Bucket)
+        && bucket.may(Action::ListBucketVersions, Scope::Listing(""));
     if !may_see || matches!(bucket.role, ContainerRole { rule: None, replica: false, .. }) {
         return Ok(None);
     }

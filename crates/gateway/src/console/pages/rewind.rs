@@ -15,7 +15,7 @@ use askama::Template;
 use client::{AccessKeyId, Error, RewindReport};
 use http::StatusCode;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
-use model::{Subject, VersionId};
+use model::{Action, Subject, VersionId};
 use std::time::Duration;
 
 const ROUND_DURATION: Duration = Duration::from_secs(10);
@@ -94,7 +94,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 pub async fn run(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?.with_prefix(request.text("prefix"));
     let bucket = UserBucket::open(request, &folder).await?;
-    bucket.require("s3:ListBucketVersions", Scope::Listing(&folder.prefix))?;
+    bucket.require(Action::ListBucketVersions, Scope::Listing(&folder.prefix))?;
     let to = parse_past(request.text("to"), request.gateway.env.now_micros()).at("to")?;
     request.wait_for_rate_limit(&folder.account, Some(&folder.container)).await?;
     let mut rewind = request.client().rewind_container(&folder.account, &folder.container, to);

@@ -2,7 +2,7 @@
 
 use crate::{
     console::{
-        bucket::{PUT_OBJECT, Scope, UserBucket},
+        bucket::{Scope, UserBucket},
         failure::{ConsoleError, Result},
         format::{format_bytes, format_count, timestamp},
         links::Folder,
@@ -28,7 +28,7 @@ use crate::{
 use askama::Template;
 use client::{Container, PolicyName, Versioning};
 use diagnosis::unwritable_policy;
-use model::{Right, Sizes, units};
+use model::{Action, Right, Sizes, units};
 use s3::settings::kind_of;
 use serde_json::json;
 use std::num::NonZeroU32;
@@ -105,7 +105,7 @@ fn versioning_options(container: &Container) -> Vec<Versioning> {
 }
 
 fn may_set_versions(request: &UserRequest, bucket: &UserBucket<'_>) -> bool {
-    request.may(Right::Write) || bucket.may("s3:PutBucketVersioning", Scope::Bucket)
+    request.may(Right::Write) || bucket.may(Action::PutBucketVersioning, Scope::Bucket)
 }
 
 fn count_and_size(count: u64, noun: &str, bytes: u64) -> String {
@@ -121,8 +121,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     }
     let may = |action| container.may(action, Scope::Bucket);
     // An admin whom the bucket's policy denies everything can still replace that policy.
-    if !may("s3:GetBucketPolicy") {
-        container.require("s3:GetBucketLocation", Scope::Bucket)?;
+    if !may(Action::GetBucketPolicy) {
+        container.require(Action::GetBucketLocation, Scope::Bucket)?;
     }
     let settings = &container.settings;
     let classes = request.gateway.storage_classes().await?;
@@ -133,11 +133,11 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         [] => "no".to_owned(),
         apis => format!("yes, through {}", apis.join(" and ")),
     };
-    let shows_versioning = !container.denies("s3:GetBucketVersioning");
+    let shows_versioning = !container.denies(Action::GetBucketVersioning);
     let versioning =
         if shows_versioning { versioning_label(container.versioning) } else { String::new() };
     let shows_lock =
-        container.lock.is_some() && !container.denies("s3:GetBucketObjectLockConfiguration");
+        container.lock.is_some() && !container.denies(Action::GetBucketObjectLockConfiguration);
     let sizes = Sizes::of(&container);
     let mut facts = FactList::default();
     facts
@@ -182,10 +182,11 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         facts: facts.markup(),
         replication: Box::pin(replication::facts(request, &container)).await?,
         is_replica: container.role.replica,
-        may_rewind: container.versioning.keeps_versions() && container.may(PUT_OBJECT, Scope::Any),
+        may_rewind: container.versioning.keeps_versions()
+            && container.may(Action::PutObject, Scope::Any),
         may_write: request.may(Right::Write),
         may_set_versions: shows_versioning && may_set_versions(request, &container),
-        may_delete: may("s3:DeleteBucket"),
+        may_delete: may(Action::DeleteBucket),
         may_manage: request.may(Right::Manage),
         versionings: versioning_options(&container)
             .into_iter()

@@ -19,12 +19,11 @@ use askama::Template;
 use audit::Event;
 use client::{AccessKeyId, Container, ErrorKind, ObjectName, SecretKey, Which};
 use http::Uri;
+use model::Action;
 use s3::{
     query::{escape, escape_path},
     signature::presign_session,
 };
-
-const SHARE: &str = "cairn:CreateShareLink";
 
 /// The maximum lifetime of a presigned URL.
 const MAX_LIFETIME_SECONDS: u64 = 7 * 24 * 3600;
@@ -107,7 +106,7 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
         ConsoleError::invalid("a link can be valid for at most 7 days").at("seconds")
     })?;
     let bucket = UserBucket::open(request, &folder).await?;
-    bucket.require(SHARE, Scope::Object(&object, Which::Current))?;
+    bucket.require(Action::CairnCreateShareLink, Scope::Object(&object, Which::Current))?;
     Box::pin(check_reachable(request, &bucket)).await?;
     let now = request.gateway.env.now_seconds();
     let (key, secret, token, lifetime) = match request.user.caller.session() {
@@ -124,7 +123,8 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
         }
     };
     let link = presign_session((&origin, &path), (&key, &secret), token.as_deref(), now, lifetime)?;
-    let event = event_on(SHARE, Some(account), Some(container), Some(&object));
+    let event =
+        event_on(Action::CairnCreateShareLink, Some(account), Some(container), Some(&object));
     let valid = format!("valid for {lifetime} s");
     request.gateway.audit(Event { key: Some(key.as_str()), target: Some(&valid), ..event });
     let (until, key) = (timestamp_seconds(now + lifetime), token.is_none().then_some(key));

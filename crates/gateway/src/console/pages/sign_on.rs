@@ -20,7 +20,7 @@ use askama::Template;
 use audit::{Event, Outcome};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use client::ErrorKind;
-use model::{Sealed, Session};
+use model::{Action, Sealed, Session};
 use s3::{
     Code,
     sts::{VerifiedToken, WebToken},
@@ -33,8 +33,6 @@ const COOKIE: &str = "cairn_sso";
 
 /// How long the user has to log in at the provider and to choose a role.
 const LOGIN_SECONDS: u64 = 600;
-
-const ACTION: &str = "sts:AssumeRoleWithWebIdentity";
 
 /// A login that has begun.
 #[derive(Serialize, Deserialize)]
@@ -198,7 +196,11 @@ async fn enter(request: &ConsoleRequest, session: &Session) -> HandlerResult {
     let mut response = session::begin_with_role(request, session).await?;
     session::add_cookie(request, &mut response, (COOKIE, ""), 0);
     let role = session.principal.to_string();
-    request.gateway.audit(Event { action: ACTION, target: Some(&role), ..Event::default() });
+    request.gateway.audit(Event {
+        action: Action::StsAssumeRoleWithWebIdentity.name(),
+        target: Some(&role),
+        ..Event::default()
+    });
     Ok(response.into())
 }
 
@@ -216,7 +218,7 @@ fn or_login_form(
 
 fn rejection<'a>(subject: Option<&'a str>, reason: &'a str) -> Event<'a> {
     Event {
-        action: ACTION,
+        action: Action::StsAssumeRoleWithWebIdentity.name(),
         outcome: Outcome::Denied,
         subject,
         reason: Some(reason),

@@ -2,7 +2,7 @@
 
 use crate::{
     console::{
-        bucket::{PUT_OBJECT, Scope, UserBucket},
+        bucket::{Scope, UserBucket},
         failure::{ConsoleError, Result},
         links::Folder,
         reply::{self, HandlerResult},
@@ -23,6 +23,7 @@ use client::{
     Protection, Source, UploadsQuery, VersionId, Which,
 };
 use http::StatusCode;
+use model::Action;
 use s3::object::completion::CompletedUpload;
 use serde_json::{Value, json};
 
@@ -85,9 +86,9 @@ pub async fn destination<'a>(request: &'a UserRequest, folder: &Folder) -> Resul
         result => result?,
     };
     // A denial should name the object, if the request does.
-    if !bucket.may(PUT_OBJECT, Scope::Any) {
+    if !bucket.may(Action::PutObject, Scope::Any) {
         let name = request.optional::<ObjectName>("name")?;
-        bucket.require(PUT_OBJECT, name.as_ref().map_or(Scope::Any, Scope::NewObject))?;
+        bucket.require(Action::PutObject, name.as_ref().map_or(Scope::Any, Scope::NewObject))?;
     }
     Ok(bucket)
 }
@@ -198,7 +199,7 @@ fn audited(
 ) -> Result<()> {
     if bucket.needs_gateway() {
         let version = stored.as_ref().ok().and_then(|id| id.map(s3::version::text));
-        bucket.audit(PUT_OBJECT, (Some(name), version), stored.as_ref().err());
+        bucket.audit(Action::PutObject, (Some(name), version), stored.as_ref().err());
     }
     stored.map(drop)
 }

@@ -3,8 +3,8 @@
 use crate::objects::{
     address::VersionAddress,
     archive::{
-        ArchiveMode, DELETE, MAX_ATTEMPTS, PAGE_SIZE, PUT, VersionArchive, archive_older,
-        archived_name, prefix, remove,
+        ArchiveMode, MAX_ATTEMPTS, PAGE_SIZE, VersionArchive, archive_older, archived_name, prefix,
+        remove,
     },
     attributes::entry::{self, DELETE_MARKER_TYPE},
     cluster_access::ClusterAccess,
@@ -13,6 +13,7 @@ use crate::objects::{
 use client::{
     Condition, Container, Error as ClientError, ListedName, ObjectEntry, Precondition, Which,
 };
+use model::Action;
 
 /// Deletes an object of a container with an archive, or restores its previous version. If `expected_expiry` is set, the
 /// object must expire at that time.
@@ -74,7 +75,9 @@ async fn archive_and_delete(
     // The marker must sort after the version, whose number is ahead if a clock was. Names have steps of 10 µs.
     let after_current = current.map_or(0, |current| current.version.0.saturating_add(10));
     let name = archived_name(address.object, access.gateway.env.now_micros().max(after_current))?;
-    archive.check_not_denied(access, PUT, archive.archived_address(address, &name)).await?;
+    archive
+        .check_not_denied(access, Action::PutObject, archive.archived_address(address, &name))
+        .await?;
     let put_marker = client
         .put_object(account, &archive.container, &name, "")
         .autocreate(false)
@@ -141,7 +144,7 @@ async fn restore_previous(
     let (mut archived, mut marker_removed, mut restored) = (None, false, false);
     for entry in entries {
         let archived_address = archive.archived_address(address, &entry.name);
-        archive.check_not_denied(access, DELETE, archived_address).await?;
+        archive.check_not_denied(access, Action::DeleteObject, archived_address).await?;
         if current_name.as_ref() == Some(&entry.name) {
             archived = Some(entry.name);
             continue;

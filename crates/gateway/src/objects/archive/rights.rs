@@ -3,9 +3,9 @@
 //! The gateway moves versions between two containers with its own rights, for two users: the sender of the request, and
 //! the user who set the archive. Neither needs an Allow at that moment, and a Deny for either stops the request.
 
-use super::{GET, PUT, VersionArchive};
+use super::VersionArchive;
 use crate::objects::{address::VersionAddress, cluster_access::ClusterAccess, error::Error};
-use model::{IdentityKind, IdentityName, PoliciesBind, Protocol, level};
+use model::{Action, IdentityKind, IdentityName, PoliciesBind, Protocol, level};
 use s3::access::{AccessRequest, ConditionContext, S3Caller, find_deny};
 
 impl VersionArchive {
@@ -13,7 +13,7 @@ impl VersionArchive {
     pub(super) async fn check_not_denied(
         &self,
         access: &ClusterAccess,
-        action: &'static str,
+        action: Action,
         address: VersionAddress<'_>,
     ) -> Result<(), Error> {
         let denied_to = |who: &str, remedy: &str| {
@@ -43,8 +43,8 @@ impl VersionArchive {
         from: VersionAddress<'_>,
         to: VersionAddress<'_>,
     ) -> Result<(), Error> {
-        self.check_not_denied(access, GET, from).await?;
-        self.check_not_denied(access, PUT, to).await?;
+        self.check_not_denied(access, Action::GetObject, from).await?;
+        self.check_not_denied(access, Action::PutObject, to).await?;
         if self.setter.is_none() {
             Box::pin(check_copy_for_all_users(access, from, to)).await?;
         }
@@ -68,7 +68,9 @@ async fn check_copy_for_all_users(
         for (name, _) in client.iam().names(account, IdentityKind::User).await? {
             let name = IdentityName::new(account.cloned(), IdentityKind::User, &name);
             let Some(user) = caller(access, &name).await? else { continue };
-            for (action, guarded, other) in [(GET, from, to), (PUT, to, from)] {
+            for (action, guarded, other) in
+                [(Action::GetObject, from, to), (Action::PutObject, to, from)]
+            {
                 if is_denied(access, Some(&user), action, guarded).await?
                     && !is_denied(access, Some(&user), action, other).await?
                 {
@@ -94,7 +96,7 @@ async fn caller(access: &ClusterAccess, name: &IdentityName) -> Result<Option<S3
 async fn is_denied(
     access: &ClusterAccess,
     user: Option<&S3Caller>,
-    action: &'static str,
+    action: Action,
     VersionAddress { account, container, object, .. }: VersionAddress<'_>,
 ) -> Result<bool, Error> {
     let gateway = &access.gateway;

@@ -9,7 +9,7 @@ use crate::{
     },
     sites::bucket::copy,
 };
-use model::ReplicationMode;
+use model::{Action, ReplicationMode};
 use provider::api::ApiClient;
 use s3::{
     Code,
@@ -71,11 +71,11 @@ async fn check_not_of_account(
 
 /// The job reads and decrypts every object, so the caller must be allowed to.
 async fn authorize_reads(call: &S3Call, access: &ClusterAccess, bucket: &S3Bucket) -> Result<()> {
-    for action in ["s3:GetObject", "s3:GetObjectVersion"] {
+    for action in [Action::GetObject, Action::GetObjectVersion] {
         let request = call.access_request(bucket, action, None, None);
         call.authorize_request(bucket, &AccessRequest { keys: Keys::All(""), ..request })?;
     }
-    for action in ["s3:GetObjectTagging", "s3:GetObjectVersionTagging"] {
+    for action in [Action::GetObjectTagging, Action::GetObjectVersionTagging] {
         let request = call.access_request(bucket, action, None, None);
         let not_denied = AccessRequest { keys: Keys::All(""), grant: ApiGrant::Granted, ..request };
         call.authorize_request(bucket, &not_denied)?;
@@ -85,7 +85,8 @@ async fn authorize_reads(call: &S3Call, access: &ClusterAccess, bucket: &S3Bucke
     let keys = access.client().iam().kms_keys(account).await?;
     // The star stands for the keys that are created later.
     for name in keys.iter().map(|key| key.name.as_str()).chain(["*"]) {
-        let (context, action, resource) = (call.context(), "kms:Decrypt", &format!("key/{name}"));
+        let (context, action, resource) =
+            (call.context(), Action::KmsDecrypt, &format!("key/{name}"));
         call.gateway.decide_service(&ServiceRequest {
             context,
             action,

@@ -18,6 +18,7 @@ use crate::{
 };
 use client::DocumentKind;
 use http::{HeaderMap, StatusCode};
+use model::Action;
 use s3::{
     access::{AccessRequest, Keys},
     describe,
@@ -175,7 +176,7 @@ async fn check_config(call: &S3Call, bucket: &S3Bucket, config: &S3BucketConfig)
             }
         }
         S3BucketConfig::Lifecycle(rules) if rules.has_transitions() => {
-            let request = call.access_request(bucket, "cairn:ChangePolicies", None, None);
+            let request = call.access_request(bucket, Action::CairnChangePolicies, None, None);
             call.authorize_request(bucket, &AccessRequest { keys: Keys::All(""), ..request })?;
         }
         S3BucketConfig::Notifications(config) => {

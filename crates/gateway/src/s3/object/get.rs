@@ -24,7 +24,7 @@ use crate::{
 };
 use client::{ObjectName, Part, Which};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use model::ReplicationState;
+use model::{Action, ReplicationState};
 use s3::{
     Code,
     access::ObjectFacts,
@@ -187,14 +187,14 @@ fn set_management_headers(
     let may = |action| {
         call.is_allowed(bucket, action, Some(key), Some(ObjectFacts::from(&resolved.object)))
     };
-    if !tags.is_empty() && may("s3:GetObjectTagging") {
+    if !tags.is_empty() && may(Action::GetObjectTagging) {
         headers.insert("x-amz-tagging-count", tags.len().into());
     }
-    let retention = entry.lock.retention.filter(|_| may("s3:GetObjectRetention"));
+    let retention = entry.lock.retention.filter(|_| may(Action::GetObjectRetention));
     for (name, text) in retention.into_iter().flat_map(lock::retention_headers) {
         headers::set(headers, name, &text);
     }
-    if entry.lock.hold && may("s3:GetObjectLegalHold") {
+    if entry.lock.hold && may(Action::GetObjectLegalHold) {
         headers::set(headers, lock::HOLD, lock::hold_name(true));
     }
     if call.which()? == Which::Current {

@@ -12,13 +12,14 @@ use crate::{
 };
 use client::{Lock, LockObject, ObjectEntry};
 use http::StatusCode;
+use model::Action;
 use s3::{Code, access::AccessRequest, describe, object::lock};
 
 /// Whether the request asks to bypass governance retention, and is allowed to. Without the permission the request
 /// continues, and the metadata nodes reject it if a retention applies.
 pub fn bypasses_governance(call: &S3Call, bucket: &S3Bucket, request: AccessRequest<'_>) -> bool {
     let header = call.headers.get("x-amz-bypass-governance-retention");
-    let request = AccessRequest { action: "s3:BypassGovernanceRetention", ..request };
+    let request = AccessRequest { action: Action::BypassGovernanceRetention, ..request };
     header.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"true"))
         && call.authorize_request(bucket, &request).is_ok()
 }

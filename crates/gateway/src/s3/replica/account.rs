@@ -29,7 +29,7 @@ use audit::{Event, Kind};
 use client::{AccountName, Client, Hash, Properties, Which};
 use http::Response;
 use model::{
-    Quota, TEMP_URL_KEYS, level,
+    Action, Quota, TEMP_URL_KEYS, level,
     sites::{
         AccountMirror, MirrorRole, SharedChange, SharedMark, SharedName, SharedOutcome, SharedState,
     },
@@ -79,7 +79,7 @@ pub async fn serve(call: &mut S3Call, account: &AccountName) -> S3Result {
             Kind::Change
         }
     };
-    let event = Event { kind, ..event_on("s3:ReplicateObject", Some(account), None, None) };
+    let event = Event { kind, ..event_on(Action::ReplicateObject, Some(account), None, None) };
     call.gateway.open_audit(event, Which::Current);
     let access = ClusterAccess::of_gateway(&call.gateway);
     let client = access.client();

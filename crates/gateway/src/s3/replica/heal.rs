@@ -6,7 +6,7 @@ use super::{
     session::SessionCall,
 };
 use crate::sites::stored_data::{self, StoredData};
-use model::{LostCursor, ReplicaStatus, VersionPosition};
+use model::{Action, LostCursor, ReplicaStatus, VersionPosition};
 use replication::{
     ErrorKind,
     wire::{DataRange, MAX_BATCH, MAX_CHECK_BYTES, MAX_READ_BYTES, Reply},
@@ -50,7 +50,7 @@ impl SessionCall<'_> {
         let object = self.stored_data().open(&at).await.map_err(unreadable)?;
         let facts = Some(object.object().into());
         let request =
-            self.call.access_request(self.bucket, "s3:GetObjectVersion", Some(&at.name), facts);
+            self.call.access_request(self.bucket, Action::GetObjectVersion, Some(&at.name), facts);
         let request = AccessRequest { which: client::Which::Number(at.version), ..request };
         let allowed = self.call.authorize_request(self.bucket, &request);
         allowed.inspect_err(|_| self.call.gateway.audit_denial())?;

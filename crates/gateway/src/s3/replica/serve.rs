@@ -3,7 +3,7 @@
 use super::{
     body::BodyReader,
     error::{ReplicaError, Result},
-    session::{ACTION, SessionCall, check_user},
+    session::{SessionCall, check_user},
     settings,
 };
 use crate::{
@@ -18,21 +18,20 @@ use audit::{Event, Kind};
 use client::{Replication, Which};
 use futures::FutureExt;
 use http::Response;
-use model::ReplicaRefusal;
+use model::{Action, ReplicaRefusal};
 use replication::{
     ErrorKind,
     wire::{self, Call, Open, Reply, Request},
 };
-
-const LIST_ACTION: &str = "s3:ListBucketVersions";
 
 /// `POST /BUCKET?cairn-replica`.
 pub async fn serve(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let for_source = Box::pin(super::site::as_seen_by_source(call, bucket)).await?;
     let bucket = for_source.as_ref().unwrap_or(bucket);
     // A policy grants the action on `BUCKET/*`. Each name that is changed is checked too.
-    let access = call.authorize(bucket, ACTION, "*".parse().ok().as_ref(), None)?;
-    call.require(bucket, LIST_ACTION, None, None)?;
+    let access =
+        call.authorize(bucket, Action::ReplicateObject, "*".parse().ok().as_ref(), None)?;
+    call.require(bucket, Action::ListBucketVersions, None, None)?;
     // A signed hash would not be verified.
     if call.header("x-amz-content-sha256")? != Some("UNSIGNED-PAYLOAD") {
         return Err(ReplicaError::rejected("x-amz-content-sha256 must be UNSIGNED-PAYLOAD.").into());
@@ -73,18 +72,20 @@ async fn run(
     check_user(call, &status)?;
     let event = |action, name| event_on(action, Some(bucket.account()), Some(bucket.name()), name);
     let event = match &message {
-        Call::List { .. } | Call::Versions { .. } | Call::Digest { .. } => event(LIST_ACTION, None),
-        Call::Lost(_) | Call::Check(_) => event(LIST_ACTION, None),
-        Call::Read(range) => event("s3:GetObjectVersion", Some(&range.at.name)),
-        Call::Heal { at, .. } => event(ACTION, Some(&at.name)),
-        Call::Sync(_) | Call::Put(..) | Call::Configure { .. } | Call::LostHistory(_) => {
-            event(ACTION, None)
+        Call::List { .. } | Call::Versions { .. } | Call::Digest { .. } => {
+            event(Action::ListBucketVersions, None)
         }
-        Call::Upload { entry, .. } => event(ACTION, Some(&entry.name)),
-        Call::PutPart { name, .. } => event(ACTION, Some(name)),
+        Call::Lost(_) | Call::Check(_) => event(Action::ListBucketVersions, None),
+        Call::Read(range) => event(Action::GetObjectVersion, Some(&range.at.name)),
+        Call::Heal { at, .. } => event(Action::ReplicateObject, Some(&at.name)),
+        Call::Sync(_) | Call::Put(..) | Call::Configure { .. } | Call::LostHistory(_) => {
+            event(Action::ReplicateObject, None)
+        }
+        Call::Upload { entry, .. } => event(Action::ReplicateObject, Some(&entry.name)),
+        Call::PutPart { name, .. } => event(Action::ReplicateObject, Some(name)),
         // These are frequent, and change no object.
         Call::AbortUploads | Call::Progress { .. } | Call::Leader | Call::Advance { .. } => {
-            Event { kind: Kind::Read, ..event(ACTION, None) }
+            Event { kind: Kind::Read, ..event(Action::ReplicateObject, None) }
         }
     };
     call.gateway.open_audit(event, Which::Current);

@@ -6,11 +6,8 @@ use crate::{
     s3::{bucket_lookup::S3Bucket, call::S3Call},
 };
 use client::{ObjectName, Replication};
-use model::{JobId, ReplicaStatus};
+use model::{Action, JobId, ReplicaStatus};
 use replication::ErrorKind;
-
-/// The policy action of every call.
-pub const ACTION: &str = "s3:ReplicateObject";
 
 /// A call whose sender holds the session. The metadata nodes check the session again in each read and write.
 pub struct SessionCall<'a> {
@@ -27,7 +24,7 @@ pub struct SessionCall<'a> {
 impl SessionCall<'_> {
     /// Rejects a name that a policy exempts from replication.
     pub fn authorize(&self, name: &ObjectName) -> Result<()> {
-        let outcome = self.call.require(self.bucket, ACTION, Some(name), None);
+        let outcome = self.call.require(self.bucket, Action::ReplicateObject, Some(name), None);
         Ok(outcome.inspect_err(|_| self.call.gateway.audit_denial())?)
     }
 }

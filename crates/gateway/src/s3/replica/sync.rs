@@ -3,14 +3,14 @@
 use super::{
     body::{BodyReader, IncomingBytes},
     error::{ReplicaError, Result},
-    session::{ACTION, SessionCall},
+    session::SessionCall,
 };
 use crate::{objects::audit_trail::event_on, s3::error::S3Error};
 use audit::{Event, Kind, Outcome};
 use client::{Ending, SyncData, SyncObject};
 use futures::{FutureExt, future::join_all};
-use model::{UploadId, VersionId};
-use replication::{Action, Change, Data, Encoding, Entry, EntryKind, wire::Reply};
+use model::{Action, UploadId, VersionId};
+use replication::{Action as ChangeAction, Change, Data, Encoding, Entry, EntryKind, wire::Reply};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::OnceLock,
@@ -134,11 +134,11 @@ impl SessionCall<'_> {
         );
         let mismatch = || ReplicaError::rejected("the data does not suit the kind of the change");
         let entry = match (&change.action, &payload) {
-            (Action::None | Action::ClearCurrent, Payload::None) => return Ok(sync),
-            (Action::Update(entry), Payload::None) => {
+            (ChangeAction::None | ChangeAction::ClearCurrent, Payload::None) => return Ok(sync),
+            (ChangeAction::Update(entry), Payload::None) => {
                 return Ok(sync.write(entry.attributes(None), SyncData::Unchanged));
             }
-            (Action::Write(entry), _) => entry,
+            (ChangeAction::Write(entry), _) => entry,
             _ => return Err(mismatch()),
         };
         let sync = sync.content(entry.content);
@@ -201,9 +201,10 @@ impl SessionCall<'_> {
         let removed = change
             .remove
             .iter()
-            .map(|version| (Kind::Deletion, "s3:ReplicateDelete", Some(*version)));
-        let written = (change.action != Action::None)
-            .then(|| (Kind::Change, ACTION, change.entry().map(|entry| entry.version)));
+            .map(|version| (Kind::Deletion, Action::ReplicateDelete, Some(*version)));
+        let written = (change.action != ChangeAction::None).then(|| {
+            (Kind::Change, Action::ReplicateObject, change.entry().map(|entry| entry.version))
+        });
         let gateway = &self.call.gateway;
         for (kind, action, version) in removed.chain(written) {
             if gateway.config.audit.wants(kind, outcome) {

@@ -7,23 +7,16 @@ use crate::{
 use audit::Event;
 use client::{AccountName, ContainerName, ObjectName, Tags, Which};
 use http::Method;
+use model::Action;
 use s3::access::{Keys, swift};
-
-/// Reading ACLs, temporary URL keys or CDN settings.
-pub const GET_ACL: &str = "s3:GetBucketAcl";
-/// Changing them.
-pub const PUT_ACL: &str = "s3:PutBucketAcl";
-
-/// The step of a static website that precedes the decision about its page. No policy applies.
-pub const FIND_PAGE: &str = "cairn:ShowContainer";
 
 /// One action that a request needs.
 #[derive(Clone, Copy)]
 pub struct SwiftAction<'a> {
     /// The method, by which roles, ACLs and signatures decide.
     pub method: &'a Method,
-    /// The name, by which policies decide.
-    pub name: &'static str,
+    /// The action, by which policies decide.
+    pub name: Action,
     pub account: &'a AccountName,
     /// The container, unless the action is on the account.
     pub container: Option<&'a ContainerName>,
@@ -51,16 +44,16 @@ impl<'a> SwiftAction<'a> {
         object: Option<&'a ObjectName>,
     ) -> Self {
         let name = match (container, object, method.as_str()) {
-            (_, Some(_), "GET" | "HEAD" | "COPY") => "s3:GetObject",
-            (_, Some(_), "DELETE") => "s3:DeleteObject",
-            (_, Some(_), _) => "s3:PutObject",
-            (Some(_), _, "GET") => "s3:ListBucket",
-            (Some(_), _, "HEAD") => "s3:GetBucketLocation",
-            (Some(_), _, "PUT") => "s3:CreateBucket",
-            (Some(_), _, "DELETE") => "s3:DeleteBucket",
-            (Some(_), ..) => "s3:PutBucketTagging",
-            (None, _, "GET" | "HEAD") => "s3:ListAllMyBuckets",
-            (None, ..) => "cairn:UpdateAccount",
+            (_, Some(_), "GET" | "HEAD" | "COPY") => Action::GetObject,
+            (_, Some(_), "DELETE") => Action::DeleteObject,
+            (_, Some(_), _) => Action::PutObject,
+            (Some(_), _, "GET") => Action::ListBucket,
+            (Some(_), _, "HEAD") => Action::GetBucketLocation,
+            (Some(_), _, "PUT") => Action::CreateBucket,
+            (Some(_), _, "DELETE") => Action::DeleteBucket,
+            (Some(_), ..) => Action::PutBucketTagging,
+            (None, _, "GET" | "HEAD") => Action::ListAllMyBuckets,
+            (None, ..) => Action::CairnUpdateAccount,
         };
         Self {
             method,
@@ -88,12 +81,12 @@ impl<'a> SwiftAction<'a> {
         let action = Self::new(method, account, Some(container), Some(object));
         let name = match action.name {
             _ if which == Which::Current => return action,
-            "s3:GetObject" => "s3:GetObjectVersion",
-            "s3:DeleteObject" => "s3:DeleteObjectVersion",
+            Action::GetObject => Action::GetObjectVersion,
+            Action::DeleteObject => Action::DeleteObjectVersion,
             name => name,
         };
         // A PUT makes the version current, and so uncovers it.
-        let needs_owner = swift::needs_owner(name) || name == "s3:PutObject";
+        let needs_owner = swift::needs_owner(name) || name == Action::PutObject;
         Self { name, which, needs_owner, ..action }
     }
 
@@ -107,8 +100,9 @@ impl<'a> SwiftAction<'a> {
     }
 
     /// Another action that the same request needs. An account's ACL and keys open all its containers.
-    pub fn named(self, name: &'static str) -> Self {
-        let opens_all = self.container.is_none() && [GET_ACL, PUT_ACL].contains(&name);
+    pub fn named(self, name: Action) -> Self {
+        let opens_all = self.container.is_none()
+            && [Action::GetBucketAcl, Action::PutBucketAcl].contains(&name);
         Self { name, keys: if opens_all { Keys::All("") } else { self.keys }, ..self }
     }
 

@@ -8,10 +8,7 @@ use crate::{
         write::quota::{BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY},
     },
     swift::{
-        access::{
-            acl::ContainerAcl,
-            action::{PUT_ACL, SwiftAction},
-        },
+        access::{acl::ContainerAcl, action::SwiftAction},
         authorize::{READ_ACL, WRITE_ACL},
         call::SwiftCall,
         error::SwiftError,
@@ -20,33 +17,31 @@ use crate::{
     },
 };
 use http::Method;
-use model::TEMP_URL_KEYS;
+use model::{Action, TEMP_URL_KEYS};
 use s3::access::Keys;
 use std::collections::BTreeSet;
 
-const PUT_METADATA: &str = "s3:PutBucketTagging";
-
 /// What archiving does in both containers, later and without asking.
-const ARCHIVE_ACTIONS: [&str; 5] = [
-    "s3:GetObject",
-    "s3:GetObjectVersion",
-    "s3:PutObject",
-    "s3:DeleteObject",
-    "s3:DeleteObjectVersion",
+const ARCHIVE_ACTIONS: [Action; 5] = [
+    Action::GetObject,
+    Action::GetObjectVersion,
+    Action::PutObject,
+    Action::DeleteObject,
+    Action::DeleteObjectVersion,
 ];
 
 /// The action that a change of a property needs.
-fn action_of(key: &str) -> &'static str {
+fn action_of(key: &str) -> Action {
     match key.strip_prefix(INTERNAL_PREFIX) {
-        Some(READ_ACL | WRITE_ACL) => PUT_ACL,
-        Some(_) => "s3:PutBucketVersioning",
-        None if TEMP_URL_KEYS.contains(&key) => PUT_ACL,
+        Some(READ_ACL | WRITE_ACL) => Action::PutBucketAcl,
+        Some(_) => Action::PutBucketVersioning,
+        None if TEMP_URL_KEYS.contains(&key) => Action::PutBucketAcl,
         None if [BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY].contains(&key) => {
-            "cairn:SetQuota"
+            Action::CairnSetQuota
         }
-        None if key.starts_with("web-") => "s3:PutBucketWebsite",
-        None if key.starts_with("access-control-") => "s3:PutBucketCORS",
-        None => PUT_METADATA,
+        None if key.starts_with("web-") => Action::PutBucketWebsite,
+        None if key.starts_with("access-control-") => Action::PutBucketCORS,
+        None => Action::PutBucketTagging,
     }
 }
 
@@ -58,7 +53,7 @@ pub async fn authorize(
     call.note_properties(changes);
     let action = call.action();
     let mut names = BTreeSet::from_iter(changes.keys().map(String::as_str).map(action_of));
-    names.retain(|name| *name != PUT_METADATA || call.method != Method::PUT);
+    names.retain(|name| *name != Action::PutBucketTagging || call.method != Method::PUT);
     let first = if call.method == Method::PUT { None } else { names.pop_first() };
     let access = call.authorize(action.named(first.unwrap_or(action.name))).await?;
     for name in names {
@@ -89,8 +84,8 @@ pub async fn authorize_update(
     call: &SwiftCall,
     changes: &SwiftMetadataChanges,
 ) -> Result<(), SwiftError> {
-    if changes.keys().any(|key| action_of(key) == PUT_METADATA) {
-        call.authorize(call.action().named(PUT_METADATA)).await?;
+    if changes.keys().any(|key| action_of(key) == Action::PutBucketTagging) {
+        call.authorize(call.action().named(Action::PutBucketTagging)).await?;
     }
     Ok(())
 }

@@ -15,11 +15,7 @@ use crate::{
     },
     objects::{attributes::properties, cluster_access::ClusterAccess, gateway::Gateway},
     swift::{
-        access::{
-            action::{GET_ACL, PUT_ACL, SwiftAction},
-            caller::SwiftCaller,
-            grant::SignatureGrant,
-        },
+        access::{action::SwiftAction, caller::SwiftCaller, grant::SignatureGrant},
         audit_lines,
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
@@ -31,6 +27,7 @@ use crate::{
 };
 use client::{Container, ContainerName, Properties};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
+use model::Action;
 use serde_json::Map;
 use transport::{Body, full_body};
 
@@ -165,9 +162,9 @@ async fn dispatch(
 
 fn management_action<'a>(method: &Method, target: &'a SwiftTarget) -> SwiftAction<'a> {
     let name = match (&target.container, method.as_str()) {
-        (None, _) => "s3:ListAllMyBuckets",
-        (_, "PUT" | "POST") => PUT_ACL,
-        _ => GET_ACL,
+        (None, _) => Action::ListAllMyBuckets,
+        (_, "PUT" | "POST") => Action::PutBucketAcl,
+        _ => Action::GetBucketAcl,
     };
     SwiftAction::new(&Method::POST, &target.account.name, target.container.as_ref(), None)
         .named(name)

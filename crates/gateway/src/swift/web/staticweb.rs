@@ -9,11 +9,7 @@ use crate::{
     },
     objects::cluster_access::ClusterAccess,
     swift::{
-        access::{
-            action::{FIND_PAGE, SwiftAction},
-            caller::SwiftCaller,
-            tempurl::PrefixScope,
-        },
+        access::{action::SwiftAction, caller::SwiftCaller, tempurl::PrefixScope},
         call::SwiftCall,
         dispatch::handle_call,
         error::{SwiftError, SwiftResult},
@@ -24,6 +20,7 @@ use crate::{
 };
 use client::{Object, ObjectName, Properties};
 use http::{HeaderValue, Method, Response, StatusCode, header};
+use model::Action;
 use serde_json::{Map, Value};
 use std::fmt::Write;
 use transport::{Body, full_body};
@@ -100,7 +97,7 @@ pub async fn handle(call: SwiftCall) -> SwiftResult {
 
 async fn serve_container(call: SwiftCall, site: &StaticWebSettings) -> SwiftResult {
     // Policies apply to the page or listing that is served, so a Deny of listings leaves the index page readable.
-    if let Err(error) = call.require(call.action().named(FIND_PAGE)).await {
+    if let Err(error) = call.require(call.action().named(Action::CairnShowContainer)).await {
         return error_page(&call, site, error).await;
     }
     if !site.is_enabled() {

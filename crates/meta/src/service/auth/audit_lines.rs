@@ -8,16 +8,16 @@ use super::{
 use crate::service::sites::{describe_mirror, describe_remote};
 use audit::{AuditLog, Event, Kind, Outcome};
 use model::{
-    Error, ErrorCondition, ErrorKind, IdentityName, Protocol, Right, UserName, Version, VersionId,
-    Which,
+    Action, Error, ErrorCondition, ErrorKind, IdentityName, Protocol, Right, UserName, Version,
+    VersionId, Which, action::Service,
 };
 use proto::{
     Effect, ResourceNames,
     v1::{
         self, change_policies_response::outcome::Outcome as PolicyChange,
         delete_objects_response::outcome::Outcome as Deletion,
-        remove_objects_response::outcome::Outcome as Removal, set_replication_request::Action,
-        small_response::Outcome as Small,
+        remove_objects_response::outcome::Outcome as Removal,
+        set_replication_request::Action as ReplicationAction, small_response::Outcome as Small,
     },
 };
 use std::any::Any;
@@ -151,7 +151,7 @@ impl<'a> AuditedCall<'a> {
             Effect::Delete => Kind::Deletion,
             Effect::Login => Kind::Login,
             Effect::Rights => Kind::Rights,
-            _ if self.needs.iter().any(|need| Kind::of(need.action) == Kind::Rights) => {
+            _ if self.needs.iter().any(|need| Kind::of(need.action.name()) == Kind::Rights) => {
                 Kind::Rights
             }
             // A gateway writes the line for its client.
@@ -190,7 +190,7 @@ impl<'a> AuditedCall<'a> {
             kind,
             outcome,
             api: origin.protocol.as_str(),
-            action: rpc.action,
+            action: rpc.action.name(),
             request: trace.as_ref().map(|trace| trace.as_str()),
             user: self.redeemed_by.as_ref(),
             subject: origin.session.as_ref().map(|session| session.subject.as_str()),
@@ -204,10 +204,10 @@ impl<'a> AuditedCall<'a> {
             ..Event::default()
         };
         match need {
-            Some(need) if rpc.action.starts_with("s3:") && !OWN_NAMES.contains(&rpc.name) => {
-                event.action = need.action
+            Some(need) if rpc.action.is_of(Service::S3) && !OWN_NAMES.contains(&rpc.name) => {
+                event.action = need.action.name()
             }
-            _ if rpc.action.starts_with("s3:") => {
+            _ if rpc.action.is_of(Service::S3) || rpc.action == Action::CairnDaemon => {
                 by_role = format!("cairn:{}", rpc.name);
                 event.action = &by_role;
             }
@@ -297,11 +297,11 @@ fn target(request: &dyn Any) -> Option<String> {
         SetAccountMirrorRequest => describe_mirror(m),
         UnfenceRequest => format!("{}/{}", m.owner, m.bucket),
         SetReplicationRequest => match m.action.as_ref()? {
-            Action::Start(rule) => format!("start {}/{}", rule.remote, rule.bucket),
-            Action::Stop(_) => "stop".to_owned(),
-            Action::Verify(_) => "verify".to_owned(),
-            Action::VerifyData(_) => "verify, reading the data".to_owned(),
-            Action::Resume(resume) => format!("resume{}", discards(resume.discard)),
+            ReplicationAction::Start(rule) => format!("start {}/{}", rule.remote, rule.bucket),
+            ReplicationAction::Stop(_) => "stop".to_owned(),
+            ReplicationAction::Verify(_) => "verify".to_owned(),
+            ReplicationAction::VerifyData(_) => "verify, reading the data".to_owned(),
+            ReplicationAction::Resume(resume) => format!("resume{}", discards(resume.discard)),
         },
         _ => return None,
     }))

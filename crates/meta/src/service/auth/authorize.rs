@@ -9,14 +9,16 @@ mod response;
 use super::{
     caller::{AuthorizedUser, DeniedItems, denial},
     encryption,
-    needs::{Need, Needs, PUT_ACL, Scope},
+    needs::{Need, Needs, Scope},
     rights::check_account,
     rights_cache::RightsCache,
     service_needs,
 };
 use crate::{consensus::partition::RequestError, node::Node, service::read_failed};
 use bucket::{BucketDecider, BucketView};
-use model::{AccountName, ContainerId, ContainerName, PoliciesBind, Right};
+use model::{
+    AccountName, Action, ContainerId, ContainerName, PoliciesBind, Right, action::Service,
+};
 use proto::{ResourceNames, v1};
 use std::{any::Any, collections::BTreeMap, sync::Arc, time::Duration};
 use transport::{AdmittedCall, Claims, SupervisedCall, denied};
@@ -131,7 +133,11 @@ impl UserCall<'_> {
             && user.resolved.bind == PoliciesBind::All
             && bucket.settings.public_access_block().block_acls
         {
-            return Err(denial(PUT_ACL, "the grant is public, and BlockPublicAcls is set").into());
+            return Err(denial(
+                Action::PutBucketAcl,
+                "the grant is public, and BlockPublicAcls is set",
+            )
+            .into());
         }
         if let Some(encryption) = &self.needs.data.encryption {
             if let Some(own) = self.claims.user.account() {
@@ -143,7 +149,7 @@ impl UserCall<'_> {
             self.check_all_keys(&user, account)?;
         }
         let sees_grants = self.shows_properties()
-            && decider(&bucket).check(&Need::new("s3:GetBucketAcl", Scope::Bucket)).is_ok();
+            && decider(&bucket).check(&Need::new(Action::GetBucketAcl, Scope::Bucket)).is_ok();
         user.depends_on_tags = s3::access::needs_object_tags(&user.context(), &bucket.settings);
         Ok(AuthorizedUser { sees_grants, denied_items, ..user })
     }
@@ -154,8 +160,9 @@ impl UserCall<'_> {
         user: &AuthorizedUser,
         account: &AccountName,
     ) -> Result<(), RequestError> {
-        let check =
-            |key: &str| user.check_not_denied("kms:Decrypt", Some(account), &format!("key/{key}"));
+        let check = |key: &str| {
+            user.check_not_denied(Action::KmsDecrypt, Some(account), &format!("key/{key}"))
+        };
         let (view, mut after) = (self.node.directory().local_view(), None);
         loop {
             let (mut keys, more) =
@@ -182,7 +189,7 @@ impl UserCall<'_> {
         if self.needs.base_role && user.resolved.caller.is_narrowed() {
             return Err(denial(rpc.action, "the session's policy does not allow it").into());
         }
-        if rpc.action.starts_with("iam:") && self.claims.role.reach() < Right::Cluster {
+        if rpc.action.is_of(Service::Iam) && self.claims.role.reach() < Right::Cluster {
             if session.is_some() {
                 return Err(denial(rpc.action, "a session has no access keys").into());
             }

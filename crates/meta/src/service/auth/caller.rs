@@ -1,7 +1,7 @@
 //! What the supervisor tells a handler about the user whose call it has authorized.
 
 use super::rights_cache::ResolvedUser;
-use model::{AccountName, Error, ErrorKind, Subject};
+use model::{AccountName, Action, Error, ErrorKind, Subject};
 use s3::access::{ConditionContext, ServiceRequest, explain_service};
 use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 use tonic::{Extensions, Request};
@@ -47,7 +47,7 @@ impl AuthorizedUser {
     /// Rejects an action that concerns no bucket, if a policy denies it.
     pub(super) fn check_not_denied(
         &self,
-        action: &str,
+        action: Action,
         account: Option<&AccountName>,
         resource: &str,
     ) -> Result<(), Error> {
@@ -59,7 +59,7 @@ impl AuthorizedUser {
 }
 
 /// The error for a denied action. The caller is in the resource's account, or above all accounts, and so may learn why.
-pub(super) fn denial(action: &str, reason: impl Display) -> Error {
+pub(super) fn denial(action: Action, reason: impl Display) -> Error {
     let message = format!("the user may not do this: {action}: {reason}");
     Error::new(ErrorKind::Denied, Subject::Request, message)
 }
@@ -67,7 +67,7 @@ pub(super) fn denial(action: &str, reason: impl Display) -> Error {
 /// Rejects a `kms:` action on the key of another account, or if a policy of the caller denies the action.
 pub(crate) fn check_kms(
     extensions: &Extensions,
-    action: &str,
+    action: Action,
     account: &AccountName,
     key: &str,
 ) -> Result<(), Error> {

@@ -11,13 +11,13 @@ use crate::{
 use api_rules::cluster_right;
 use kvstore::Read;
 use model::{
-    AccessKeyDetails, AccountName, Error, Identity, IdentityKind, IdentityName, Protocol, Right,
-    Session, Subject,
+    AccessKeyDetails, AccountName, Action, Error, Identity, IdentityKind, IdentityName, Protocol,
+    Right, Session, Subject,
+    action::{Resource, Service, Verb},
 };
 use proto::v1;
 use s3::access::{
-    self, AssumeRequest, ConditionContext, Decision, ParsedPrincipal, S3Caller, ServiceRequest,
-    arn, is_cairn_action, is_cairn_action_in_bucket,
+    self, AssumeRequest, ConditionContext, Decision, ParsedPrincipal, S3Caller, ServiceRequest, arn,
 };
 use state::read;
 use std::sync::Arc;
@@ -107,9 +107,7 @@ impl Services {
             ConditionContext::new(&caller, protocol, bind, source, !message.plain_http, now);
         context.tls_version = context.secure.then_some(model::iam::TlsVersion::V1_3);
         let resource = message.resource.as_deref();
-        let is_in_account = action.starts_with("s3:")
-            || is_cairn_action_in_bucket(action)
-            || api_rules::ACCOUNT_ACTIONS.contains(&action);
+        let is_in_account = action.rules().resource != Resource::Service;
         if is_in_account {
             drop(view);
             return self.check_in_account(context, action, account, resource, &asker).await;
@@ -167,13 +165,13 @@ fn session(role: &ParsedPrincipal, message: &v1::CheckAccessRequest) -> Session 
 fn check_service(
     view: &dyn Read,
     context: ConditionContext<'_>,
-    action: &str,
+    action: Action,
     account: Option<&AccountName>,
     resource: Option<&str>,
 ) -> Result<v1::CheckAccessResponse, RequestError> {
     let reach = context.caller.signer().map_or(Right::Anyone, |signer| signer.role.reach());
     let is_native = matches!(context.protocol, Protocol::Native | Protocol::Console);
-    if is_cairn_action(action) {
+    if action.is_of(Service::Cairn) {
         let request =
             ServiceRequest { context, action, account: None, resource: "*", granted: true };
         return Ok(match cluster_right(action) {
@@ -182,10 +180,10 @@ fn check_service(
             _ => response(access::explain_service(&request)),
         });
     }
-    if context.protocol == Protocol::Swift && !action.starts_with("kms:") {
+    if context.protocol == Protocol::Swift && !action.is_of(Service::Kms) {
         return Ok(api_rules::no_request(context.protocol, action));
     }
-    if action == "sts:AssumeRoleWithWebIdentity" {
+    if action == Action::StsAssumeRoleWithWebIdentity {
         return Err(
             Error::invalid(format!("{action} depends on a token, not on a user or role")).into()
         );
@@ -200,7 +198,7 @@ fn check_service(
     if let Some(parts) = arn::IdentityArn::parse(&format!("arn:aws:iam:::{resource}")) {
         let name = IdentityName::new(account.cloned(), parts.kind, parts.name);
         let stored: Option<Identity> = read::find_identity(view, &name).map_err(read_failed)?;
-        if action == "sts:AssumeRole" && name.kind == IdentityKind::Role {
+        if action == Action::StsAssumeRole && name.kind == IdentityKind::Role {
             let missing = || Error::not_found(Subject::User, format!("there is no role {name}"));
             let request = AssumeRequest {
                 context,
@@ -219,8 +217,8 @@ fn check_service(
     let is_own = account.is_none_or(|owner| context.caller.account_in(owner) == account);
     let is_operator = reach >= Right::Cluster;
     let is_own_key = is_native && is_self && api_rules::KEY_ACTIONS.contains(&action);
-    let reads = action.starts_with("iam:Get") || action.starts_with("iam:List");
-    let is_iam = action.starts_with("iam:");
+    let reads = action.rules().verb == Verb::Read && action != Action::IamSimulatePrincipalPolicy;
+    let is_iam = action.is_of(Service::Iam);
     if is_iam && context.protocol == Protocol::Native && !(is_operator || is_own_key || reads) {
         return Ok(api_rules::needs_role(Right::Cluster));
     }

@@ -6,19 +6,11 @@ mod objects;
 #[cfg(test)]
 mod tests;
 
-use model::{Encryption, Lock, Right, Rules, Tags, Which};
+use model::{
+    Action, Encryption, Lock, Right, Rules, Tags, Which,
+    action::{NativeRule, Service, Verb},
+};
 use proto::{ResourceNames, Rpc, v1};
-use s3::access::{is_cairn_action, is_cairn_action_in_bucket, is_on_object};
-
-pub(super) const GET: &str = "s3:GetObject";
-pub(super) const GET_VERSION: &str = "s3:GetObjectVersion";
-pub(super) const PUT_ACL: &str = "s3:PutBucketAcl";
-const PUT: &str = "s3:PutObject";
-const PUT_HOLD: &str = "s3:PutObjectLegalHold";
-const PUT_REPLICATION: &str = "s3:PutReplicationConfiguration";
-const BYPASS: &str = "s3:BypassGovernanceRetention";
-const DELETE: &str = "s3:DeleteObject";
-pub(super) const DELETE_VERSION: &str = "s3:DeleteObjectVersion";
 
 /// The part of a bucket that an action concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +29,7 @@ pub(super) enum Scope<'a> {
 /// One action of a request.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Need<'a> {
-    pub(super) action: &'static str,
+    pub(super) action: Action,
     pub(super) scope: Scope<'a>,
     /// A base role with this right needs no Allow.
     pub(super) right: Right,
@@ -52,16 +44,13 @@ pub(super) struct Need<'a> {
 }
 
 impl<'a> Need<'a> {
-    pub(super) fn new(action: &'static str, scope: Scope<'a>) -> Self {
-        let right = match action {
+    pub(super) fn new(action: Action, scope: Scope<'a>) -> Self {
+        let rules = action.rules();
+        let right = match rules.native {
             // The RPC's right and `rights.rs` demand the base role.
-            _ if is_cairn_action(action) => Right::Known,
-            PUT_ACL
-            | "s3:GetBucketAcl"
-            | "s3:PutBucketObjectLockConfiguration"
-            | PUT_REPLICATION
-            | BYPASS => Right::Manage,
-            _ if action.starts_with("s3:Get") || action.starts_with("s3:List") => Right::Read,
+            _ if action.is_of(Service::Cairn) => Right::Known,
+            NativeRule::RoleOrAllow(right) | NativeRule::Role(right @ Right::Manage) => right,
+            _ if rules.verb == Verb::Read => Right::Read,
             _ => Right::Write,
         };
         Self {
@@ -76,7 +65,7 @@ impl<'a> Need<'a> {
     }
 
     /// An action that needs no Allow, and no base role beyond the call's.
-    pub(super) fn not_denied(action: &'static str, scope: Scope<'a>) -> Self {
+    pub(super) fn not_denied(action: Action, scope: Scope<'a>) -> Self {
         Self { right: Right::Known, ..Self::new(action, scope) }
     }
 }
@@ -121,7 +110,7 @@ impl<'a> Needs<'a> {
         let mut needs = Self::default();
         let is_exception =
             needs.add_for_objects(request) || needs.add_for_containers(request, highest_right);
-        if !is_exception && rpc.action.starts_with("s3:") {
+        if !is_exception && rpc.action.is_of(Service::S3) {
             let scope = match (rpc.name, request.object()) {
                 ("StagePage" | "Abort" | "GenerateDataKey" | "KeepContent" | "ReportDamage", _) => {
                     Scope::Any
@@ -132,11 +121,11 @@ impl<'a> Needs<'a> {
             };
             needs.add(rpc.action, scope);
         }
-        let is_in_account = rpc.right.is_of_account() || is_cairn_action_in_bucket(rpc.action);
-        if is_in_account && is_cairn_action(rpc.action) && !needs.has(rpc.action) {
+        let is_in_account = rpc.right.is_of_account() || rpc.action.fits_bucket_policy();
+        if is_in_account && rpc.action.is_of(Service::Cairn) && !needs.has(rpc.action) {
             let scope = match request.object() {
                 Some(object) => Scope::Object(object, Which::Current),
-                None if is_on_object(rpc.action) => Scope::Any,
+                None if rpc.action.is_on_object() => Scope::Any,
                 None => Scope::Bucket,
             };
             needs.add(rpc.action, scope);
@@ -146,21 +135,21 @@ impl<'a> Needs<'a> {
         needs
     }
 
-    pub(super) fn has(&self, action: &str) -> bool {
+    pub(super) fn has(&self, action: Action) -> bool {
         self.actions.iter().any(|need| need.action == action)
     }
 
-    fn add(&mut self, action: &'static str, scope: Scope<'a>) {
+    fn add(&mut self, action: Action, scope: Scope<'a>) {
         self.actions.push(Need::new(action, scope));
     }
 
-    fn add_if(&mut self, applies: bool, actions: &[&'static str], scope: Scope<'a>) {
+    fn add_if(&mut self, applies: bool, actions: &[Action], scope: Scope<'a>) {
         if applies {
             self.add_all(actions, scope);
         }
     }
 
-    fn add_all(&mut self, actions: &[&'static str], scope: Scope<'a>) {
-        actions.iter().for_each(|action| self.add(action, scope));
+    fn add_all(&mut self, actions: &[Action], scope: Scope<'a>) {
+        actions.iter().for_each(|action| self.add(*action, scope));
     }
 }

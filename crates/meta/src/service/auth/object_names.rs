@@ -6,7 +6,9 @@ use crate::node::{
     foreign::{Freshness, PartitionRead},
 };
 use futures::future::join_all;
-use model::{AccountName, ContainerId, ContainerName, PartitionId, activity::RequestRecord};
+use model::{
+    AccountName, Action, ContainerId, ContainerName, PartitionId, activity::RequestRecord,
+};
 use s3::{
     access::{AccessRequest, ApiGrant, explain, has_policies},
     settings::BucketSettings,
@@ -90,7 +92,8 @@ fn may_list(user: &AuthorizedUser, settings: &SettingsById, record: &RequestReco
     }
     let Some((account, bucket)) = bucket_of(record) else { return false };
     let Some(settings) = settings.get(&ContainerId::of(&account, &bucket)) else { return false };
-    let mut request = AccessRequest::new(user.context(), "s3:ListBucket", &account, Some(&bucket));
+    let mut request =
+        AccessRequest::new(user.context(), Action::ListBucket, &account, Some(&bucket));
     request.grant = ApiGrant::Granted;
     request.prefix = Some(record.object.as_str());
     !has_policies(&request.context, settings) || explain(&request, settings).is_allowed()

@@ -7,37 +7,32 @@ use super::{
 };
 use crate::{consensus::partition::RequestError, node::Node, service::read_failed};
 use kvstore::Read;
-use model::{AccountName, Error, Identity, IdentityKind, IdentityName, KmsKey, Right, UserName};
-use proto::{ResourceNames, convert::role_from, v1};
-use s3::{
-    access::{ServiceRequest, arn, explain_service, is_cairn_action},
-    iam::render::noun,
+use model::{
+    AccountName, Action, Error, Identity, IdentityKind, IdentityName, KmsKey, Right, UserName,
+    action::{IdentityVerb, Service},
 };
+use proto::{ResourceNames, convert::role_from, v1};
+use s3::access::{ServiceRequest, arn, explain_service};
 use state::{Failure, read};
 use std::any::Any;
 use transport::{Caller, denied};
 
 /// Actions of IAM or KMS on one resource.
 struct ServiceNeeds {
-    actions: Vec<String>,
+    actions: Vec<Action>,
     account: Option<AccountName>,
     /// The end of the ARN, or `*`.
     resource: String,
 }
 
 impl ServiceNeeds {
-    fn on_account(account: Option<AccountName>, action: String) -> Self {
+    fn on_account(account: Option<AccountName>, action: Action) -> Self {
         Self { actions: vec![action], account, resource: "*".to_owned() }
     }
 
-    /// `*` in an action stands for the identity's kind.
-    fn on_identity(identity: &Identity, actions: &[&str]) -> Self {
-        let kind = noun(identity.name.kind);
+    fn on_identity(identity: &Identity, actions: &[Action]) -> Self {
         Self {
-            actions: actions
-                .iter()
-                .map(|action| format!("iam:{}", action.replace('*', kind)))
-                .collect(),
+            actions: actions.to_vec(),
             account: identity.name.account.clone(),
             resource: arn::resource(&identity.name, &identity.path),
         }
@@ -46,7 +41,7 @@ impl ServiceNeeds {
     /// With `granted`, only a Deny rejects an action.
     fn check(&self, user: &AuthorizedUser, granted: bool) -> Result<(), Error> {
         let (account, resource) = (self.account.as_ref(), self.resource.as_str());
-        for action in &self.actions {
+        for &action in &self.actions {
             let request =
                 ServiceRequest { context: user.context(), action, account, resource, granted };
             let decision = explain_service(&request);
@@ -72,7 +67,7 @@ pub(super) fn check_request(
         return check_access_query(node, user, &claims.user, check);
     }
     let has_policies = user.resolved.caller.has_policies();
-    if has_policies && is_cairn_action(rpc.action) && !needs.has(rpc.action) {
+    if has_policies && rpc.action.is_of(Service::Cairn) && !needs.has(rpc.action) {
         user.check_not_denied(rpc.action, None, "*")?;
     }
     if has_policies && message.is::<v1::SetAccountMirrorRequest>() {
@@ -81,7 +76,7 @@ pub(super) fn check_request(
         return Err(Error::new(model::ErrorKind::Denied, model::Subject::Request, text).into());
     }
     let is_operator = claims.role.reach() >= Right::Cluster;
-    let needs_allow = !is_operator && rpc.right == Right::Known && is_cairn_action(rpc.action);
+    let needs_allow = !is_operator && rpc.right == Right::Known && rpc.action.is_of(Service::Cairn);
     if !(needs_allow || (is_operator && has_policies)) {
         return Ok(());
     }
@@ -145,7 +140,7 @@ fn check_access_query(
     }
     user.check_not_denied(user.call.rpc.action, None, "*")?;
     let identity = stored(&*node.directory().local_view(), principal).map_err(read_failed)?;
-    let needs = ServiceNeeds::on_identity(&identity, &["SimulatePrincipalPolicy"]);
+    let needs = ServiceNeeds::on_identity(&identity, &[Action::IamSimulatePrincipalPolicy]);
     Ok(needs.check(user, reach >= Right::Manage)?)
 }
 
@@ -160,28 +155,27 @@ fn equivalent_needs(
     rpc: &str,
     message: &dyn Any,
 ) -> Result<Vec<ServiceNeeds>, Failure> {
-    let on_user = |name: &UserName, actions: &[&str]| -> Result<_, Failure> {
+    let on_user = |name: &UserName, actions: &[Action]| -> Result<_, Failure> {
         Ok(vec![ServiceNeeds::on_identity(&stored(view, IdentityName::of_user(name))?, actions)])
     };
-    let on_owner = |key: &str, action: &str| -> Result<_, Failure> {
+    let on_owner = |key: &str, action: Action| -> Result<_, Failure> {
         match read::find_access_key(view, &key.parse()?)? {
             Some((found, _)) => on_user(&found.key.user, &[action]),
-            None => Ok(vec![ServiceNeeds::on_account(None, format!("iam:{action}"))]),
+            None => Ok(vec![ServiceNeeds::on_account(None, action)]),
         }
     };
-    let on_account = |account: Option<&str>, action: &str| -> Result<_, Failure> {
-        Ok(vec![ServiceNeeds::on_account(account.map(str::parse).transpose()?, action.to_owned())])
+    let on_account = |account: Option<&str>, action: Action| -> Result<_, Failure> {
+        Ok(vec![ServiceNeeds::on_account(account.map(str::parse).transpose()?, action)])
     };
     match_message!(message as m {
         IdentityName => {
             let name = IdentityName::try_from(m.clone())?;
             Ok(vec![match rpc {
                 "ListIdentities" | "ListIdentityNames" => {
-                    let plural = format!("{}s", noun(name.kind)).replace("Policys", "Policies");
-                    ServiceNeeds::on_account(name.account, format!("iam:List{plural}"))
+                    ServiceNeeds::on_account(name.account, IdentityVerb::List.on(name.kind))
                 }
                 "ListHolders" if name.kind == IdentityKind::Policy => {
-                    ServiceNeeds::on_identity(&stored(view, name)?, &["ListEntitiesForPolicy"])
+                    ServiceNeeds::on_identity(&stored(view, name)?, &[Action::IamListEntitiesForPolicy])
                 }
                 _ => to_read(&stored(view, name)?),
             }])
@@ -192,30 +186,30 @@ fn equivalent_needs(
         },
         DeleteIdentityRequest => {
             let identity = stored(view, m.name.clone().unwrap_or_default().try_into()?)?;
-            Ok(vec![ServiceNeeds::on_identity(&identity, &["Delete*"])])
+            Ok(vec![ServiceNeeds::on_identity(&identity, &[IdentityVerb::Delete.on(identity.name.kind)])])
         },
         PutUserRequest => {
             let actions = applying([
-                (m.create, "CreateUser"),
-                (!m.create && role_from(m.role()).is_some(), "UpdateUser"),
-                (!m.create && m.key.is_some(), "UpdateLoginProfile"),
+                (m.create, Action::IamCreateUser),
+                (!m.create && role_from(m.role()).is_some(), Action::IamUpdateUser),
+                (!m.create && m.key.is_some(), Action::IamUpdateLoginProfile),
             ]);
             on_user(&m.name.parse()?, &actions)
         },
-        DeleteUserRequest => on_user(&m.name.parse()?, &["DeleteUser"]),
-        UserRequest => on_user(&m.name.parse()?, &["GetUser"]),
-        ListUsersRequest => on_account(m.account.as_deref(), "iam:ListUsers"),
-        CreateAccessKeyRequest => on_user(&m.user.parse()?, &["CreateAccessKey"]),
-        SetSecretKeyRequest => on_user(&m.user.parse()?, &["CreateAccessKey"]),
-        UpdateAccessKeyRequest => on_owner(&m.id, "UpdateAccessKey"),
-        DeleteAccessKeyRequest => on_owner(&m.id, "DeleteAccessKey"),
+        DeleteUserRequest => on_user(&m.name.parse()?, &[Action::IamDeleteUser]),
+        UserRequest => on_user(&m.name.parse()?, &[Action::IamGetUser]),
+        ListUsersRequest => on_account(m.account.as_deref(), Action::IamListUsers),
+        CreateAccessKeyRequest => on_user(&m.user.parse()?, &[Action::IamCreateAccessKey]),
+        SetSecretKeyRequest => on_user(&m.user.parse()?, &[Action::IamCreateAccessKey]),
+        UpdateAccessKeyRequest => on_owner(&m.id, Action::IamUpdateAccessKey),
+        DeleteAccessKeyRequest => on_owner(&m.id, Action::IamDeleteAccessKey),
         ListAccessKeysRequest => match &m.user {
-            Some(user) => on_user(&user.parse()?, &["ListAccessKeys"]),
-            None => on_account(None, "iam:ListAccessKeys"),
+            Some(user) => on_user(&user.parse()?, &[Action::IamListAccessKeys]),
+            None => on_account(None, Action::IamListAccessKeys),
         },
-        ListKmsKeysRequest => on_account(m.account.as_deref(), "kms:ListKeys"),
+        ListKmsKeysRequest => on_account(m.account.as_deref(), Action::KmsListKeys),
         DeleteKmsKeyRequest => Ok(vec![ServiceNeeds {
-            actions: vec!["kms:DeleteKey".to_owned()],
+            actions: vec![Action::KmsDeleteKey],
             account: Some(m.account.parse()?),
             resource: format!("key/{}", m.name),
         }]),
@@ -224,12 +218,12 @@ fn equivalent_needs(
             let name = model::KmsKeyRef::Name(new.name.clone());
             let old = read::find_kms_key(view, &new.account, &name)?;
             let actions = applying([
-                (old.as_ref().is_none_or(|old| old.versions.len() < new.versions.len()), "kms:CreateKey"),
-                (old.as_ref().is_some_and(|old| !old.enabled && new.enabled), "kms:EnableKey"),
-                (old.as_ref().is_some_and(|old| old.enabled && !new.enabled), "kms:DisableKey"),
+                (old.as_ref().is_none_or(|old| old.versions.len() < new.versions.len()), Action::KmsCreateKey),
+                (old.as_ref().is_some_and(|old| !old.enabled && new.enabled), Action::KmsEnableKey),
+                (old.as_ref().is_some_and(|old| old.enabled && !new.enabled), Action::KmsDisableKey),
             ]);
             Ok(vec![ServiceNeeds {
-                actions: actions.into_iter().map(str::to_owned).collect(),
+                actions,
                 resource: format!("key/{}", new.name),
                 account: Some(new.account),
             }])
@@ -238,25 +232,28 @@ fn equivalent_needs(
     })
 }
 
-fn applying<const N: usize>(actions: [(bool, &'static str); N]) -> Vec<&'static str> {
+fn applying<const N: usize>(actions: [(bool, Action); N]) -> Vec<Action> {
     actions.into_iter().filter_map(|(applies, action)| applies.then_some(action)).collect()
 }
 
 /// A native call returns the whole identity, for which the IAM API has several calls.
 fn to_read(identity: &Identity) -> ServiceNeeds {
-    let actions: &[&str] = match identity.name.kind {
-        IdentityKind::User => &["Get*", "Get*Policy", "ListAttached*Policies", "ListGroupsForUser"],
-        IdentityKind::Group | IdentityKind::Role => {
-            &["Get*", "Get*Policy", "ListAttached*Policies"]
-        }
-        IdentityKind::Policy => &["Get*", "GetPolicyVersion"],
-        _ => &["Get*"],
-    };
-    ServiceNeeds::on_identity(identity, actions)
+    let kind = identity.name.kind;
+    let has_policies =
+        matches!(kind, IdentityKind::User | IdentityKind::Group | IdentityKind::Role);
+    let mut actions = vec![IdentityVerb::Get.on(kind)];
+    actions.extend(applying([
+        (has_policies, IdentityVerb::GetInline.on(kind)),
+        (has_policies, IdentityVerb::ListAttached.on(kind)),
+        (kind == IdentityKind::User, Action::IamListGroupsForUser),
+        (kind == IdentityKind::Policy, Action::IamGetPolicyVersion),
+    ]));
+    ServiceNeeds::on_identity(identity, &actions)
 }
 
 fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failure> {
     let old = read::find_identity(view, &new.name)?;
+    let kind = new.name.kind;
     let is_new = old.is_none();
     let old = old.unwrap_or_else(|| Identity::new(new.name.clone()));
     let (before, after) = (&old.inline_policies, &new.inline_policies);
@@ -270,27 +267,36 @@ fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failur
         || old.login_profile != new.login_profile
         || old.session_generation != new.session_generation;
     let mut actions = applying([
-        (!new.policies.is_subset(&old.policies), "Attach*Policy"),
-        (!old.policies.is_subset(&new.policies), "Detach*Policy"),
-        (after.iter().any(|(name, text)| before.get(name) != Some(text)), "Put*Policy"),
-        (before.keys().any(|name| !after.contains_key(name)), "Delete*Policy"),
+        (!new.policies.is_subset(&old.policies), IdentityVerb::Attach.on(kind)),
+        (!old.policies.is_subset(&new.policies), IdentityVerb::Detach.on(kind)),
+        (
+            after.iter().any(|(name, text)| before.get(name) != Some(text)),
+            IdentityVerb::PutInline.on(kind),
+        ),
+        (before.keys().any(|name| !after.contains_key(name)), IdentityVerb::DeleteInline.on(kind)),
     ]);
     actions.extend(match is_new {
-        true => vec!["Create*"],
+        true => vec![IdentityVerb::Create.on(kind)],
         false => applying([
-            (changes_settings, "Update*"),
-            (new.tags.iter().any(|(key, value)| old.tags.get(key) != Some(value)), "Tag*"),
-            (old.tags.keys().any(|key| !new.tags.contains_key(key)), "Untag*"),
-            (old.trust_policy != new.trust_policy, "UpdateAssumeRolePolicy"),
-            (old.versions != new.versions, "CreatePolicyVersion"),
-            (old.default_version != new.default_version, "SetDefaultPolicyVersion"),
-            (old.audiences != new.audiences, "AddClientIDTo*"),
+            (changes_settings, IdentityVerb::Update.on(kind)),
+            (
+                new.tags.iter().any(|(key, value)| old.tags.get(key) != Some(value)),
+                IdentityVerb::Tag.on(kind),
+            ),
+            (old.tags.keys().any(|key| !new.tags.contains_key(key)), IdentityVerb::Untag.on(kind)),
+            (old.trust_policy != new.trust_policy, Action::IamUpdateAssumeRolePolicy),
+            (old.versions != new.versions, Action::IamCreatePolicyVersion),
+            (old.default_version != new.default_version, Action::IamSetDefaultPolicyVersion),
+            (old.audiences != new.audiences, Action::IamAddClientIDToOpenIDConnectProvider),
         ]),
     });
     let mut needs = vec![ServiceNeeds::on_identity(if is_new { new } else { &old }, &actions)];
     for group in old.groups.symmetric_difference(&new.groups) {
-        let action =
-            if new.groups.contains(group) { "AddUserToGroup" } else { "RemoveUserFromGroup" };
+        let action = if new.groups.contains(group) {
+            Action::IamAddUserToGroup
+        } else {
+            Action::IamRemoveUserFromGroup
+        };
         let group = stored(view, new.name.sibling(IdentityKind::Group, group))?;
         needs.push(ServiceNeeds::on_identity(&group, &[action]));
     }

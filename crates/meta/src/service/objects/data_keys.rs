@@ -10,8 +10,8 @@ use crate::{
 };
 use cipher::{DataKey, KeyId, StreamId, StreamKey, WrappingKey};
 use model::{
-    AccountName, ContainerId, DocumentKind, Encryption, Error, ErrorKind, KeyHolder, KmsKey,
-    KmsKeyRef, ObjectName, Subject, UploadId, error_condition::cluster_needs_level,
+    AccountName, Action, ContainerId, DocumentKind, Encryption, Error, ErrorKind, KeyHolder,
+    KmsKey, KmsKeyRef, ObjectName, Subject, UploadId, error_condition::cluster_needs_level,
     iam::AccountNumber, level,
 };
 use proto::{
@@ -21,9 +21,6 @@ use proto::{
 use s3::{object::encryption::kms_key_name, settings::BucketSettings};
 use state::read;
 use tonic::Extensions;
-
-const DECRYPT: &str = "kms:Decrypt";
-const GENERATE: &str = "kms:GenerateDataKey";
 
 impl Services {
     pub(crate) async fn generate_data_key(
@@ -60,7 +57,7 @@ impl Services {
         let Some(sealed) = object.map_err(read_failed)?.encryption else {
             return Ok(v1::DataKey::default());
         };
-        let key = self.open_data_key(&caller, DECRYPT, &sealed).await?;
+        let key = self.open_data_key(&caller, Action::KmsDecrypt, &sealed).await?;
         Ok(v1::DataKey { key: key.reveal().to_vec(), sealed: Some(sealed.into()) })
     }
 
@@ -94,7 +91,7 @@ impl Services {
                 .ok_or_else(|| {
                     Error::invalid(format!("upload {upload} does not use authenticated encryption"))
                 })?;
-            let key = self.open_data_key(caller, GENERATE, &sealed).await?;
+            let key = self.open_data_key(caller, Action::KmsGenerateDataKey, &sealed).await?;
             return Ok(StreamKey::derive(
                 &key,
                 StreamId { part, salt: self.node.seams.random_bytes() },
@@ -111,8 +108,14 @@ impl Services {
         let number = AccountNumber::of(&account).get();
         let id = match kms_key {
             Some(name) => {
-                let key =
-                    self.usable_kms_key(caller, GENERATE, &account, KmsKeyRef::Name(name)).await?;
+                let key = self
+                    .usable_kms_key(
+                        caller,
+                        Action::KmsGenerateDataKey,
+                        &account,
+                        KmsKeyRef::Name(name),
+                    )
+                    .await?;
                 KeyId::Kms {
                     account: number,
                     number: key.number,
@@ -131,7 +134,7 @@ impl Services {
     async fn open_data_key(
         &self,
         caller: &Extensions,
-        action: &'static str,
+        action: Action,
         sealed: &Encryption,
     ) -> Result<DataKey, RequestError> {
         if sealed.by == KeyHolder::Customer {
@@ -161,7 +164,7 @@ impl Services {
     async fn usable_kms_key(
         &self,
         caller: &Extensions,
-        action: &'static str,
+        action: Action,
         account: &AccountName,
         wanted: KmsKeyRef,
     ) -> Result<KmsKey, RequestError> {

@@ -11,8 +11,8 @@ use crate::{
 };
 use futures::{StreamExt, future::join_all, stream};
 use model::{
-    Administrative, BlobId, ChunkName, ClusterMap, ContainerId, Error, ErrorKind, Extent, Liveness,
-    Losses, Recovery, Rules, VersionId, Which,
+    Action, Administrative, BlobId, ChunkName, ClusterMap, ContainerId, Error, ErrorKind, Extent,
+    Liveness, Losses, Recovery, Rules, VersionId, Which,
 };
 use proto::v1::drop_lost_response::Verdict;
 use state::{
@@ -227,11 +227,11 @@ impl PartitionLeader {
                     cause: None,
                 };
                 let id = s3::version::text(VersionId::Number(version));
-                (Command::RemoveObject(removal), "s3:DeleteObjectVersion", Some(id))
+                (Command::RemoveObject(removal), Action::DeleteObjectVersion, Some(id))
             }
             Holder::Upload(upload) => {
                 let abort = AbortUpload { container, object, upload, reserved: None };
-                (Command::AbortUpload(abort), "s3:AbortMultipartUpload", None)
+                (Command::AbortUpload(abort), Action::AbortMultipartUpload, None)
             }
         };
         match self.propose(command).await {
@@ -251,7 +251,7 @@ impl PartitionLeader {
         self.node.config.audit.record(&audit::Event {
             kind: audit::Kind::Deletion,
             api: "recovery",
-            action,
+            action: action.name(),
             account: Some(owner.account.as_str()),
             bucket: Some(owner.container.as_str()),
             object: Some(owner.object.as_str()),

@@ -133,7 +133,12 @@ impl Call<'_> {
         let context = ConditionContext { bind, ..context(caller, self.protocol) };
         let (account, bucket, key) =
             ("main".parse().unwrap(), self.bucket.parse().ok(), self.key.parse().ok());
-        let request = AccessRequest::new(context, self.action, &account, bucket.as_ref());
+        let request = AccessRequest::new(
+            context,
+            crate::access::known_action(self.action).unwrap(),
+            &account,
+            bucket.as_ref(),
+        );
         let facts = self.facts.unwrap_or_default();
         explain(&AccessRequest { key: key.as_ref(), keys, grant, facts, ..request }, settings)
             .to_string()
@@ -351,7 +356,8 @@ fn other_services_need_a_policy_or_a_grant() {
     ] {
         let (context, account) = (context(&caller, Protocol::S3), "main".parse().ok());
         let resource = if action == decrypt { "key/payroll" } else { "user/team/bob" };
-        let request = ServiceRequest { context, action, account: account.as_ref(), resource, granted };
+        let action = crate::access::known_action(action).unwrap();
+    let request = ServiceRequest { context, action, account: account.as_ref(), resource, granted };
         assert_eq!(decide_service(&request).is_ok(), expected, "{rule}");
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     query::Query,
     settings::BucketSettings,
 };
-use model::{AccountName, ContainerName, Protocol};
+use model::{AccountName, Action, ContainerName, Protocol};
 use std::sync::LazyLock;
 
 /// What takes the place of an Allow for an action. A Deny of the action still binds.
@@ -18,7 +18,7 @@ pub enum Substitute {
     /// The action is part of an upload or a copy, which is authorized by itself.
     MainAction,
     /// This action on the bucket.
-    OnBucket(&'static str),
+    OnBucket(Action),
 }
 
 /// Whether a request to a bucket of `account` follows MinIO's rules: the caller is an imported user of that account, or
@@ -37,19 +37,21 @@ pub fn follows_minio(
 
 pub fn substitute(request: &AccessRequest<'_>, settings: &BucketSettings) -> Option<Substitute> {
     let is_copy = request.context.operation == Operation::CopyObject;
-    let substitute = match request.action.strip_prefix("s3:")? {
-        "PutObjectTagging" if request.facts.is_new => Substitute::MainAction,
-        "GetObjectTagging" | "GetObjectVersionTagging" if is_copy => Substitute::MainAction,
-        "PutBucketAcl" | "PutObjectAcl" | "PutObjectVersionAcl" => {
-            Substitute::OnBucket("s3:PutBucketPolicy")
+    let substitute = match request.action {
+        Action::PutObjectTagging if request.facts.is_new => Substitute::MainAction,
+        Action::GetObjectTagging | Action::GetObjectVersionTagging if is_copy => {
+            Substitute::MainAction
         }
-        "GetBucketAcl"
-        | "GetObjectAcl"
-        | "GetObjectVersionAcl"
-        | "GetAccelerateConfiguration"
-        | "GetBucketLogging"
-        | "GetBucketRequestPayment"
-        | "GetBucketWebsite" => Substitute::OnBucket("s3:GetBucketPolicy"),
+        Action::PutBucketAcl | Action::PutObjectAcl | Action::PutObjectVersionAcl => {
+            Substitute::OnBucket(Action::PutBucketPolicy)
+        }
+        Action::GetBucketAcl
+        | Action::GetObjectAcl
+        | Action::GetObjectVersionAcl
+        | Action::GetAccelerateConfiguration
+        | Action::GetBucketLogging
+        | Action::GetBucketRequestPayment
+        | Action::GetBucketWebsite => Substitute::OnBucket(Action::GetBucketPolicy),
         _ => return None,
     };
     follows_minio(&request.context, request.account, settings).then_some(substitute)
@@ -65,7 +67,7 @@ pub fn shows_bucket(
         LazyLock::new(|| Query::parse("prefix=&delimiter=/").unwrap_or_default());
     let context =
         ConditionContext { operation: Operation::ListObjectsV2, query: &TOP_LEVEL, ..context };
-    ["s3:ListBucket", "s3:GetBucketLocation"].into_iter().any(|action| {
+    [Action::ListBucket, Action::GetBucketLocation].into_iter().any(|action| {
         let request = AccessRequest::new(context, action, account, Some(bucket));
         decide(&request, &BucketSettings::default()).is_ok()
     })

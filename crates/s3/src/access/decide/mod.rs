@@ -13,7 +13,6 @@ mod trust_tests;
 use crate::{
     Result,
     access::{
-        action::{self, ActionRequirements, ResourceScope},
         policy::{Policy, PolicyVerdict},
         request::{AccessRequest, AnyRequest, ApiGrant, ConditionContext},
     },
@@ -21,7 +20,10 @@ use crate::{
 };
 use decision::{Allowance, Denial, Evaluator, Outcome, PolicySource};
 use minio::Substitute;
-use model::{Grant, Grantee, Permission, Protocol, Right};
+use model::{
+    Action, Grant, Grantee, Permission, Protocol, Right,
+    action::{Owner, Rules, Service},
+};
 
 pub use decision::Decision;
 pub use minio::{follows_minio, shows_bucket};
@@ -92,22 +94,22 @@ fn bucket_policy<'a>(
 fn is_administration(request: &AccessRequest<'_>) -> bool {
     let Some(signer) = request.context.caller.signer() else { return false };
     match request.context.protocol {
-        _ if action::is_cairn_action(request.action) => signer.role.reach() >= Right::Accounts,
+        _ if request.action.is_of(Service::Cairn) => signer.role.reach() >= Right::Accounts,
         _ if signer.role.reach() < Right::Cluster => false,
         Protocol::Native => SHOW_BUCKET.contains(&request.action),
-        Protocol::Console => request.action == "s3:GetBucketLocation",
+        Protocol::Console => request.action == Action::GetBucketLocation,
         Protocol::S3 | Protocol::Swift => false,
     }
 }
 
 /// The actions of the native call that shows a bucket.
-const SHOW_BUCKET: [&str; 6] = [
-    "s3:GetBucketLocation",
-    "s3:GetBucketVersioning",
-    "s3:GetBucketObjectLockConfiguration",
-    "s3:GetBucketTagging",
-    "s3:GetBucketCORS",
-    "s3:GetBucketWebsite",
+const SHOW_BUCKET: [Action; 6] = [
+    Action::GetBucketLocation,
+    Action::GetBucketVersioning,
+    Action::GetBucketObjectLockConfiguration,
+    Action::GetBucketTagging,
+    Action::GetBucketCORS,
+    Action::GetBucketWebsite,
 ];
 
 fn unless_denied<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
@@ -127,7 +129,7 @@ fn unless_denied<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> 
 }
 
 fn outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
-    if action::is_cairn_action(request.action) {
+    if request.action.is_of(Service::Cairn) {
         return unless_denied(request, settings);
     }
     let Some(substitute) = minio::substitute(request, settings) else {
@@ -151,7 +153,10 @@ fn s3_outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Out
     let is_same_account = request.acting_account() == Some(request.account);
     let role_includes =
         |right| context.caller.signer().is_none_or(|signer| signer.role.reach() >= right);
-    let is_about_policy = request.action.ends_with("BucketPolicy");
+    let is_about_policy = matches!(
+        request.action,
+        Action::GetBucketPolicy | Action::PutBucketPolicy | Action::DeleteBucketPolicy
+    );
     let replaces_policy = is_about_policy && is_same_account && role_includes(Right::Manage);
     if replaces_policy || is_administration(request) {
         return Ok(BASE_ROLE);
@@ -164,8 +169,9 @@ fn s3_outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Out
         }),
         None => None,
     };
-    let needs = action::requirements(request);
-    let by_role = role_includes(needs.right).then_some(BASE_ROLE);
+    let needs = request.action.rules();
+    let right = if request.releases_legal_hold() { Right::Manage } else { needs.right };
+    let by_role = role_includes(right).then_some(BASE_ROLE);
     let names_caller = |verdict| match verdict {
         // At MinIO, `*` stands for anonymous requests.
         PolicyVerdict::AllowsEverybody => !context.caller.follows_minio(),
@@ -211,26 +217,26 @@ fn api_grant<'a>(
 fn owner_permits(
     request: &AccessRequest<'_>,
     settings: &BucketSettings,
-    needs: ActionRequirements,
+    needs: &Rules,
     policy_allows: bool,
 ) -> bool {
     let AccessRequest { account, facts, .. } = *request;
     let object_owner = settings.owner(account, facts.owner);
-    let owner = if needs.scope == ResourceScope::Object { object_owner } else { account };
+    let owner = if needs.owner == Owner::Object { object_owner } else { account };
     if request.acting_account() == Some(owner) || (owner == account && policy_allows) {
         return true;
     }
     let bucket_acl = settings.acl.as_deref().unwrap_or_default();
-    let (grants, permission) = match needs.scope {
-        ResourceScope::Upload
+    let (grants, permission) = match needs.owner {
+        Owner::Upload
             if request.is_by_initiator() || request.acting_account() == Some(object_owner) =>
         {
             return true;
         }
-        ResourceScope::Bucket | ResourceScope::Upload => (bucket_acl, needs.permission),
+        Owner::Bucket | Owner::Upload => (bucket_acl, needs.permission),
         // The grant to store objects includes their first tags and ACL.
-        ResourceScope::Object if facts.is_new => (bucket_acl, Some(Permission::Write)),
-        ResourceScope::Object => (facts.grants, needs.permission),
+        Owner::Object if facts.is_new => (bucket_acl, Some(Permission::Write)),
+        Owner::Object => (facts.grants, needs.permission),
     };
     settings.uses_acls()
         && permission.is_some_and(|permission| is_granted(request, settings, grants, permission))

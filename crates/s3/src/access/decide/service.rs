@@ -9,6 +9,7 @@ use crate::{
     },
     sts::referred_claim,
 };
+use model::action::{Service, Verb};
 
 const UNSIGNED: Denial<'_> = Denial::Rule("the request is not signed");
 const CHAINED: Denial<'_> = Denial::Rule("a session cannot create another session");
@@ -41,12 +42,11 @@ pub fn decide_not_denied(request: &ServiceRequest<'_>) -> Result<()> {
 
 fn service_outcome<'a>(request: &ServiceRequest<'a>) -> Outcome<'a> {
     let ServiceRequest { action, granted, context, .. } = *request;
-    let is_iam = action.starts_with("iam:");
-    let reads = ["iam:Get", "iam:List", "iam:Simulate"].iter().any(|verb| action.starts_with(verb));
-    let changes_iam = is_iam && !reads;
+    let is_iam = action.is_of(Service::Iam);
+    let changes_iam = is_iam && action.rules().verb != Verb::Read;
     match context.caller.signer() {
-        None if !action.starts_with("kms:") => return Err(UNSIGNED),
-        Some(signer) if signer.session.is_some() && action.starts_with("sts:") => {
+        None if !action.is_of(Service::Kms) => return Err(UNSIGNED),
+        Some(signer) if signer.session.is_some() && action.is_of(Service::Sts) => {
             return Err(CHAINED);
         }
         // These two could otherwise give themselves a key without their restrictions.

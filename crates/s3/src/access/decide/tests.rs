@@ -177,7 +177,12 @@ impl AccessCase {
         let tags = Tags::from([("Color".to_owned(), "red".to_owned())]);
         let (owner, initiator) = (self.owner.as_ref(), self.initiator.as_ref());
         let facts = ObjectFacts { owner, grants, tags: Some(&tags), initiator, is_new };
-        let request = AccessRequest::new(context, self.action, &account, Some(&bucket));
+        let request = AccessRequest::new(
+            context,
+            crate::access::known_action(self.action).unwrap(),
+            &account,
+            Some(&bucket),
+        );
         let request = AccessRequest { key: self.key.as_ref(), facts, ..request };
         decide(&request, &self.settings)
     }
@@ -286,7 +291,7 @@ fn every_setting_action_is_known_to_policies() {
         let delete = setting.has_delete().then_some(Operation::DeleteSetting(setting));
         for operation in [Some(Operation::GetSetting(setting)), put, delete].into_iter().flatten() {
             let name = operation.action(false);
-            assert_eq!(action::known_action(name), Some(name));
+            assert_eq!(action::known_action(name.name()), Some(name));
         }
     }
 }

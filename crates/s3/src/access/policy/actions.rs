@@ -7,7 +7,11 @@ use super::{
 };
 use crate::{
     Result,
-    access::action::{self, ActionBits, KnownAction},
+    access::action::{self, ActionBits},
+};
+use model::{
+    Action,
+    action::{Service, Spelling},
 };
 
 /// The services whose actions are evaluated.
@@ -27,13 +31,13 @@ impl ActionPattern {
     pub fn parse(text: &str, dialect: &PolicyDialect) -> Result<Self> {
         let encoded = pattern::encode_wildcards(&text.to_ascii_lowercase());
         let mut parsed = Self { text: text.to_owned(), encoded, bits: 0 };
-        parsed.bits = parsed.known().fold(0, |bits, action| bits | action.bit);
+        parsed.bits = parsed.known().fold(0, |bits, action| bits | action::bit(action));
         let is_valid = match dialect.kind {
-            PolicyKind::Bucket => parsed.known().any(KnownAction::is_in_bucket),
+            PolicyKind::Bucket => parsed.known().any(Action::fits_bucket_policy),
             PolicyKind::Identity => {
                 parsed.bits != 0 || parsed.service().is_some_and(|service| service != "s3")
             }
-            PolicyKind::Trust => parsed.known().any(|action| action.name.starts_with("sts:")),
+            PolicyKind::Trust => parsed.known().any(|action| action.is_of(Service::Sts)),
         };
         if !is_valid {
             return Err(match dialect.kind {
@@ -43,10 +47,13 @@ impl ActionPattern {
                 _ => parsed.unknown(),
             });
         }
-        if parsed.bits & !action::MINIO_BITS == 0 {
+        let predates_iam = |action: Action| {
+            action.is_of(Service::S3) && action.rules().spelling != Spelling::OfMinio
+        };
+        if !parsed.known().any(predates_iam) {
             dialect.require_iam_level();
         }
-        if parsed.bits == 0 && parsed.known().any(KnownAction::is_in_bucket) {
+        if parsed.bits == 0 && parsed.known().any(Action::fits_bucket_policy) {
             dialect.needs.borrow_mut().cairn_actions = true;
         }
         Ok(parsed)
@@ -78,16 +85,20 @@ impl ActionPattern {
     }
 
     /// The known actions that match.
-    pub fn known(&self) -> impl Iterator<Item = &'static KnownAction> {
+    pub fn known(&self) -> impl Iterator<Item = Action> {
         let candidates = action::with_prefix(pattern::before_wildcards(&self.encoded));
-        candidates.filter(|action| self.matches(&action.lowercase, &StepBudget::default()))
+        candidates
+            .filter(|(name, _)| self.matches(name, &StepBudget::default()))
+            .map(|(_, action)| *action)
     }
 
     /// Rejects an action that looks misspelt, in its name or in its service.
     pub fn check_spelling(&self) -> Result<()> {
         let is_misspelt = match self.text.split_once(':') {
             Some((_, name)) if self.is_foreign() => action::known_action(&format!("s3:{name}"))
-                .is_some_and(|known| known.contains("Object") || known.contains("Bucket")),
+                .is_some_and(|known| {
+                    known.name().contains("Object") || known.name().contains("Bucket")
+                }),
             _ => self.known().next().is_none(),
         };
         if is_misspelt { Err(self.unknown()) } else { Ok(()) }

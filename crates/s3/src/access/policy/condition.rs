@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{Result, access::request::AnyRequest, object::encryption::split_kms_key_id};
 use base64::{Engine, prelude::BASE64_STANDARD};
+use model::Action;
 use std::{
     borrow::Cow,
     cmp::Ordering::{self, Equal, Greater, Less},
@@ -202,7 +203,7 @@ impl PolicyCondition {
     }
 
     /// Whether the condition can hold for any request with this action.
-    pub fn can_hold(&self, action: &str) -> bool {
+    pub fn can_hold(&self, action: Action) -> bool {
         self.key.exists_for(action) || self.holds_without_value()
     }
 

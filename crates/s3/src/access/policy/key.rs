@@ -8,10 +8,7 @@ use super::{
 };
 use crate::{
     Result,
-    access::{
-        action,
-        request::{AccessRequest, AnyRequest, ConditionContext, Keys},
-    },
+    access::request::{AccessRequest, AnyRequest, ConditionContext, Keys},
     object::encryption::split_kms_key_id,
     operation::Operation,
     settings::{lock, tags},
@@ -19,8 +16,41 @@ use crate::{
     time, version,
 };
 use jiff::{civil::DateTime, tz::Offset};
-use model::{Protocol, Tags, VersionId, Which, iam::TlsVersion};
+use model::{
+    Action, Protocol, Tags, VersionId, Which,
+    action::{Service, Verb},
+    iam::TlsVersion,
+};
 use std::borrow::Cow;
+
+/// The actions whose requests can name a version.
+const ACTIONS_WITH_VERSION_ID: [Action; 15] = [
+    Action::BypassGovernanceRetention,
+    Action::DeleteObjectVersion,
+    Action::DeleteObjectVersionTagging,
+    Action::GetObjectLegalHold,
+    Action::GetObjectRetention,
+    Action::GetObjectVersion,
+    Action::GetObjectVersionAcl,
+    Action::GetObjectVersionAttributes,
+    Action::GetObjectVersionForReplication,
+    Action::GetObjectVersionTagging,
+    Action::GetObjectVersionTorrent,
+    Action::PutObjectLegalHold,
+    Action::PutObjectRetention,
+    Action::PutObjectVersionAcl,
+    Action::PutObjectVersionTagging,
+];
+
+/// More actions on objects that, as on AWS, are authorized without the object's tags.
+const ACTIONS_WITHOUT_TAGS: [Action; 6] = [
+    Action::AbortMultipartUpload,
+    Action::BypassGovernanceRetention,
+    Action::InitiateReplication,
+    Action::ListMultipartUploadParts,
+    Action::ReplicateDelete,
+    Action::ReplicateTags,
+];
 
 const DAY_SECONDS: u64 = 24 * 3600;
 
@@ -148,33 +178,23 @@ impl ConditionKey {
     }
 
     /// Whether a request for an action can have a value of the key.
-    pub fn exists_for(&self, action: &str) -> bool {
-        let action_sets_values =
-            !["s3:Get", "s3:List", "s3:Delete"].iter().any(|prefix| action.starts_with(*prefix));
+    pub fn exists_for(&self, action: Action) -> bool {
+        let action_sets_values = matches!(action.rules().verb, Verb::Put | Verb::Other);
         match self {
             Self::Global(_) | Self::OrEmpty(_) => true,
-            _ if !action.starts_with("s3:") => false,
-            Self::ListingValue(_) => action.starts_with("s3:ListBucket"),
-            Self::LocationConstraint => action == "s3:CreateBucket",
+            _ if !action.is_of(Service::S3) => false,
+            Self::ListingValue(_) => action.is_listing(),
+            Self::LocationConstraint => action == Action::CreateBucket,
             // These keys describe the values that the request sets, not the existing object.
             Self::LockValue(_) | Self::NewTag(_) | Self::NewTagKeys => action_sets_values,
             Self::Header(name) if find_in_list(NEW_OBJECT_HEADERS, name).is_some() => {
                 action_sets_values || name.ends_with("-customer-algorithm")
             }
-            Self::VersionId => {
-                action::is_on_object(action)
-                    && ["Version", "Retention", "LegalHold"]
-                        .iter()
-                        .any(|word| action.contains(*word))
-            }
-            // As on AWS, the excluded actions are authorized without reading the object.
+            Self::VersionId => ACTIONS_WITH_VERSION_ID.contains(&action),
             Self::ExistingTag(_) => {
-                action::is_on_object(action)
-                    && action.contains("Object")
-                    && !matches!(
-                        action,
-                        "s3:PutObject" | "s3:DeleteObject" | "s3:DeleteObjectVersion"
-                    )
+                action.is_on_object()
+                    && !action.ignores_existing_object()
+                    && !ACTIONS_WITHOUT_TAGS.contains(&action)
             }
             _ => true,
         }
@@ -189,7 +209,9 @@ impl ConditionKey {
 
     /// Whether the key was already evaluated when the caller created this multipart upload.
     pub fn was_checked_at_creation(&self, request: &AccessRequest<'_>) -> bool {
-        request.is_by_initiator() && request.action == "s3:PutObject" && self.describes_new_object()
+        request.is_by_initiator()
+            && request.action == Action::PutObject
+            && self.describes_new_object()
     }
 
     /// Whether the key may have a value that the request does not tell.
@@ -210,7 +232,7 @@ impl ConditionKey {
             Self::VersionId => {
                 // A download continues with the parts of a version that is deleted, and has lost its number.
                 let is_gone = request.context.protocol != Protocol::S3
-                    && request.action == "s3:GetObjectVersion"
+                    && request.action == Action::GetObjectVersion
                     && request.which == Which::Current;
                 has_many_keys || is_gone
             }
@@ -302,7 +324,7 @@ pub fn listing_parameter(
     let is_listing = matches!(
         operation,
         ListObjects | ListObjectsV2 | ListObjectVersions | ListMultipartUploads
-    ) || protocol != Protocol::S3 && request.action.starts_with("s3:ListBucket");
+    ) || protocol != Protocol::S3 && request.action.is_listing();
     query.get(name).or(default).filter(|_| is_listing).map(str::to_owned)
 }
 
@@ -370,7 +392,7 @@ fn creates_object(request: &AccessRequest<'_>) -> Option<String> {
         request.context.operation,
         PutObject | PostObject | CopyObject | CompleteMultipartUpload
     ) && (request.context.protocol == Protocol::S3
-        || request.action.starts_with("s3:PutObject"));
+        || request.action.does_to_object(Verb::Put));
     Some(creates.to_string())
 }
 

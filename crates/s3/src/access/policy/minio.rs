@@ -5,23 +5,22 @@ use super::{
     key::{self, ConditionKey},
 };
 use crate::access::{
-    action::{self, ActionBits},
+    action::{ActionBits, bit},
     request::AnyRequest,
 };
-use model::Right;
+use model::{Action, Right};
 
 /// The actions that MinIO checks, each with the action on versions that it stands for.
-const VERSION_ACTIONS: [(&str, &str); 5] = [
-    ("s3:getobject", "s3:getobjectversion"),
-    ("s3:deleteobject", "s3:deleteobjectversion"),
-    ("s3:getobjecttagging", "s3:getobjectversiontagging"),
-    ("s3:putobjecttagging", "s3:putobjectversiontagging"),
-    ("s3:deleteobjecttagging", "s3:deleteobjectversiontagging"),
+const VERSION_ACTIONS: [(Action, Action); 5] = [
+    (Action::GetObject, Action::GetObjectVersion),
+    (Action::DeleteObject, Action::DeleteObjectVersion),
+    (Action::GetObjectTagging, Action::GetObjectVersionTagging),
+    (Action::PutObjectTagging, Action::PutObjectVersionTagging),
+    (Action::DeleteObjectTagging, Action::DeleteObjectVersionTagging),
 ];
 
 /// The actions that a statement covers at MinIO, if it names these. A Deny keeps all that it names.
 pub fn covered_actions(named: ActionBits, allows: bool) -> ActionBits {
-    let bit = |name| action::find(name).map_or(0, |known| known.bit);
     let mut covered = named;
     for (on_object, on_version) in VERSION_ACTIONS {
         if named & bit(on_object) != 0 {
@@ -30,8 +29,8 @@ pub fn covered_actions(named: ActionBits, allows: bool) -> ActionBits {
             covered &= !bit(on_version);
         }
     }
-    if named & bit("s3:listbucket") != 0 {
-        covered |= bit("s3:listbucketversions");
+    if named & bit(Action::ListBucket) != 0 {
+        covered |= bit(Action::ListBucketVersions);
     }
     covered
 }

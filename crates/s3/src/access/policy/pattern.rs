@@ -59,11 +59,10 @@ pub struct PolicyEvaluation<'a> {
 
 impl<'a> PolicyEvaluation<'a> {
     pub fn new(request: AnyRequest<'a>) -> Self {
-        let action = request.action().to_ascii_lowercase();
         Self {
             request,
-            action_bit: action::find(&action).map_or(0, |known| known.bit),
-            action,
+            action_bit: action::bit(request.action()),
+            action: request.action().name().to_ascii_lowercase(),
             resource: request.resource(),
             steps: StepBudget::default(),
             used_unknown_value: Cell::new(false),

@@ -8,8 +8,9 @@ use super::{
 };
 use crate::{
     Result,
-    access::{action::is_cairn_action, arn, request::Keys},
+    access::{arn, request::Keys},
 };
+use model::{Action, action::Service};
 
 /// An ARN, possibly with wildcards and variables.
 #[derive(Debug, Clone)]
@@ -85,13 +86,13 @@ impl ResourcePattern {
     }
 
     /// Whether the resource can be that of an action of IAM, STS or KMS.
-    pub fn fits_service_of(&self, action: &str) -> bool {
+    pub fn fits_service_of(&self, action: Action) -> bool {
         match &self.scope {
             ArnScope::Everything => true,
             ArnScope::S3 => false,
-            ArnScope::Service { .. } if is_cairn_action(action) => false,
+            ArnScope::Service { .. } if action.is_of(Service::Cairn) => false,
             ArnScope::Service { service, .. } => {
-                service == if action.starts_with("kms:") { "kms" } else { "iam" }
+                service == if action.is_of(Service::Kms) { "kms" } else { "iam" }
             }
         }
     }

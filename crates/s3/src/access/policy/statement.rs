@@ -19,7 +19,7 @@ use crate::{
         request::{AnyRequest, Keys, WebIdentity},
     },
 };
-use model::{AccountName, error_condition::STATEMENT_NEVER_APPLIES};
+use model::{AccountName, Action, action::Service, error_condition::STATEMENT_NEVER_APPLIES};
 
 const ONLY_DENIED: &str = "a policy can deny a cairn: action, but only a base role grants it";
 
@@ -212,9 +212,8 @@ impl PolicyStatement {
     }
 
     pub fn denies_reads(&self) -> bool {
-        let reads = ["s3:getobject", "s3:getobjectversion", "s3:listbucket"];
-        let mut reads = reads.into_iter().filter_map(action::find);
-        self.denies() && reads.any(|read| self.action_bits & read.bit != 0)
+        let reads = [Action::GetObject, Action::GetObjectVersion, Action::ListBucket];
+        self.denies() && reads.into_iter().any(|read| self.action_bits & action::bit(read) != 0)
     }
 
     /// The listed principals, including those of `NotPrincipal`.
@@ -231,7 +230,7 @@ impl PolicyStatement {
         if self.denies() {
             self.conditions.iter().try_for_each(PolicyCondition::check_values)?;
             let uses_keys =
-                |action: &ActionPattern| action.known().any(|known| known.name.starts_with("kms:"));
+                |action: &ActionPattern| action.known().any(|known| known.is_of(Service::Kms));
             if self.actions.inverted || self.actions.listed.iter().any(uses_keys) {
                 self.resources.listed.iter().try_for_each(ResourcePattern::check_kms_key)?;
             }
@@ -257,37 +256,36 @@ impl PolicyStatement {
 
     fn check_action(&self, pattern: &ActionPattern, kind: PolicyKind) -> Result<()> {
         let mut actions = pattern.known().filter(|action| match kind {
-            PolicyKind::Bucket => action.is_in_bucket(),
+            PolicyKind::Bucket => action.fits_bucket_policy(),
             PolicyKind::Identity => true,
-            PolicyKind::Trust => action.name.starts_with("sts:"),
+            PolicyKind::Trust => action.is_of(Service::Sts),
         });
         if let Some(first) = actions.next()
-            && let Some(reason) = self.obstacle(&first.name, kind)
-            && actions.all(|action| self.obstacle(&action.name, kind).is_some())
+            && let Some(reason) = self.obstacle(first, kind)
+            && actions.all(|action| self.obstacle(action, kind).is_some())
         {
-            let action = &first.name;
-            return Err(malformed(format!("{STATEMENT_NEVER_APPLIES} {action}: {reason}")));
+            return Err(malformed(format!("{STATEMENT_NEVER_APPLIES} {first}: {reason}")));
         }
         Ok(())
     }
 
     /// Why the statement can never apply to an action.
-    fn obstacle(&self, action: &str, kind: PolicyKind) -> Option<&'static str> {
+    fn obstacle(&self, action: Action, kind: PolicyKind) -> Option<&'static str> {
         let ElementValues { listed, inverted } = &self.resources;
         let lacks = |test: fn(&PolicyPattern) -> bool| !inverted && !self.s3_resources().any(test);
-        let is_s3 = action.starts_with("s3:") || action::is_cairn_action_in_bucket(action);
-        let is_on_object = action::is_on_object(action);
+        let is_s3 = action.fits_bucket_policy();
+        let is_on_object = action.is_on_object();
         let can_call = |principal: &Principal| match principal {
-            Principal::Provider { .. } => action == "sts:AssumeRoleWithWebIdentity",
+            Principal::Provider { .. } => action == Action::StsAssumeRoleWithWebIdentity,
             Principal::Everybody if self.denies() => true,
-            _ => action == "sts:AssumeRole",
+            _ => action == Action::StsAssumeRole,
         };
         Some(if kind == PolicyKind::Trust {
             if self.principals.inverted || self.principals.listed.iter().any(can_call) {
                 return None;
             }
             "an AWS principal needs sts:AssumeRole, and a Federated one sts:AssumeRoleWithWebIdentity"
-        } else if self.allows && action::is_cairn_action(action) {
+        } else if self.allows && action.is_of(Service::Cairn) {
             ONLY_DENIED
         } else if !is_s3 && !inverted && !listed.iter().any(|arn| arn.fits_service_of(action)) {
             "it needs a Resource like *, arn:aws:iam::ACCOUNT:role/NAME or arn:aws:kms::ACCOUNT:key/NAME"
@@ -297,7 +295,7 @@ impl PolicyStatement {
             "it needs a Resource like arn:aws:s3:::BUCKET"
         } else if self.allows {
             return None;
-        } else if action == "s3:ListAllMyBuckets"
+        } else if action == Action::ListAllMyBuckets
             && (kind == PolicyKind::Bucket || lacks(|name| name.literal_prefix().0.is_empty()))
         {
             "only the policy of a user or an access key can deny it, with the Resource *"

@@ -9,7 +9,7 @@ pub use user::{
 };
 
 use http::Method;
-use model::{Quota, TEMP_URL_KEYS};
+use model::{Action, Quota, TEMP_URL_KEYS};
 
 /// The header, and the internal property, with a container's read ACL.
 pub const READ_ACL: &str = "x-container-read";
@@ -29,22 +29,25 @@ pub fn acl_property(method: &Method, targets_object: bool) -> Option<&'static st
 }
 
 /// Whether roles and ACLs grant an action only to the account's owners. As in OpenStack, that holds for versions.
-pub fn needs_owner(action: &str) -> bool {
-    matches!(action, "s3:GetObjectVersion" | "s3:DeleteObjectVersion" | "s3:ListBucketVersions")
+pub fn needs_owner(action: Action) -> bool {
+    matches!(
+        action,
+        Action::GetObjectVersion | Action::DeleteObjectVersion | Action::ListBucketVersions
+    )
 }
 
 /// Whether a Deny can hide a container's property from a response, and of which action.
-pub fn action_to_read(property: &str) -> Option<&'static str> {
+pub fn action_to_read(property: &str) -> Option<Action> {
     Some(match property.to_ascii_lowercase().as_str() {
         "swift:x-versions-enabled" | "swift:x-versions-location" | "swift:x-history-location" => {
-            "s3:GetBucketVersioning"
+            Action::GetBucketVersioning
         }
         key if key.starts_with("swift:") => return None,
         key if TEMP_URL_KEYS.contains(&key) || Quota::CONTAINER_PROPERTIES.contains(&key) => {
             return None;
         }
-        key if key.starts_with("web-") => "s3:GetBucketWebsite",
-        key if key.starts_with("access-control-") => "s3:GetBucketCORS",
-        _ => "s3:GetBucketTagging",
+        key if key.starts_with("web-") => Action::GetBucketWebsite,
+        key if key.starts_with("access-control-") => Action::GetBucketCORS,
+        _ => Action::GetBucketTagging,
     })
 }

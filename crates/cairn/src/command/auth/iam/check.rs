@@ -24,8 +24,10 @@ pub async fn run(client: &Client, args: CheckArgs, output: Output) -> Result<Exi
     let action = s3::access::known_action(&args.action)
         .ok_or_else(|| usage!("unknown action {:?}; write one like s3:GetObject", args.action))?;
     let kind = if args.principal.role { IdentityKind::Role } else { IdentityKind::User };
-    let mut question =
-        AccessQuestion::new(IdentityName::parse(kind, &args.principal.identity.name)?, action);
+    let mut question = AccessQuestion::new(
+        IdentityName::parse(kind, &args.principal.identity.name)?,
+        action.name(),
+    );
     question.resource = args.resource;
     question.account = args.account;
     question.key = args.key;

@@ -2,7 +2,7 @@
 
 use super::{NewAccessKeyPage, s3_url};
 use crate::console::{
-    bucket::{PUT_OBJECT, Scope, UserBucket},
+    bucket::{Scope, UserBucket},
     failure::{AtField, ConsoleError, Result},
     format::timestamp_seconds,
     links::{Folder, link},
@@ -13,7 +13,7 @@ use crate::console::{
 };
 use askama::Template;
 use client::{AccessKeyId, ContainerName, SecretKey, UserName};
-use model::{IdentityName, Right};
+use model::{Action, IdentityName, Right};
 use s3::access::{BucketAccess, S3Caller, bucket_key_policy};
 
 const DAY_SECONDS: u64 = 24 * 3600;
@@ -62,8 +62,8 @@ async fn check_rights(
     access: BucketAccess,
 ) -> Result<()> {
     let (verb, action, right) = match access {
-        BucketAccess::Read => ("read", "s3:GetObject", Right::Read),
-        BucketAccess::ReadWrite => ("write", PUT_OBJECT, Right::Write),
+        BucketAccess::Read => ("read", Action::GetObject, Right::Read),
+        BucketAccess::ReadWrite => ("write", Action::PutObject, Right::Write),
     };
     if right == Right::Write && bucket.role.replica {
         return Err(ConsoleError::invalid(format!(

@@ -8,6 +8,7 @@ use crate::console::{
     bucket::{Scope, UserBucket},
     failure::{ConsoleError, Result},
 };
+use model::Action;
 use s3::{
     notification::ARN,
     operation::{BucketSetting, Operation},
@@ -36,15 +37,15 @@ impl ConfigKind {
         found.ok_or_else(|| ConsoleError::invalid("the request names no valid setting"))
     }
 
-    pub fn get_action(&self) -> &'static str {
+    pub fn get_action(&self) -> Action {
         Operation::GetSetting(self.setting).action(false)
     }
 
-    pub fn put_action(&self) -> &'static str {
+    pub fn put_action(&self) -> Action {
         Operation::PutSetting(self.setting).action(false)
     }
 
-    pub fn delete_action(&self) -> &'static str {
+    pub fn delete_action(&self) -> Action {
         Operation::DeleteSetting(self.setting).action(false)
     }
 

@@ -16,6 +16,7 @@ use crate::{
 };
 use client::{ContainerLock, DocumentKind, KmsKeyRef};
 use http::HeaderMap;
+use model::Action;
 use s3::settings::{BucketSettings, S3BucketConfig};
 
 /// A parsed change of a configuration.
@@ -41,7 +42,7 @@ impl ConfigChange {
         match self {
             Self::Put(config) => match &**config {
                 S3BucketConfig::Lifecycle(rules) if rules.has_transitions() => {
-                    bucket.require("cairn:ChangePolicies", Scope::All)
+                    bucket.require(Action::CairnChangePolicies, Scope::All)
                 }
                 _ => Ok(()),
             },

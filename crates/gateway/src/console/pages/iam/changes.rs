@@ -11,10 +11,14 @@ use crate::{
     objects::audit_trail::outcome_of,
 };
 use audit::{Event, Outcome};
-use model::IdentityKind::{Group, Policy, Provider, Role, User};
+use model::{
+    Action,
+    IdentityKind::{Group, Policy, Provider, Role, User},
+    action::IdentityVerb,
+};
 use s3::{
     access::{WebTrust, issuer_name},
-    iam::{Change, Edit, Reference, render::noun},
+    iam::{Change, Edit, Reference},
 };
 
 /// Creates, changes or deletes an identity.
@@ -24,10 +28,12 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     let (other, text) = (request.text("other"), request.text("text").replace("\r\n", "\n"));
     let update = |edit| Change::Update(vec![edit]);
     let mut trust = None;
-    // `*` stands for the target's kind.
-    let (action, change) = match (request.text("do"), target.kind) {
-        ("create", Policy) => ("Create*", Change::Create(vec![Edit::AddVersion(text, true)])),
-        ("create", Group) => ("Create*", Change::Create(Vec::new())),
+    let kind = target.kind;
+    let (action, change) = match (request.text("do"), kind) {
+        ("create", Policy) => {
+            (IdentityVerb::Create.on(kind), Change::Create(vec![Edit::AddVersion(text, true)]))
+        }
+        ("create", Group) => (IdentityVerb::Create.on(kind), Change::Create(Vec::new())),
         ("create", Role) => {
             trust = web_trust(request)?;
             let text = trust
@@ -35,26 +41,32 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
                 .map_or(Ok(text), |trust| trust.policy(Some(&account)))
                 .map_err(at_trust_field)?;
             trust.as_ref().map(|trust| check_issuer(request, trust)).transpose().at("issuer")?;
-            ("Create*", Change::Create(vec![Edit::Trust(text)]))
+            (IdentityVerb::Create.on(kind), Change::Create(vec![Edit::Trust(text)]))
         }
-        ("delete", Policy | Group | Role) => ("Delete*", Change::Delete),
+        ("delete", Policy | Group | Role) => (IdentityVerb::Delete.on(kind), Change::Delete),
         ("save", Policy) => (
-            "Create*Version",
+            Action::IamCreatePolicyVersion,
             Change::Update(vec![Edit::PruneVersions, Edit::AddVersion(text, true)]),
         ),
-        ("save", Role) if other.is_empty() => ("UpdateAssume*Policy", update(Edit::Trust(text))),
-        ("save", _) => ("Put*Policy", update(Edit::PutInline(other.to_owned(), text))),
+        ("save", Role) if other.is_empty() => {
+            (Action::IamUpdateAssumeRolePolicy, update(Edit::Trust(text)))
+        }
+        ("save", _) => {
+            (IdentityVerb::PutInline.on(kind), update(Edit::PutInline(other.to_owned(), text)))
+        }
         ("discard", User | Group | Role) => {
-            ("Delete*Policy", update(Edit::DeleteInline(other.to_owned())))
+            (IdentityVerb::DeleteInline.on(kind), update(Edit::DeleteInline(other.to_owned())))
         }
         ("attach", User | Group | Role) => {
-            ("Attach*Policy", Change::Attach(Reference::new(Policy, other)))
+            (IdentityVerb::Attach.on(kind), Change::Attach(Reference::new(Policy, other)))
         }
         ("detach", User | Group | Role) => {
-            ("Detach*Policy", Change::Detach(Reference::new(Policy, other)))
+            (IdentityVerb::Detach.on(kind), Change::Detach(Reference::new(Policy, other)))
         }
-        ("add", Group) => ("AddUserTo*", Change::AddUser(Reference::new(User, other))),
-        ("remove", Group) => ("RemoveUserFrom*", Change::RemoveUser(Reference::new(User, other))),
+        ("add", Group) => (Action::IamAddUserToGroup, Change::AddUser(Reference::new(User, other))),
+        ("remove", Group) => {
+            (Action::IamRemoveUserFromGroup, Change::RemoveUser(Reference::new(User, other)))
+        }
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
     };
     let access = IamAccess::new(&request.gateway, request.context(), &account);
@@ -135,8 +147,8 @@ async fn add_audience(
     let edits = vec![Edit::AddAudience(trust.audience.clone())];
     let (action, change) = match access.get(Provider, &provider.name).await? {
         Some(stored) if stored.audiences.contains(&trust.audience) => return Ok(()),
-        Some(_) => ("AddClientIDTo*", Change::Update(edits)),
-        None => ("Create*", Change::Create(edits)),
+        Some(_) => (Action::IamAddClientIDToOpenIDConnectProvider, Change::Update(edits)),
+        None => (Action::IamCreateOpenIDConnectProvider, Change::Create(edits)),
     };
     apply(request, access, action, &provider, &change).await
 }
@@ -145,15 +157,14 @@ async fn add_audience(
 async fn apply(
     request: &UserRequest,
     access: &IamAccess<'_>,
-    action: &str,
+    action: Action,
     target: &Reference,
     change: &Change,
 ) -> Result<()> {
-    let action = action.replace('*', noun(target.kind));
-    let result = Box::pin(access.change(&action, target, change)).await;
+    let result = Box::pin(access.change(action, target, change)).await;
     let error = result.as_ref().err();
     request.gateway.audit(Event {
-        action: &format!("iam:{action}"),
+        action: action.name(),
         outcome: error.map_or(Outcome::Ok, |error| outcome_of(error.0.code.status())),
         target: Some(&access.describe(target, change.detail())),
         reason: error.map(|error| &*error.0.message),

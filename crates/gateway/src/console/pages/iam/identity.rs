@@ -11,7 +11,11 @@ use crate::{
     iam::access::IamAccess,
 };
 use askama::Template;
-use model::IdentityKind::{Group, Policy, Role, User};
+use model::{
+    Action,
+    IdentityKind::{Group, Policy, Role, User},
+    action::IdentityVerb,
+};
 use s3::iam::render;
 
 #[derive(Template)]
@@ -47,14 +51,14 @@ struct Document<'a> {
 pub async fn show(request: &UserRequest) -> HandlerResult {
     request.gateway.check_iam_level().await?;
     let (account, target) = (request.account()?, selected(request)?);
-    let (kind, noun) = (target.kind, render::noun(target.kind));
+    let kind = target.kind;
     let access = IamAccess::new(&request.gateway, request.context(), &account);
-    let identity = access.target(&format!("Get{noun}"), &target).await?;
-    let may = |action: &str| access.allows(action, Some(&identity));
+    let identity = access.target(IdentityVerb::Get.on(kind), &target).await?;
+    let may = |action| access.allows(action, Some(&identity));
     let link = |kind, name: &String| IdentityLink::new(&account, kind, name);
 
     let mut lists = Vec::new();
-    if kind != Policy && may(&format!("ListAttached{noun}Policies")) {
+    if kind != Policy && may(IdentityVerb::ListAttached.on(kind)) {
         let entries = identity.policies.iter().map(|name| link(Policy, name)).collect();
         lists.push(LinkList {
             heading: "Attached policies",
@@ -62,12 +66,12 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             form: Some(("Policy", "Attach", "Detach")),
         });
     }
-    if kind == User && may("ListGroupsForUser") {
+    if kind == User && may(Action::IamListGroupsForUser) {
         let entries = identity.groups.iter().map(|name| link(Group, name)).collect();
         lists.push(LinkList { heading: "Groups", entries, form: None });
     }
     let mut next_holders = None;
-    if kind == Group || (kind == Policy && may("ListEntitiesForPolicy")) {
+    if kind == Group || (kind == Policy && may(Action::IamListEntitiesForPolicy)) {
         let first_kind =
             KINDS.into_iter().find(|(kind, _)| kind.as_str() == request.text("from-kind"));
         let first = (first_kind.map_or(User, |(kind, _)| kind), request.text("from"));
@@ -86,7 +90,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     }
 
     let mut documents = Vec::new();
-    if let Some(text) = identity.document().filter(|_| may("GetPolicyVersion")) {
+    if let Some(text) = identity.document().filter(|_| may(Action::IamGetPolicyVersion)) {
         documents.push(Document { heading: "Policy in JSON", inline: "", text });
     }
     if kind == Role {
@@ -96,7 +100,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             text: identity.trust_policy.as_deref().unwrap_or_default(),
         });
     }
-    if may(&format!("List{noun}Policies")) && may(&format!("Get{noun}Policy")) {
+    if may(IdentityVerb::ListInline.on(kind)) && may(IdentityVerb::GetInline.on(kind)) {
         documents.extend(identity.inline_policies.iter().map(|(inline, text)| Document {
             heading: "Inline policy",
             inline,
@@ -114,7 +118,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         next_holders,
         documents,
         is_built_in,
-        is_deletable: kind != User && !is_built_in && may(&format!("Delete{noun}")),
+        is_deletable: kind != User && !is_built_in && may(IdentityVerb::Delete.on(kind)),
     };
     reply::page(Section::Access, &identity.name.name, &page)
 }

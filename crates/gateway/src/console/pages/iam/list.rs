@@ -12,7 +12,7 @@ use crate::{
     iam::access::IamAccess,
 };
 use askama::Template;
-use model::Right;
+use model::{Action, Right, action::IdentityVerb};
 
 #[derive(Template)]
 #[template(path = "iam/list.html")]
@@ -32,7 +32,7 @@ pub async fn list(request: &UserRequest) -> HandlerResult {
     let access = IamAccess::new(&request.gateway, request.context(), &account);
     let mut lists = Vec::new();
     for (kind, plural) in KINDS {
-        if access.allows(&format!("List{plural}"), None) {
+        if access.allows(IdentityVerb::List.on(kind), None) {
             let first = request.text(kind.as_str());
             let found = access.names(kind, first, "", PAGE_SIZE).await?;
             let page_from = |name: String| {
@@ -43,7 +43,7 @@ pub async fn list(request: &UserRequest) -> HandlerResult {
         }
     }
     if lists.is_empty() {
-        access.authorize("ListPolicies", None)?;
+        access.authorize(Action::IamListPolicies, None)?;
     }
     let page = ListPage {
         account: account.as_str(),

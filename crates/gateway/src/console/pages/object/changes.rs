@@ -2,7 +2,7 @@
 
 use crate::{
     console::{
-        bucket::{PUT_OBJECT, Scope, UserBucket},
+        bucket::{Scope, UserBucket},
         failure::{AtField, ConsoleError, Result},
         links::Folder,
         reply::{self, HandlerResult},
@@ -14,16 +14,17 @@ use client::{
     DescriptionChanges, LockMode, LockObject, ObjectName, Retention, Tags, Version, Which,
 };
 use jiff::{civil::Date, tz::TimeZone};
+use model::Action;
 use s3::{query::escape, settings::tags};
 
 /// The actions behind the buttons. The metadata nodes decide which of them a change needs.
-const ACTIONS: [&str; 6] = [
-    PUT_OBJECT,
-    "s3:DeleteObjectVersion",
-    "s3:PutObjectVersionTagging",
-    "s3:DeleteObjectVersionTagging",
-    "s3:PutObjectRetention",
-    "s3:PutObjectLegalHold",
+const ACTIONS: [Action; 6] = [
+    Action::PutObject,
+    Action::DeleteObjectVersion,
+    Action::PutObjectVersionTagging,
+    Action::DeleteObjectVersionTagging,
+    Action::PutObjectRetention,
+    Action::PutObjectLegalHold,
 ];
 
 /// Performs the action of the button that was pressed.
@@ -38,7 +39,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         VersionAddress { account, container, object: &object, which: Which::Number(version) };
     let mut next = folder.link("object", &[("name", object.as_str())]);
     let bucket = UserBucket::open(request, &folder).await?;
-    if ACTIONS.iter().any(|action| bucket.may(action, Scope::Any)) {
+    if ACTIONS.iter().any(|action| bucket.may(*action, Scope::Any)) {
         request.wait_for_rate_limit(account, Some(container)).await?;
     }
     match request.text("do") {
@@ -49,7 +50,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
             let list =
                 client.list_objects(account, container).versions(true).prefix(object.as_str());
             let mut remaining = Vec::new();
-            if bucket.may("s3:ListBucketVersions", Scope::Listing(object.as_str())) {
+            if bucket.may(Action::ListBucketVersions, Scope::Listing(object.as_str())) {
                 remaining = list.limit(1).await?.items;
             }
             if remaining
@@ -79,8 +80,8 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
             let lock = lock_request(request, address)
                 .await?
                 .retention(Some(retention(request).at("until")?));
-            let may_bypass =
-                bucket.may("s3:BypassGovernanceRetention", Scope::Object(&object, address.which));
+            let may_bypass = bucket
+                .may(Action::BypassGovernanceRetention, Scope::Object(&object, address.which));
             if may_bypass { lock.bypass_governance() } else { lock }.await.at("until")?;
         }
         _ => return Err(ConsoleError::invalid("the form has no valid action")),

@@ -6,7 +6,7 @@ use crate::{
         auth::{
             caller::{AuthorizedUser, denial},
             encryption,
-            needs::{GET, GET_VERSION, Need, Needs, NewData, Scope},
+            needs::{Need, Needs, NewData, Scope},
             properties::require,
         },
         read_failed,
@@ -15,8 +15,8 @@ use crate::{
 use http::{HeaderMap, HeaderValue};
 use kvstore::Read;
 use model::{
-    AccountName, ContainerId, ContainerName, Error, Lookup, Object, ObjectName, PolicyName, Right,
-    UploadId, Which,
+    AccountName, Action, ContainerId, ContainerName, Error, Lookup, Object, ObjectName, PolicyName,
+    Right, UploadId, Which,
 };
 use s3::{
     access::{
@@ -83,7 +83,10 @@ impl BucketDecider<'_> {
         (request.tags, request.lock) = (data.tags.as_ref(), data.lock);
         match need.scope {
             // An account's grants open all its buckets.
-            Scope::Bucket if bucket.is_none() && need.action.ends_with("Acl") => {
+            Scope::Bucket
+                if bucket.is_none()
+                    && matches!(need.action, Action::GetBucketAcl | Action::PutBucketAcl) =>
+            {
                 request.keys = Keys::All("")
             }
             Scope::Bucket => {}
@@ -116,7 +119,7 @@ impl BucketDecider<'_> {
 
     /// The library names the current version by its number once a read has begun, and GetObject is enough for that.
     fn may_read_as_current(&self, request: &AccessRequest<'_>) -> Result<bool, Failure> {
-        let (GET_VERSION, Some(key), Which::Number(version)) =
+        let (Action::GetObjectVersion, Some(key), Which::Number(version)) =
             (request.action, request.key, request.which)
         else {
             return Ok(false);
@@ -126,7 +129,11 @@ impl BucketDecider<'_> {
         // In the other calls the application may have named the version, so a Deny of GetObjectVersion holds.
         let continues_read = matches!(self.user.call.rpc.name, "GetDataKey" | "LocateParts");
         Ok((continues_read || allows(AccessRequest { grant: ApiGrant::Granted, ..*request }))
-            && allows(AccessRequest { action: GET, which: Which::Current, ..*request })
+            && allows(AccessRequest {
+                action: Action::GetObject,
+                which: Which::Current,
+                ..*request
+            })
             && self
                 .object(key, Which::Current)?
                 .is_some_and(|current| current.entry.version == version))

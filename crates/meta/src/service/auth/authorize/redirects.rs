@@ -3,10 +3,10 @@
 
 use super::bucket::BucketDecider;
 use crate::service::{
-    auth::needs::{DELETE_VERSION, Need, Scope},
+    auth::needs::{Need, Scope},
     property_changes_from, read_failed,
 };
-use model::{Error, Version, Which, redirects_of};
+use model::{Action, Error, Version, Which, redirects_of};
 use proto::{
     convert::{properties_from, which_from},
     v1,
@@ -29,7 +29,7 @@ impl BucketDecider<'_> {
         if redirects_of(&after) == redirects_of(&object.properties) {
             return Ok(());
         }
-        let need = Need::new(DELETE_VERSION, Scope::Object(name, which));
+        let need = Need::new(Action::DeleteObjectVersion, Scope::Object(name, which));
         self.check(&Need { if_versioned: true, ..need })
     }
 }

@@ -14,7 +14,7 @@ use crate::{
         service_needs,
     },
 };
-use model::{AccountName, ContainerName, Error, Which};
+use model::{AccountName, Action, ContainerName, Error, Which};
 use proto::v1::{self, listed_object, listed_upload};
 use s3::access::swift::action_to_read;
 use std::any::Any;
@@ -113,21 +113,22 @@ impl UserCall<'_> {
             |current, named| (is_current && denies(current)) || (is_named && denies(named));
 
         if !guarded.tags.is_empty()
-            && denies_either("s3:GetObjectTagging", "s3:GetObjectVersionTagging")
+            && denies_either(Action::GetObjectTagging, Action::GetObjectVersionTagging)
         {
             guarded.tags.iter_mut().for_each(|tags| tags.clear());
             if let Some(hides_tags) = guarded.hides_tags {
                 *hides_tags = true;
             }
         }
-        if !guarded.grants.is_empty() && denies_either("s3:GetObjectAcl", "s3:GetObjectVersionAcl")
+        if !guarded.grants.is_empty()
+            && denies_either(Action::GetObjectAcl, Action::GetObjectVersionAcl)
         {
             guarded.grants.iter_mut().for_each(|grants| **grants = None);
         }
-        if !guarded.locks.is_empty() && denies("s3:GetObjectRetention") {
+        if !guarded.locks.is_empty() && denies(Action::GetObjectRetention) {
             guarded.locks.iter_mut().for_each(|lock| lock.retention = None);
         }
-        if !guarded.locks.is_empty() && denies("s3:GetObjectLegalHold") {
+        if !guarded.locks.is_empty() && denies(Action::GetObjectLegalHold) {
             guarded.locks.iter_mut().for_each(|lock| lock.hold = false);
         }
         Ok(())
@@ -149,7 +150,7 @@ impl UserCall<'_> {
 fn check_container(decider: &BucketDecider<'_>, container: &v1::Container) -> Result<(), Error> {
     let of_properties = container.properties.iter().filter_map(|it| action_to_read(&it.key));
     let mut actions = std::collections::BTreeSet::from_iter(of_properties);
-    actions.extend(["s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration"]);
+    actions.extend([Action::GetBucketVersioning, Action::GetBucketObjectLockConfiguration]);
     actions
         .into_iter()
         .try_for_each(|action| decider.check(&Need::not_denied(action, Scope::Bucket)))

@@ -2,7 +2,7 @@
 
 use super::{
     Asker,
-    api_rules::{self, ACCOUNT_ACTIONS, NativeRule},
+    api_rules::{self, cluster_right},
     denied_because, response,
 };
 use crate::{
@@ -13,15 +13,15 @@ use crate::{
 use cipher::KeyId;
 use kvstore::Read;
 use model::{
-    AccountName, AccountNumber, Container, ContainerId, ContainerName, DocumentKind, Error,
+    AccountName, AccountNumber, Action, Container, ContainerId, ContainerName, DocumentKind, Error,
     ErrorKind, KmsKey, KmsKeyRef, Lookup, Object, ObjectName, Properties, Protocol, Right,
     SYSTEM_ACCOUNT, Which,
+    action::{NativeRule, Resource, Service},
 };
 use proto::v1::CheckAccessResponse;
 use s3::{
     access::{
         self, AccessRequest, ApiGrant, ConditionContext, Keys, ObjectFacts, ServiceRequest,
-        is_cairn_action,
         swift::{
             self, AuthenticatedUser, SwiftAccessRequest,
             acl::{AccountAcl, ContainerAcl},
@@ -56,7 +56,7 @@ impl Services {
     pub(super) async fn check_in_account(
         &self,
         context: ConditionContext<'_>,
-        action: &'static str,
+        action: Action,
         named_account: Option<AccountName>,
         resource: Option<&str>,
         asker: &Asker,
@@ -64,7 +64,7 @@ impl Services {
         let account = named_account.clone().or(context.caller.account().cloned());
         let mut account =
             account.ok_or_else(|| Error::invalid("name the bucket's account with --account"))?;
-        if ACCOUNT_ACTIONS.contains(&action) {
+        if action.rules().resource == Resource::Account {
             let records = self.records(context.protocol, &account, None, None).await?;
             return Ok(decide(AccessRequest::new(context, action, &account, None), &records));
         }
@@ -73,13 +73,10 @@ impl Services {
         let resource = resource.trim_start_matches("arn:aws:s3:::").trim_start_matches("s3://");
         let (bucket, rest) = resource.split_once('/').unwrap_or((resource, ""));
         let bucket: ContainerName = bucket.parse()?;
-        let is_on_object = access::is_on_object(action);
+        let is_on_object = action.is_on_object();
         let key =
             (is_on_object && !rest.is_empty()).then(|| rest.parse::<ObjectName>()).transpose()?;
-        // As in the gateway, these actions are decided without the existing object.
-        let reads_object =
-            !matches!(action, "s3:PutObject" | "s3:DeleteObject" | "s3:DeleteObjectVersion");
-        let looked_up = if reads_object { key.as_ref() } else { None };
+        let looked_up = key.as_ref().filter(|_| !action.ignores_existing_object());
 
         let mut records =
             self.records(context.protocol, &account, Some(&bucket), looked_up).await?;
@@ -108,7 +105,7 @@ impl Services {
         request.key = key.as_ref();
         let mut notes = Vec::new();
         if !is_on_object {
-            request.prefix = action.starts_with("s3:ListBucket").then_some(rest);
+            request.prefix = action.is_listing().then_some(rest);
         } else if key.is_none() {
             notes.push(
                 "without a key, the action must be allowed on every key of the bucket".to_owned(),
@@ -125,7 +122,7 @@ impl Services {
         }
         let mut result = decide(request, &records);
         let may_see_bucket = result.allowed || asker.reach() >= Right::Manage;
-        if records.container.is_none() && action != "s3:CreateBucket" && may_see_bucket {
+        if records.container.is_none() && action != Action::CreateBucket && may_see_bucket {
             notes.push(format!("account {account} has no bucket {bucket}"));
         }
         if result.allowed {
@@ -186,7 +183,7 @@ fn may_see_object(asker: &Asker, request: &AccessRequest<'_>, records: &Records)
     let Some(user) = &asker.user else { return true };
     let read = AccessRequest {
         context: user.context(),
-        action: "s3:GetObject",
+        action: Action::GetObject,
         facts: records.object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from),
         ..*request
     };
@@ -197,7 +194,7 @@ fn may_see_object(asker: &Asker, request: &AccessRequest<'_>, records: &Records)
 fn decide(request: AccessRequest<'_>, records: &Records) -> CheckAccessResponse {
     let protocol = request.context.protocol;
     match protocol {
-        Protocol::S3 if is_cairn_action(request.action) => {
+        Protocol::S3 if request.action.is_of(Service::Cairn) => {
             api_rules::no_request(protocol, request.action)
         }
         Protocol::S3 => response(access::explain(&request, &records.settings)),
@@ -215,13 +212,18 @@ fn decide_native(request: AccessRequest<'_>, records: &Records) -> CheckAccessRe
     if request.account.as_str() == SYSTEM_ACCOUNT && reach < Right::Cluster {
         return api_rules::needs_role(Right::Cluster);
     }
-    let grant = match api_rules::native_rule(protocol, request.action) {
-        None => return api_rules::no_request(protocol, request.action),
-        Some(NativeRule::Role(right)) if reach < right => return api_rules::needs_role(right),
-        Some(NativeRule::Role(_)) => ApiGrant::Granted,
-        Some(NativeRule::RoleOrAllow(right)) => (reach >= right).into(),
-        Some(NativeRule::AsInS3) => ApiGrant::BaseRole,
-        Some(NativeRule::FilteredFrom(action)) => {
+    let rules = request.action.rules();
+    let rule = if protocol == Protocol::Console { rules.console } else { rules.native };
+    let grant = match rule {
+        NativeRule::NoCall => return api_rules::no_request(protocol, request.action),
+        NativeRule::RoleOfRpc if reach < cluster_right(request.action) => {
+            return api_rules::needs_role(cluster_right(request.action));
+        }
+        NativeRule::Role(right) if reach < right => return api_rules::needs_role(right),
+        NativeRule::Role(_) | NativeRule::RoleOfRpc => ApiGrant::Granted,
+        NativeRule::RoleOrAllow(right) => (reach >= right).into(),
+        NativeRule::AsInS3 => ApiGrant::BaseRole,
+        NativeRule::FilteredFrom(action) => {
             let whole = decide_native(AccessRequest { action, ..request }, records);
             let part = access::explain(
                 &AccessRequest { grant: ApiGrant::Granted, ..request },
@@ -236,9 +238,8 @@ fn decide_native(request: AccessRequest<'_>, records: &Records) -> CheckAccessRe
 /// Decides for a user who logged in with TempAuth, and sends no referrer and no service token.
 fn decide_swift(request: AccessRequest<'_>, records: &Records) -> CheckAccessResponse {
     let action = request.action;
-    let (Some(method), Some(signer)) =
-        (api_rules::swift_method(action), request.context.caller.signer())
-    else {
+    let method = action.rules().swift_method.and_then(|name| name.parse::<http::Method>().ok());
+    let (Some(method), Some(signer)) = (method, request.context.caller.signer()) else {
         return api_rules::no_request(Protocol::Swift, action);
     };
     let user = AuthenticatedUser {
@@ -247,7 +248,7 @@ fn decide_swift(request: AccessRequest<'_>, records: &Records) -> CheckAccessRes
         has_service_token: false,
         by_keystone: false,
     };
-    let targets_object = access::is_on_object(action);
+    let targets_object = action.is_on_object();
     let property =
         |properties: &Properties, name: &str| properties.get(&format!("swift:{name}")).cloned();
     let container_acl = (records.container.as_ref())
@@ -267,10 +268,10 @@ fn decide_swift(request: AccessRequest<'_>, records: &Records) -> CheckAccessRes
     };
     let (grant, is_owner) = swift::grant(Some(&user), &swift_request);
     let grant = match action {
-        "cairn:SetAccountQuota" if !user.is_reseller() => {
+        Action::CairnSetAccountQuota if !user.is_reseller() => {
             return api_rules::needs_role(Right::Accounts);
         }
-        "s3:GetBucketAcl" | "s3:PutBucketAcl" | "cairn:SetQuota" if !is_owner => {
+        Action::GetBucketAcl | Action::PutBucketAcl | Action::CairnSetQuota if !is_owner => {
             return api_rules::needs_role(Right::Manage);
         }
         _ if swift::needs_owner(action) && !is_owner => ApiGrant::Withheld,
@@ -289,13 +290,13 @@ fn kms_obstacle(
     let (action, key) =
         match (request.action, sealed.map(KeyId::of), records.settings.default_kms_key()) {
             (
-                "s3:GetObject" | "s3:GetObjectVersion",
+                Action::GetObject | Action::GetObjectVersion,
                 Some(KeyId::Kms { account, number, .. }),
                 _,
-            ) => ("kms:Decrypt", numbered_key(directory, account, number)?),
-            ("s3:PutObject", _, Some(name)) => {
+            ) => (Action::KmsDecrypt, numbered_key(directory, account, number)?),
+            (Action::PutObject, _, Some(name)) => {
                 let name = KmsKeyRef::Name(name.to_owned());
-                ("kms:GenerateDataKey", read::find_kms_key(directory, request.account, &name)?)
+                (Action::KmsGenerateDataKey, read::find_kms_key(directory, request.account, &name)?)
             }
             _ => return Ok(None),
         };

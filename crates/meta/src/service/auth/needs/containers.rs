@@ -1,30 +1,24 @@
 //! The needs of requests about accounts and whole containers.
 
-use super::{
-    BYPASS, DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, PUT_ACL, PUT_HOLD,
-    PUT_REPLICATION, Scope,
-};
+use super::{Need, Needs, Scope};
 use crate::service::auth::{
     match_message,
     properties::{PropertyOwner, is_private},
 };
-use model::{ContainerName, Right, Versioning};
+use model::{Action, ContainerName, Right, Versioning};
 use proto::{
     convert::versioning_from,
-    v1::{self, set_frozen_request::Frozen, set_replication_request::Action},
+    v1::{self, set_frozen_request::Frozen, set_replication_request::Action as ReplicationAction},
 };
 use std::any::Any;
 
-const PUT_TAGS: &str = "s3:PutBucketTagging";
-const PUT_VERSIONING: &str = "s3:PutBucketVersioning";
-const PUT_LOCK: &str = "s3:PutBucketObjectLockConfiguration";
-const PUT_WEBSITE: &str = "s3:PutBucketWebsite";
-const PUT_CORS: &str = "s3:PutBucketCORS";
-const SET_QUOTA: &str = "cairn:SetQuota";
-const SET_ACCOUNT_QUOTA: &str = "cairn:SetAccountQuota";
-const SET_STORAGE_POLICY: &str = "cairn:SetStoragePolicy";
-const PROPERTY_ACTIONS: [&str; 4] = [PUT_TAGS, PUT_VERSIONING, PUT_WEBSITE, PUT_CORS];
-const DELETIONS: &[&str] = &[DELETE_VERSION, DELETE];
+const PROPERTY_ACTIONS: [Action; 4] = [
+    Action::PutBucketTagging,
+    Action::PutBucketVersioning,
+    Action::PutBucketWebsite,
+    Action::PutBucketCORS,
+];
+const DELETIONS: &[Action] = &[Action::DeleteObjectVersion, Action::DeleteObject];
 
 impl<'a> Needs<'a> {
     /// Returns false if the request is none of these.
@@ -47,39 +41,49 @@ impl<'a> Needs<'a> {
         }
         // Both responses contain names of objects.
         if message.is::<v1::ShowReplicationRequest>() || message.is::<v1::ListChangesRequest>() {
-            self.add("s3:GetReplicationConfiguration", Scope::Bucket);
-            self.add("s3:ListBucketVersions", Scope::Listing(""));
+            self.add(Action::GetReplicationConfiguration, Scope::Bucket);
+            self.add(Action::ListBucketVersions, Scope::Listing(""));
             return true;
         }
         // The session will remove versions in spite of holds and governance retentions, and set the bucket's versioning and
         // default retention.
         if message.is::<v1::AcceptReplicaRequest>() {
-            self.add(PUT_REPLICATION, Scope::Bucket);
-            let settings = [PUT_VERSIONING, PUT_LOCK];
+            self.add(Action::PutReplicationConfiguration, Scope::Bucket);
+            let settings = [Action::PutBucketVersioning, Action::PutBucketObjectLockConfiguration];
             self.actions.extend(settings.map(|action| Need::not_denied(action, Scope::Bucket)));
-            self.add_all(&[DELETE_VERSION, DELETE, BYPASS], Scope::All(""));
-            self.actions.push(Need { right: Right::Manage, ..Need::new(PUT_HOLD, Scope::All("")) });
+            self.add_all(
+                &[
+                    Action::DeleteObjectVersion,
+                    Action::DeleteObject,
+                    Action::BypassGovernanceRetention,
+                ],
+                Scope::All(""),
+            );
+            self.actions.push(Need {
+                right: Right::Manage,
+                ..Need::new(Action::PutObjectLegalHold, Scope::All(""))
+            });
             return true;
         }
         match_message!(message as m {
             ListObjectsRequest => self.list(m.query.as_ref()),
             ListUploadsRequest => {
-                self.add("s3:ListBucketMultipartUploads", Scope::Listing(&m.prefix));
+                self.add(Action::ListBucketMultipartUploads, Scope::Listing(&m.prefix));
             },
             PurgeContainerRequest => self.add_all(DELETIONS, Scope::All(m.object())),
             SetFrozenRequest => {
                 let is_snapshot = matches!(m.frozen, Some(Frozen::Lease(_)));
-                self.add_if(is_snapshot, &[GET_VERSION, GET], Scope::All(""));
+                self.add_if(is_snapshot, &[Action::GetObjectVersion, Action::GetObject], Scope::All(""));
             },
             CreateAccountRequest => {
                 self.initial_grants(&m.properties);
                 let has_quota = m.properties.iter().any(|p| PropertyOwner::Account.is_quota(&p.key));
-                self.add_if(has_quota, &[SET_ACCOUNT_QUOTA], Scope::Bucket);
+                self.add_if(has_quota, &[Action::CairnSetAccountQuota], Scope::Bucket);
             },
             UpdateAccountRequest => {
-                self.add_if(m.properties.iter().any(changes_grants), &[PUT_ACL], Scope::Bucket);
+                self.add_if(m.properties.iter().any(changes_grants), &[Action::PutBucketAcl], Scope::Bucket);
                 let sets_quota = m.properties.iter().any(|c| changes_quota(c, PropertyOwner::Account));
-                self.add_if(sets_quota, &[SET_ACCOUNT_QUOTA], Scope::Bucket);
+                self.add_if(sets_quota, &[Action::CairnSetAccountQuota], Scope::Bucket);
             },
             CreateContainerRequest => {
                 self.create(m.versioning, &m.properties);
@@ -98,10 +102,10 @@ impl<'a> Needs<'a> {
                     self.create(new.versioning, &new.properties);
                     self.storage(new.policy.is_some(), new.quota.is_some());
                 }
-                self.add(PUT_LOCK, Scope::Bucket);
+                self.add(Action::PutBucketObjectLockConfiguration, Scope::Bucket);
             },
             UpdateContainerRequest => {
-                self.add_if(m.properties.iter().any(changes_grants), &[PUT_ACL], Scope::Bucket);
+                self.add_if(m.properties.iter().any(changes_grants), &[Action::PutBucketAcl], Scope::Bucket);
                 self.versioning(m.versioning);
                 m.properties.iter().for_each(|changes| self.change_properties(changes));
                 let sets_quota = m.quota.is_some()
@@ -110,16 +114,16 @@ impl<'a> Needs<'a> {
                 self.base_role = m.policy.is_some();
                 if self.actions.is_empty() {
                     // Even a request without changes touches the bucket, and shows that it exists.
-                    self.actions.push(Need::not_denied(PUT_TAGS, Scope::Bucket));
+                    self.actions.push(Need::not_denied(Action::PutBucketTagging, Scope::Bucket));
                 }
             },
             PutDocumentRequest => self.add(document_action(m), Scope::Bucket),
             SetReplicationRequest => {
-                self.add(PUT_REPLICATION, Scope::Bucket);
-                let starts = matches!(m.action, Some(Action::Start(_)));
-                self.add_if(starts, &[GET_VERSION, GET], Scope::All(""));
+                self.add(Action::PutReplicationConfiguration, Scope::Bucket);
+                let starts = matches!(m.action, Some(ReplicationAction::Start(_)));
+                self.add_if(starts, &[Action::GetObjectVersion, Action::GetObject], Scope::All(""));
                 if starts {
-                    let tags = ["s3:GetObjectTagging", "s3:GetObjectVersionTagging"];
+                    let tags = [Action::GetObjectTagging, Action::GetObjectVersionTagging];
                     self.actions.extend(tags.map(|action| Need::not_denied(action, Scope::All(""))));
                 }
                 self.decrypts = starts;
@@ -130,27 +134,31 @@ impl<'a> Needs<'a> {
     }
 
     fn list(&mut self, query: Option<&'a v1::ListQuery>) {
-        let Some(query) = query else { return self.add("s3:ListBucket", Scope::Listing("")) };
+        let Some(query) = query else { return self.add(Action::ListBucket, Scope::Listing("")) };
         let versions = query.versions || query.deleted || query.with_deleted;
-        let action = if versions { "s3:ListBucketVersions" } else { "s3:ListBucket" };
+        let action = if versions { Action::ListBucketVersions } else { Action::ListBucket };
         self.add(action, Scope::Listing(&query.prefix));
-        let reads: &[_] = if versions { &[GET, GET_VERSION] } else { &[GET] };
+        let reads: &[_] = if versions {
+            &[Action::GetObject, Action::GetObjectVersion]
+        } else {
+            &[Action::GetObject]
+        };
         self.add_if(query.properties || query.tags, reads, Scope::All(&query.prefix));
         if query.tags {
             let scope = Scope::All(&query.prefix);
-            self.actions.push(Need::not_denied("s3:GetObjectTagging", scope));
+            self.actions.push(Need::not_denied(Action::GetObjectTagging, scope));
             self.actions
-                .extend(versions.then(|| Need::not_denied("s3:GetObjectVersionTagging", scope)));
+                .extend(versions.then(|| Need::not_denied(Action::GetObjectVersionTagging, scope)));
         }
     }
 
     fn storage(&mut self, sets_policy: bool, sets_quota: bool) {
-        self.add_if(sets_policy, &[SET_STORAGE_POLICY], Scope::Bucket);
-        self.add_if(sets_quota, &[SET_QUOTA], Scope::Bucket);
+        self.add_if(sets_policy, &[Action::CairnSetStoragePolicy], Scope::Bucket);
+        self.add_if(sets_quota, &[Action::CairnSetQuota], Scope::Bucket);
     }
 
     fn create(&mut self, versioning: Option<i64>, properties: &'a [v1::Property]) {
-        self.add("s3:CreateBucket", Scope::Bucket);
+        self.add(Action::CreateBucket, Scope::Bucket);
         self.initial_grants(properties);
         self.versioning(versioning.filter(|number| *number != Versioning::OFF.number()));
         // CreateBucket covers the first plain properties.
@@ -165,12 +173,12 @@ impl<'a> Needs<'a> {
 
     fn initial_grants(&mut self, properties: &[v1::Property]) {
         let grants = properties.iter().any(|property| is_private(&property.key));
-        self.add_if(grants, &[PUT_ACL], Scope::Bucket);
+        self.add_if(grants, &[Action::PutBucketAcl], Scope::Bucket);
     }
 
     fn versioning(&mut self, number: Option<i64>) {
         let Some(number) = number else { return };
-        self.add(PUT_VERSIONING, Scope::Bucket);
+        self.add(Action::PutBucketVersioning, Scope::Bucket);
         let deletes =
             matches!(versioning_from(number), Ok(Versioning::Keep(_) | Versioning::Newest(_)));
         self.add_if(deletes, DELETIONS, Scope::All(""));
@@ -191,7 +199,13 @@ impl<'a> Needs<'a> {
             let archive = archive.map(|property| property.value.as_str());
             if archive.is_some_and(|name| name.parse::<ContainerName>().is_ok()) {
                 // Gateways move versions between the two containers with their own rights.
-                for action in [GET, GET_VERSION, PUT, DELETE, DELETE_VERSION] {
+                for action in [
+                    Action::GetObject,
+                    Action::GetObjectVersion,
+                    Action::PutObject,
+                    Action::DeleteObject,
+                    Action::DeleteObjectVersion,
+                ] {
                     let need = Need::new(action, Scope::All(""));
                     self.actions.extend([need, Need { bucket: archive, ..need }]);
                 }
@@ -206,15 +220,15 @@ fn keys(changes: &v1::PropertyChanges) -> impl Iterator<Item = &str> {
 }
 
 /// The action that changes a container's property; `None` for grants and quotas, which only admins change.
-fn action_of(key: &str) -> Option<&'static str> {
+fn action_of(key: &str) -> Option<Action> {
     Some(match key.to_ascii_lowercase().as_str() {
         key if PropertyOwner::Container.required_right(key) >= Right::Manage => return None,
         key if key == state::VERSIONS_ENABLED || s3::archive::LOCATION_KEYS.contains(&key) => {
-            PUT_VERSIONING
+            Action::PutBucketVersioning
         }
-        key if key.starts_with("web-") => PUT_WEBSITE,
-        key if key.starts_with("access-control-") => PUT_CORS,
-        _ => PUT_TAGS,
+        key if key.starts_with("web-") => Action::PutBucketWebsite,
+        key if key.starts_with("access-control-") => Action::PutBucketCORS,
+        _ => Action::PutBucketTagging,
     })
 }
 
@@ -233,20 +247,20 @@ fn is_public(property: &v1::Property) -> bool {
     }
 }
 
-fn document_action(message: &v1::PutDocumentRequest) -> &'static str {
+fn document_action(message: &v1::PutDocumentRequest) -> Action {
     use v1::DocumentKind::*;
     match (message.kind(), &message.document) {
-        (Policy | Unspecified, Some(_)) => "s3:PutBucketPolicy",
-        (Policy | Unspecified, None) => "s3:DeleteBucketPolicy",
-        (Website, Some(_)) => PUT_WEBSITE,
-        (Website, None) => "s3:DeleteBucketWebsite",
-        (Acl, _) => PUT_ACL,
-        (PublicAccess, _) => "s3:PutBucketPublicAccessBlock",
-        (Ownership, _) => "s3:PutBucketOwnershipControls",
-        (Cors, _) => PUT_CORS,
-        (Lifecycle, _) => "s3:PutLifecycleConfiguration",
-        (Notifications, _) => "s3:PutBucketNotification",
-        (Encryption, _) => "s3:PutEncryptionConfiguration",
-        (Tags, _) => PUT_TAGS,
+        (Policy | Unspecified, Some(_)) => Action::PutBucketPolicy,
+        (Policy | Unspecified, None) => Action::DeleteBucketPolicy,
+        (Website, Some(_)) => Action::PutBucketWebsite,
+        (Website, None) => Action::DeleteBucketWebsite,
+        (Acl, _) => Action::PutBucketAcl,
+        (PublicAccess, _) => Action::PutBucketPublicAccessBlock,
+        (Ownership, _) => Action::PutBucketOwnershipControls,
+        (Cors, _) => Action::PutBucketCORS,
+        (Lifecycle, _) => Action::PutLifecycleConfiguration,
+        (Notifications, _) => Action::PutBucketNotification,
+        (Encryption, _) => Action::PutEncryptionConfiguration,
+        (Tags, _) => Action::PutBucketTagging,
     }
 }

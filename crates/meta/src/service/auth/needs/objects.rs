@@ -1,19 +1,17 @@
 //! The needs of requests about objects.
 
-use super::{BYPASS, DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, PUT_HOLD, Scope};
+use super::{Need, Needs, Scope};
 use crate::service::{
     auth::match_message,
     objects::{delete::MAX_OBJECTS, transitions::MAX_VERSIONS},
 };
-use model::{Right, Version, Which};
+use model::{Action, Right, Version, Which};
 use proto::{
     ResourceNames,
     convert::{lock_from, rules_from, which_from},
     v1::{self, condition::Kind, precondition::Condition},
 };
 use std::any::Any;
-
-const PUT_RETENTION: &str = "s3:PutObjectRetention";
 
 fn selected(name: &str, which: Option<v1::Which>) -> Scope<'_> {
     Scope::Object(name, which_from(which).unwrap_or_default())
@@ -24,7 +22,7 @@ fn numbered(name: &str, version: Option<u64>) -> Scope<'_> {
 }
 
 /// Chooses between the action on the current version and the action on a named one.
-fn by_version(scope: Scope<'_>, current: &'static str, named: &'static str) -> &'static str {
+fn by_version(scope: Scope<'_>, current: Action, named: Action) -> Action {
     if matches!(scope, Scope::Object(_, Which::Current)) { current } else { named }
 }
 
@@ -36,15 +34,15 @@ impl<'a> Needs<'a> {
         match_message!(message as m {
             LocateRequest => {
                 let scope = selected(name, Some(v1::Which { version: m.version, null: m.null }));
-                self.add(by_version(scope, GET, GET_VERSION), scope);
+                self.add(by_version(scope, Action::GetObject, Action::GetObjectVersion), scope);
                 self.rules = rules_from(m.rules).unwrap_or_default();
             },
             LocatePartsRequest => {
-                self.add(GET_VERSION, current);
+                self.add(Action::GetObjectVersion, current);
                 self.read_upload = m.upload.as_ref();
             },
             PrepareRequest => {
-                self.add(PUT, Scope::Any);
+                self.add(Action::PutObject, Scope::Any);
                 // The commit decides. This only spares the client the writing of chunks.
                 self.stores_data = !m.encrypted && m.blob.is_empty() && m.blobs == 0 && !m.shrinks;
             },
@@ -58,13 +56,13 @@ impl<'a> Needs<'a> {
             StoreObjectRequest => self.store(m),
             StoreSmallRequest => m.object.iter().for_each(|object| self.store(object)),
             CreateUploadRequest => {
-                self.add(PUT, current);
+                self.add(Action::PutObject, current);
                 self.new_object(current, m.description.as_ref(), m.lock, m.protection.as_ref());
                 self.stores_data = m.job.is_none();
                 self.policy = m.policy.as_deref();
             },
             StorePartRequest => {
-                self.add(PUT, current);
+                self.add(Action::PutObject, current);
                 self.continued_upload = m.upload.as_ref();
             },
             CompleteUploadRequest => {
@@ -78,10 +76,10 @@ impl<'a> Needs<'a> {
             DescribeObjectRequest => self.describe(m),
             LockObjectRequest => self.lock(m),
             MakeCurrentRequest => {
-                self.add(PUT, current);
+                self.add(Action::PutObject, current);
                 // The call makes an old version readable with GetObject, as a copy of that version would.
-                self.add(GET_VERSION, numbered(name, Some(m.version)));
-                self.add_if(m.until.is_some(), &[DELETE], current);
+                self.add(Action::GetObjectVersion, numbered(name, Some(m.version)));
+                self.add_if(m.until.is_some(), &[Action::DeleteObject], current);
                 self.conditions(&m.conditions);
             },
             TruncateObjectRequest => self.discard_data(numbered(name, m.version)),
@@ -90,7 +88,7 @@ impl<'a> Needs<'a> {
                 self.remove(numbered(name, m.version), false, None);
                 // Such a marker records an expiry, and a rewind cannot get past that.
                 if m.silent {
-                    self.actions.push(Need { if_versioned: true, ..Need::new(DELETE_VERSION, current) });
+                    self.actions.push(Need { if_versioned: true, ..Need::new(Action::DeleteObjectVersion, current) });
                 }
                 self.precondition(m.precondition.as_ref());
             },
@@ -107,13 +105,13 @@ impl<'a> Needs<'a> {
             },
             ChangePoliciesRequest => self.change_policies(m),
             ShowPolicyChangeRequest => {
-                self.add("cairn:ShowPolicyChange", numbered(name, Some(m.version)));
-                self.actions.push(Need::not_denied(GET, current));
+                self.add(Action::CairnShowPolicyChange, numbered(name, Some(m.version)));
+                self.actions.push(Need::not_denied(Action::GetObject, current));
             },
             CheckChunksRequest => {
                 let scope = numbered(name, m.version);
-                self.add_if(m.from.is_some(), &["cairn:CheckChunks"], scope);
-                self.add(by_version(scope, GET, GET_VERSION), scope);
+                self.add_if(m.from.is_some(), &[Action::CairnCheckChunks], scope);
+                self.add(by_version(scope, Action::GetObject, Action::GetObjectVersion), scope);
             },
             _ => return false,
         });
@@ -121,14 +119,15 @@ impl<'a> Needs<'a> {
     }
 
     fn put(&mut self, scope: Scope<'a>, sets_expiry: bool) {
-        self.add(PUT, scope);
-        self.add_if(sets_expiry, &[DELETE, DELETE_VERSION], scope);
+        self.add(Action::PutObject, scope);
+        self.add_if(sets_expiry, &[Action::DeleteObject, Action::DeleteObjectVersion], scope);
     }
 
     /// An append changes a version in place, so the earlier state is lost as if the version were deleted.
     fn append(&mut self, scope: Scope<'a>, mode: v1::CommitMode) {
         if mode == v1::CommitMode::Append {
-            self.actions.push(Need { if_versioned: true, ..Need::new(DELETE_VERSION, scope) });
+            self.actions
+                .push(Need { if_versioned: true, ..Need::new(Action::DeleteObjectVersion, scope) });
         }
     }
 
@@ -138,21 +137,25 @@ impl<'a> Needs<'a> {
         for (item, named) in (0..MAX_VERSIONS).zip(&m.items) {
             let scope = selected(&named.object, named.which);
             let needs = [
-                Need::new("cairn:ChangePolicies", scope),
-                Need::not_denied(GET, Scope::Object(&named.object, Which::Current)),
-                Need { rewrites: true, ..Need::not_denied(PUT, scope) },
+                Need::new(Action::CairnChangePolicies, scope),
+                Need::not_denied(Action::GetObject, Scope::Object(&named.object, Which::Current)),
+                Need { rewrites: true, ..Need::not_denied(Action::PutObject, scope) },
             ];
             self.actions.extend(needs.map(|need| Need { item: Some(item), ..need }));
         }
     }
 
     fn discard_data(&mut self, scope: Scope<'a>) {
-        self.add_all(&[DELETE_VERSION, DELETE, PUT], scope);
+        self.add_all(
+            &[Action::DeleteObjectVersion, Action::DeleteObject, Action::PutObject],
+            scope,
+        );
     }
 
     fn remove(&mut self, scope: Scope<'a>, bypass: bool, item: Option<usize>) {
-        let actions =
-            [by_version(scope, DELETE, DELETE_VERSION)].into_iter().chain(bypass.then_some(BYPASS));
+        let actions = [by_version(scope, Action::DeleteObject, Action::DeleteObjectVersion)]
+            .into_iter()
+            .chain(bypass.then_some(Action::BypassGovernanceRetention));
         self.actions.extend(actions.map(|action| Need { item, ..Need::new(action, scope) }));
     }
 
@@ -174,11 +177,11 @@ impl<'a> Needs<'a> {
     ) {
         description.iter().for_each(|description| self.tags(scope, &description.tags));
         let lock = lock_from(lock).unwrap_or_default();
-        self.add_if(lock.retention.is_some(), &[PUT_RETENTION], scope);
-        self.add_if(lock.hold, &[PUT_HOLD], scope);
+        self.add_if(lock.retention.is_some(), &[Action::PutObjectRetention], scope);
+        self.add_if(lock.hold, &[Action::PutObjectLegalHold], scope);
         self.data.lock = (!lock.is_empty()).then_some(lock);
         if let Some(protection) = protection {
-            self.add_if(protection.grants.is_some(), &["s3:PutObjectAcl"], scope);
+            self.add_if(protection.grants.is_some(), &[Action::PutObjectAcl], scope);
             self.data.encryption = protection.encryption.clone().map(Into::into);
         }
     }
@@ -194,7 +197,10 @@ impl<'a> Needs<'a> {
 
     fn tags(&mut self, scope: Scope<'a>, tags: &[v1::Property]) {
         if !tags.is_empty() {
-            self.add(by_version(scope, "s3:PutObjectTagging", "s3:PutObjectVersionTagging"), scope);
+            self.add(
+                by_version(scope, Action::PutObjectTagging, Action::PutObjectVersionTagging),
+                scope,
+            );
             self.data.tags =
                 Some(tags.iter().map(|tag| (tag.key.clone(), tag.value.clone())).collect());
         }
@@ -209,23 +215,27 @@ impl<'a> Needs<'a> {
         }
         if let Some(tags) = tags {
             let untag =
-                by_version(scope, "s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging");
+                by_version(scope, Action::DeleteObjectTagging, Action::DeleteObjectVersionTagging);
             self.add_if(tags.list.is_empty(), &[untag], scope);
             self.tags(scope, &tags.list);
         }
-        let put_acl = by_version(scope, "s3:PutObjectAcl", "s3:PutObjectVersionAcl");
+        let put_acl = by_version(scope, Action::PutObjectAcl, Action::PutObjectVersionAcl);
         self.add_if(m.grants.is_some(), &[put_acl], scope);
         self.conditions(&m.conditions);
     }
 
     fn lock(&mut self, m: &'a v1::LockObjectRequest) {
         let scope = selected(&m.object, m.which);
-        self.add_if(m.retention.is_some() || m.hold.is_none(), &[PUT_RETENTION], scope);
+        self.add_if(
+            m.retention.is_some() || m.hold.is_none(),
+            &[Action::PutObjectRetention],
+            scope,
+        );
         if let Some(hold) = m.hold {
             let right = if hold { Right::Write } else { Right::Manage };
-            self.actions.push(Need { right, ..Need::new(PUT_HOLD, scope) });
+            self.actions.push(Need { right, ..Need::new(Action::PutObjectLegalHold, scope) });
         }
-        self.add_if(m.bypass, &[BYPASS], scope);
+        self.add_if(m.bypass, &[Action::BypassGovernanceRetention], scope);
         let retention = m.retention.and_then(|change| change.to);
         self.data.lock = lock_from(Some(v1::Lock { retention, hold: m.hold == Some(true) })).ok();
     }

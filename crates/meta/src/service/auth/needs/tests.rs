@@ -9,9 +9,9 @@ fn every_rpc_of_users_has_an_action_that_a_policy_can_deny() {
     for rpc in Rpc::all().filter(|rpc| rpc.right < Right::Daemon) {
         let is_exempt = WITHOUT_ACTION.contains(&rpc.name);
         assert_eq!(
-            known_action(rpc.action),
+            known_action(rpc.action.name()),
             (!is_exempt).then_some(rpc.action),
-            "list the action of {} in s3/src/access/action.rs",
+            "no policy can name the action of {}",
             rpc.name
         );
         let request = (rpc.decode)(Default::default()).unwrap();
@@ -21,11 +21,17 @@ fn every_rpc_of_users_has_an_action_that_a_policy_can_deny() {
         let is_empty_request =
             ["StoreSmall", "ImportVersion", "ImportSmall", "DeleteObjects", "RemoveObjects"]
                 .contains(&rpc.name);
-        let is_decided = !needs.actions.is_empty() || !rpc.action.starts_with("s3:");
+        let is_decided = !needs.actions.is_empty() || !rpc.action.is_of(Service::S3);
         assert!(is_decided || is_empty_request, "{} has no action", rpc.name);
         for need in needs.actions {
-            let is_on_objects =
-                [GET, GET_VERSION, PUT, DELETE, DELETE_VERSION].contains(&need.action);
+            let is_on_objects = [
+                Action::GetObject,
+                Action::GetObjectVersion,
+                Action::PutObject,
+                Action::DeleteObject,
+                Action::DeleteObjectVersion,
+            ]
+            .contains(&need.action);
             assert!(!is_on_objects || need.scope != Scope::Bucket, "{} needs a scope", rpc.name);
         }
     }
@@ -44,11 +50,7 @@ fn actions(rpc: &str, request: &dyn ResourceNames) -> String {
     let needs = Needs::of(rpc, request, Right::Manage);
     let actions = needs.actions.iter().map(|need| {
         let all = if matches!(need.scope, Scope::All(_)) { "*" } else { "" };
-        format!(
-            "{}{all}{}",
-            known_action(need.action).unwrap().split_once(':').unwrap().1,
-            need.bucket.map_or("", |_| "@")
-        )
+        format!("{}{all}{}", need.action.short_name(), need.bucket.map_or("", |_| "@"))
     });
     actions.chain(needs.base_role.then(|| "role".to_owned())).collect::<Vec<_>>().join(" ")
 }
