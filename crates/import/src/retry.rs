@@ -11,6 +11,9 @@ use tokio::time::{Instant, sleep};
 /// The number of times that a request, a transfer or a pass is repeated after a transient failure.
 pub const RETRIES: u32 = 4;
 
+const PAUSES: model::Backoff =
+    model::Backoff { first: Duration::from_millis(400), longest: Duration::from_millis(12_800) };
+
 /// How long a server may ask for fewer requests. S3 sends SlowDown for minutes while it scales.
 const MAX_THROTTLE: Duration = Duration::from_secs(300);
 
@@ -50,11 +53,11 @@ impl Backoff {
     pub async fn pause(&mut self, cause: Cause) {
         match cause {
             Cause::Failure => {
-                sleep(Duration::from_millis(400 << self.failures.min(RETRIES))).await;
+                sleep(PAUSES.nth(self.failures.min(RETRIES))).await;
                 self.failures += 1;
             }
             Cause::Throttle(asked) => {
-                let own = Duration::from_millis(400 << self.throttles.min(5));
+                let own = PAUSES.nth(self.throttles);
                 // The jitter keeps concurrent requests from returning together.
                 let pause = asked.min(MAX_THROTTLE).max(own) + own.mul_f64(rand::random::<f64>());
                 self.throttles += 1;

@@ -12,6 +12,7 @@
 pub mod action;
 pub mod activity;
 mod auth;
+mod backoff;
 pub mod clock;
 mod clock_and_random;
 mod cluster;
@@ -37,6 +38,7 @@ pub use auth::kms_key::{KmsKey, KmsKeyRef};
 pub use auth::suspension::{AccountDetails, Suspension, UserDetails};
 pub use auth::token::TokenKind;
 pub use auth::user::{KeyHash, Right, Role, User, UserKey, UserName};
+pub use backoff::Backoff;
 pub use clock_and_random::{Clock, Random};
 pub use cluster::class::{Class, VolumeKind, most_common};
 pub use cluster::goal::{Failures, Goal, Goals, Spread};

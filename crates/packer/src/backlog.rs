@@ -9,9 +9,6 @@ use meta::packs::LogTime;
 use model::PolicyName;
 use std::collections::BTreeMap;
 
-/// How many times the backoff after a failure doubles.
-const MAX_DOUBLINGS: u32 = 4;
-
 #[derive(Default)]
 pub(crate) struct PackBacklog {
     /// The highest sequence number that was added.
@@ -129,7 +126,7 @@ impl PolicyQueue {
     fn due(&self, config: &Config) -> Option<LogTime> {
         Some(match &self.failure {
             Some(PackFailure { earlier_failures: earlier, at, .. }) => {
-                *at + config.retry_pause.saturating_mul(1 << MAX_DOUBLINGS.min(*earlier))
+                *at + config.backoff().nth(*earlier)
             }
             None => due(config, self.weight, self.objects.values().next()?.stored_at),
         })

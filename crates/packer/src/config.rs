@@ -1,5 +1,6 @@
 //! The sizes and periods of a packer.
 
+use model::Backoff;
 use std::time::Duration;
 
 /// The chunk map of a pack of this size, with padding, fits in one Raft command, even with metachunks of 64 KiB.
@@ -58,6 +59,10 @@ impl Default for Config {
 }
 
 impl Config {
+    pub(crate) fn backoff(&self) -> Backoff {
+        Backoff { first: self.retry_pause, longest: self.retry_pause.saturating_mul(16) }
+    }
+
     /// Clamps the settings to their limits.
     pub(crate) fn bounded(self) -> Self {
         Self {

@@ -12,7 +12,7 @@ use crate::{
 use client::{Client, ErrorKind};
 use diagnosis::declarations::{REPORT_LIFETIME, expired_reports, report, report_key};
 use gateway::OperatorPair;
-use model::{AccountName, ErrorCondition, SYSTEM_ACCOUNT};
+use model::{AccountName, Backoff, ErrorCondition, SYSTEM_ACCOUNT};
 use parking_lot::Mutex;
 use std::{
     path::Path,
@@ -250,10 +250,11 @@ impl Declared {
         self.is_unfinished.notified().await;
         let unfinished = self.unfinished.lock().take();
         if let Some((run, mut outcome)) = unfinished {
-            let mut pause = FIRST_CHECK;
+            let backoff = Backoff { first: FIRST_CHECK, longest: REPORT_LIFETIME / 3 };
+            let mut pause = backoff.first;
             while !outcome.unapplied.is_empty() {
                 tokio::time::sleep(pause).await;
-                pause = (pause * 2).min(REPORT_LIFETIME / 3);
+                pause = backoff.after(pause);
                 if outcome.transient_failure().is_some() {
                     outcome = self.attempt(&run, false).await;
                 } else if let Ok(review) = self.review(&run).await {

@@ -17,8 +17,8 @@ use committed::CommittedSaver;
 use disk::DiskSpace;
 use futures::future::join_all;
 use model::{
-    ChunkName, ClusterId, Drive, Error, ErrorKind, Location, RequestId, Subject, Vitals, VolumeId,
-    VolumeReport, Worker, WorkerSetting, error_condition::SERVER_STOPPED,
+    Backoff, ChunkName, ClusterId, Drive, Error, ErrorKind, Location, RequestId, Subject, Vitals,
+    VolumeId, VolumeReport, Worker, WorkerSetting, error_condition::SERVER_STOPPED,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -128,11 +128,13 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum backoff after registrations without a response.
-const MAX_REGISTER_BACKOFF: Duration = Duration::from_secs(10);
+const REGISTER_BACKOFF: Backoff =
+    Backoff { first: HEARTBEAT_INTERVAL, longest: Duration::from_secs(10) };
 
 /// Maximum backoff after heartbeats without a response. It is shorter than the silence that marks a volume down, so a
 /// metadata node that has just started gets every volume's heartbeat in time.
-const MAX_HEARTBEAT_BACKOFF: Duration = Duration::from_secs(2);
+const HEARTBEAT_BACKOFF: Backoff =
+    Backoff { first: HEARTBEAT_INTERVAL, longest: Duration::from_secs(2) };
 
 /// The delay before a rejected volume registers again: the other server with its identity may go away.
 const REJECTED_BACKOFF: Duration = Duration::from_secs(30);
@@ -216,7 +218,7 @@ impl HeartbeatSender {
                 Ok(()) => pause = HEARTBEAT_INTERVAL,
                 Err(error) => {
                     tracing::warn!(%error, ?pause, "the metadata nodes do not respond to heartbeats");
-                    pause = (pause * 2).min(MAX_HEARTBEAT_BACKOFF);
+                    pause = HEARTBEAT_BACKOFF.after(pause);
                 }
             }
             self.saver.save_if_due(&self.registered_volumes());
@@ -487,8 +489,7 @@ impl RegistrationState {
                     }
                     Err(error @ (VolumeError::OutOfSpace { .. } | VolumeError::Hangs { .. })) => {
                         self.registered = false;
-                        self.backoff =
-                            (before.backoff * 2).clamp(HEARTBEAT_INTERVAL, MAX_REGISTER_BACKOFF);
+                        self.backoff = REGISTER_BACKOFF.after(before.backoff);
                         self.retry_at = Some(Instant::now() + self.backoff);
                         let pause = self.backoff;
                         tracing::warn!(%path, %error, ?pause, "cannot save the volume's ID yet; retrying");
@@ -502,7 +503,7 @@ impl RegistrationState {
             Err(error)
                 if is_transient(&error) || (self.was_registered && is_unauthenticated(&error)) =>
             {
-                self.backoff = (self.backoff * 2).clamp(HEARTBEAT_INTERVAL, MAX_REGISTER_BACKOFF);
+                self.backoff = REGISTER_BACKOFF.after(self.backoff);
                 self.retry_at = Some(Instant::now() + self.backoff);
                 tracing::warn!(%path, %error, pause = ?self.backoff, "cannot register the volume; retrying");
             }

@@ -8,13 +8,14 @@ use crate::{
 use boxed::boxed;
 use diagnosis::Survey;
 use futures::{StreamExt, stream};
-use model::{Node, NodeId, Upkeep, level};
+use model::{Backoff, Node, NodeId, Upkeep, level};
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// The initial and the maximum interval between polls for the result of a census.
-const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+const POLL_INTERVAL: Backoff =
+    Backoff { first: Duration::from_millis(20), longest: Duration::from_secs(1) };
 
 /// How long to wait for the metadata nodes to check the volumes that reported a lost chunk. A small cluster finishes
 /// that check within this time.
@@ -78,7 +79,7 @@ impl Cluster {
         let mut census = NewCensus::default();
         let mut start_time = Instant::now();
         let wake_deadline = start_time + WAKE_TIMEOUT;
-        let mut poll_interval = POLL_INTERVAL.0;
+        let mut poll_interval = POLL_INTERVAL.first;
         loop {
             let was_waking = std::mem::take(&mut census.is_waking);
             let survey = self.fetch_survey(request, Some(&mut census)).await?;
@@ -97,7 +98,7 @@ impl Cluster {
                 return Ok(survey);
             }
             sleep(poll_interval).await;
-            poll_interval = (2 * poll_interval).min(POLL_INTERVAL.1);
+            poll_interval = POLL_INTERVAL.after(poll_interval);
         }
     }
 
@@ -109,7 +110,7 @@ impl Cluster {
     pub async fn count_to_the_end(&self) -> Result<Survey, Error> {
         let mut survey = self.count(CENSUS_TIMEOUT).await?;
         while survey.uncounted() == 0 && !survey.is_counted() {
-            sleep(POLL_INTERVAL.1).await;
+            sleep(POLL_INTERVAL.longest).await;
             survey = self.survey().await?;
         }
         let message = "the redundancy scan has no result for some partitions: try again, or see `cairn \

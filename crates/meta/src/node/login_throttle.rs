@@ -8,6 +8,7 @@
 //! from the user's own.
 
 use super::key_checker::{ClientKind, account_of};
+use model::Backoff;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -183,7 +184,8 @@ fn guess_id((name, _): &LoginClient, password: Fingerprint) -> blake3::Hash {
 
 fn check_delay(failures: usize, last: Instant) -> Result<(), Duration> {
     let Some(doublings) = failures.checked_sub(FREE_FAILURES) else { return Ok(()) };
-    let delay = Duration::from_secs(1 << doublings.min(16)).min(MAX_DELAY);
+    let delay = Backoff { first: Duration::from_secs(1), longest: MAX_DELAY }
+        .nth(doublings.try_into().unwrap_or(u32::MAX));
     let left = delay.saturating_sub(last.elapsed());
     if left.is_zero() { Ok(()) } else { Err(left) }
 }

@@ -31,9 +31,6 @@ const MAX_FAILED: usize = 4096;
 /// An item counts as stuck after this many failures, because a lost race or a restart causes one or two.
 const STUCK_AFTER: u32 = 3;
 
-/// How many times the backoff doubles.
-const MAX_DOUBLINGS: u32 = 4;
-
 /// Data that does not match its hash is read again only this rarely.
 const CORRUPT_BACKOFF: Duration = Duration::from_secs(24 * 3600);
 
@@ -203,7 +200,7 @@ impl ReencodeJobs {
         let wasted = job.began.elapsed() * u32::from(earlier > 0);
         let backoff = match error.kind {
             ErrorKind::Corrupt => CORRUPT_BACKOFF,
-            _ => config.retry_pause * (1 << earlier.min(MAX_DOUBLINGS)) + wasted,
+            _ => config.backoff().nth(earlier) + wasted,
         };
         tracing::debug!(data = name, %error, ?backoff, "a step of re-encoding failed");
         let (owner, failures, due) =

@@ -6,7 +6,7 @@ use crate::{
     index::{ChunkIndex, IndexError, IndexOpener},
 };
 use disk::offload;
-use model::ChunkName;
+use model::{Backoff, ChunkName};
 use parking_lot::{Mutex, RwLock};
 use std::{
     path::{Path, PathBuf},
@@ -19,7 +19,8 @@ const REBUILDING: &str = "is being rebuilt";
 
 /// Minimum and maximum backoff before a failed index is replaced. Each attempt reads all directories of the
 /// volume.
-const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(30 * 60));
+const RETRY_BACKOFF: Backoff =
+    Backoff { first: Duration::from_secs(15), longest: Duration::from_mins(30) };
 
 /// The volume's chunk index and its status. An index error never blocks reading or writing a chunk; it only
 /// makes listings unavailable.
@@ -136,17 +137,16 @@ pub(super) async fn maintain(shared: Arc<FileStore>, complete: bool) {
     }
     let volume = Arc::downgrade(&shared);
     drop(shared);
-    let (shortest, longest) = RETRY_BACKOFF;
-    let mut pause = shortest;
+    let mut pause = RETRY_BACKOFF.first;
     loop {
         tokio::time::sleep(pause).await;
         let Some(shared) = volume.upgrade() else { return };
         let is_available = shared.index.unavailable.lock().is_none();
         if is_available {
-            pause = shortest;
+            pause = RETRY_BACKOFF.first;
             continue;
         }
-        pause = (pause * 2).min(longest);
+        pause = RETRY_BACKOFF.after(pause);
         let owner = shared.clone();
         let reopen = move || {
             owner.health.catch_panic(|| {

@@ -7,6 +7,7 @@ use futures::{
     future::{Either, Ready, ready},
     stream::FuturesUnordered,
 };
+use model::Backoff;
 use std::{future::Future, ops::Range, pin::Pin, time::Duration};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -186,7 +187,7 @@ impl MetadataRpc {
                 MAX_BACKOFF
             };
             next_turn = Some(Instant::now() + self.jitter(wait));
-            backoff = (backoff * 2).min(MAX_BACKOFF);
+            backoff = Backoff { first: MIN_BACKOFF, longest: MAX_BACKOFF }.after(backoff);
         }
     }
 

@@ -1,7 +1,7 @@
 //! When failed names are sent again. Times are those of the status, in microseconds since 1970.
 
 use crate::config::ReplicationTuning;
-use model::{ObjectName, ReplicationFailure, ReplicationStatus};
+use model::{Backoff, ObjectName, ReplicationFailure, ReplicationStatus};
 use std::time::Duration;
 
 /// A duration in the unit of the job's records.
@@ -10,8 +10,8 @@ pub fn micros(duration: Duration) -> u64 {
 }
 
 /// A pause in microseconds that doubles with each attempt.
-pub fn backoff(first: Duration, attempts: u32, max: Duration) -> u64 {
-    micros(first.saturating_mul(1 << attempts.min(20)).min(max))
+pub fn backoff(first: Duration, attempts: u32, longest: Duration) -> u64 {
+    micros(Backoff { first, longest }.nth(attempts))
 }
 
 /// Plans the scans of the failed names, which the queue does not order by the time of their next attempt.

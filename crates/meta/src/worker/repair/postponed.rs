@@ -1,6 +1,7 @@
 //! Backoff for repairs that cannot succeed at present.
 
 use crate::node::worker_state::{locks::MetachunkKey, progress::RepairVerdict};
+use model::Backoff;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -88,7 +89,8 @@ impl PostponedRepairs {
             _ if start.changes != self.changes => true,
             RepairVerdict::WaitsForVolume => false,
         };
-        let delay = before.map_or(FIRST_DELAY, |retry| (retry.delay * 2).min(MAX_DELAY));
+        let backoff = Backoff { first: FIRST_DELAY, longest: MAX_DELAY };
+        let delay = before.map_or(backoff.first, |retry| backoff.after(retry.delay));
         if self.retries.len() >= MAX_POSTPONED {
             let now = Instant::now();
             self.retries.retain(|_, retry| retry.until.is_none_or(|until| now < until));
