@@ -2,7 +2,7 @@
 
 use super::{
     Node,
-    links::{FAULT_PENALTY, PROBE_TIMEOUT, Penalty},
+    reports::links::{FAULT_PENALTY, PROBE_TIMEOUT, Penalty},
 };
 use crate::consensus::partition::Partition;
 use futures::future::join_all;
@@ -206,13 +206,13 @@ impl Node {
 
     /// How poorly other daemons reach a node.
     fn link_penalty(&self, id: u64) -> Penalty {
-        if !self.links.has_faults() {
+        if !self.reports.links.has_faults() {
             return Penalty::default();
         }
         self.peer_set()
             .nodes
             .get(&id)
-            .map(|address| self.links.penalty(address))
+            .map(|address| self.reports.links.penalty(address))
             .unwrap_or_default()
     }
 

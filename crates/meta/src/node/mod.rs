@@ -11,10 +11,8 @@ pub(crate) mod copies;
 pub(crate) mod downloads;
 pub(crate) mod foreign;
 pub(crate) mod former_members;
-mod gateways;
 mod handover;
 pub(crate) mod key_checker;
-pub(crate) mod links;
 mod login_throttle;
 mod membership;
 mod open;
@@ -23,13 +21,12 @@ pub(crate) mod placement_cache;
 mod policies;
 pub(crate) mod quotas;
 pub(crate) mod registry;
-mod remotes;
 mod replica;
 pub(crate) mod replicas;
+pub(crate) mod reports;
 mod rollback;
 mod time;
 mod usage;
-mod vaults;
 pub(crate) mod watchdog;
 pub(crate) mod worker_state;
 
@@ -116,11 +113,8 @@ pub struct NodeState {
     pub(crate) ledgers: QuotaLedgers,
     pub(crate) usage: usage::UsageState,
     foreign: foreign::ForeignPartitions,
-    pub(crate) gateways: gateways::GatewayStatuses,
-    pub(crate) vaults: vaults::VaultReports,
-    pub(crate) links: links::LinkReports,
+    pub(crate) reports: reports::Reports,
     activity: activity::NodeActivity,
-    pub(crate) remotes: remotes::RemoteReports,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
     /// The task that reads all ACLs for an upgrade, until a request has taken its result.

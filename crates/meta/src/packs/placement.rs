@@ -82,7 +82,7 @@ impl BlobPlacer {
         let current = map.policy(self.services.node.registry.goals()?.resolve(&self.policy.name));
         let current = current.ok().filter(|current| current.method == self.policy.method);
         let node = &self.services.node;
-        let unreachable = node.links.unreachable_volumes(&node.config.address, map);
+        let unreachable = node.reports.links.unreachable_volumes(&node.config.address, map);
         self.services.place(map, current.unwrap_or(&self.policy), &[avoid, &unreachable].concat())
     }
 

@@ -63,10 +63,10 @@ async fn publish(node: &Node) -> Result<(), Error> {
         .set(u32::from(node.overdue_bucket().is_some()));
     let not_empty = problems.into_iter().filter(|problem| problem.kind == Kind::VolumeNotEmpty);
     *node.workers.volumes_not_empty.lock() = not_empty.collect();
-    let links = diagnosis::link_warnings(&map, &[node.id()], &node.links.broken());
+    let links = diagnosis::link_warnings(&map, &[node.id()], &node.reports.links.broken());
     let broken = links.iter().filter(|warning| warning.is_broken_link()).count();
     gauge!("cairn_problems", "kind" => "link_broken").set(broken as f64);
-    let stalled = node.gateways.recent().iter().filter(|gateway| gateway.stalled).count();
+    let stalled = node.reports.gateways.recent().iter().filter(|gateway| gateway.stalled).count();
     gauge!("cairn_problems", "kind" => "gateway_stalled").set(stalled as f64);
     Ok(())
 }

@@ -89,7 +89,7 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
         warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
     }
     warnings.extend(Warning::of_newer_volumes(node.registry.newer_volumes()?));
-    warnings.extend(node.vaults.recent().into_iter().filter_map(VaultStatus::warning));
+    warnings.extend(node.reports.vaults.recent().into_iter().filter_map(VaultStatus::warning));
     warnings.extend(node.workers.gateways.recent().iter().filter_map(GatewayWorker::warning));
     let sites = read::sites(&*node.directory().local_view(), None).unwrap_or_default();
     warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));

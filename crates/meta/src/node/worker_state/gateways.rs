@@ -1,20 +1,20 @@
 //! The reports of gateways about their workers.
 
+use crate::node::reports::RecentReports;
 use diagnosis::GatewayWorker;
 use model::{Error, WorkerId};
-use parking_lot::Mutex;
-use std::{collections::BTreeMap, time::Duration};
-use tokio::time::Instant;
 
 /// How long a report counts. A gateway repeats it every second.
-const LIFETIME: Duration = Duration::from_secs(10);
+const LIFETIME_SECONDS: u64 = 10;
 
 const MAX_REPORTS: usize = 3000;
 const MAX_TEXT_BYTES: usize = 512;
 
-/// The last report for each worker and gateway, with the time of its arrival. Idle workers have none.
+/// The last report for each worker and gateway. Idle workers have none.
 #[derive(Default)]
-pub(crate) struct GatewayReports(Mutex<BTreeMap<(WorkerId, String), (Instant, GatewayWorker)>>);
+pub(crate) struct GatewayReports(
+    RecentReports<(WorkerId, String), GatewayWorker, LIFETIME_SECONDS>,
+);
 
 impl GatewayReports {
     pub(crate) fn record(&self, mut report: GatewayWorker) -> Result<(), Error> {
@@ -25,18 +25,12 @@ impl GatewayReports {
             trouble.truncate(trouble.floor_char_boundary(MAX_TEXT_BYTES));
         }
         let key = (report.worker, report.gateway.clone());
-        let mut reports = self.0.lock();
-        reports.retain(|other, (arrival, _)| *other != key && arrival.elapsed() < LIFETIME);
-        let is_idle = !report.busy && report.per_second == 0 && report.trouble.is_none();
-        if !is_idle && reports.len() < MAX_REPORTS {
-            reports.insert(key, (Instant::now(), report));
-        }
+        let is_active = report.busy || report.per_second > 0 || report.trouble.is_some();
+        self.0.replace(key, is_active.then_some(report), MAX_REPORTS);
         Ok(())
     }
 
     pub(crate) fn recent(&self) -> Vec<GatewayWorker> {
-        let reports = self.0.lock();
-        let recent = reports.values().filter(|(arrival, _)| arrival.elapsed() < LIFETIME);
-        recent.map(|(_, report)| report.clone()).collect()
+        self.0.recent()
     }
 }

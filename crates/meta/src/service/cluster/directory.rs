@@ -414,13 +414,13 @@ impl Services {
         let mut message = status_to_proto(
             self.node.status_with_queued_chunks().await?,
             self.node.config.audit.problem(),
-            self.node.vaults.recent(),
+            self.node.reports.vaults.recent(),
             self.node.workers.gateways.recent(),
         );
         message.log_time_ahead = self.node.log_time_ahead();
         message.overdue_bucket = self.node.overdue_bucket().unwrap_or_default();
-        message.links = self.node.links.recent();
-        message.gateways = self.node.gateways.recent();
+        message.links = self.node.reports.links.recent();
+        message.gateways = self.node.reports.gateways.recent();
         for replica in &mut message.replicas {
             let partition = self.node.partition(model::PartitionId(replica.partition));
             replica.stalled = partition.is_ok_and(|partition| partition.is_stalled());

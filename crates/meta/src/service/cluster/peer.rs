@@ -190,7 +190,11 @@ impl v1::peer_server::Peer for Services {
             id: self.node.id().0,
             members,
             circle: Some(peer_set.into()),
-            absent: self.node.links.unreachable_for(&self.node.config.address, ADMISSION_GRACE),
+            absent: self
+                .node
+                .reports
+                .links
+                .unreachable_for(&self.node.config.address, ADMISSION_GRACE),
             ..Default::default()
         };
         if is_bootstrapped && !response.members.contains(&message.id) {

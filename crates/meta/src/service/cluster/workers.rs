@@ -23,7 +23,7 @@ impl Services {
         message: v1::VaultStatus,
     ) -> Result<v1::Empty, RequestError> {
         let v1::VaultStatus { vault, gateway, failure, token_seconds } = message;
-        self.node.vaults.record(diagnosis::VaultStatus {
+        self.node.reports.vaults.record(diagnosis::VaultStatus {
             vault,
             gateway,
             failure,
@@ -40,7 +40,7 @@ impl Services {
             // The gauges of health would otherwise follow only after their pause on an idle node.
             self.node.workers.idle.note_activity();
         }
-        self.node.gateways.record(message)?;
+        self.node.reports.gateways.record(message)?;
         Ok(v1::Empty {})
     }
 
@@ -48,7 +48,7 @@ impl Services {
         &self,
         message: v1::ReportRemotesRequest,
     ) -> Result<v1::Empty, RequestError> {
-        self.node.remotes.record(message);
+        self.node.reports.remotes.record(message);
         Ok(v1::Empty {})
     }
 
@@ -56,7 +56,7 @@ impl Services {
         &self,
         message: v1::LinkReport,
     ) -> Result<v1::Empty, RequestError> {
-        self.node.links.record(message)?;
+        self.node.reports.links.record(message)?;
         Ok(v1::Empty {})
     }
 

@@ -125,7 +125,7 @@ impl Services {
         }
         let sites = read::sites(&*directory.local_view(), Some(AccountNumber::of(account)));
         let is_stored = sites.map_err(read_failed)?.remotes.iter().any(|it| it.name == name);
-        if !is_stored && self.node.remotes.rule_out(name, account)? {
+        if !is_stored && self.node.reports.remotes.rule_out(name, account)? {
             return Err(Error::invalid(format!(
                 "there is no remote {name} for account {account}: an operator adds it with \
                  `cairn remote add {name} URL --key-file FILE -a {account}`"

@@ -5,7 +5,7 @@
 
 use crate::{
     consensus::partition::Partition,
-    node::{Node, links::FAULT_PENALTY},
+    node::{Node, reports::links::FAULT_PENALTY},
 };
 use model::{PartitionId, level};
 use std::{collections::BTreeMap, time::Duration};

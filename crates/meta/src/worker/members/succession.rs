@@ -9,7 +9,7 @@ use crate::{
     consensus::partition::{LEASE, Partition},
     node::{
         Node,
-        links::{FAULT_PENALTY, Penalty},
+        reports::links::{FAULT_PENALTY, Penalty},
     },
 };
 use futures::future::join_all;

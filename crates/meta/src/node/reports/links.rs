@@ -1,29 +1,25 @@
 //! The reports of daemons about their faulty links, and this node's own probes.
 
-use super::Node;
+use super::RecentReports;
+use crate::node::Node;
 use diagnosis::{FaultyLink, LinkFault};
 use futures::future::join_all;
 use model::{ClusterMap, Error, Liveness, VolumeId};
-use parking_lot::Mutex;
 use proto::v1::{
     LinkReport,
     link_report::{Fault, Link},
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
-use tokio::time::Instant;
+use std::{collections::BTreeSet, time::Duration};
 use transport::{ProbeSize, load};
 
 /// How long a report counts. A daemon repeats it every second or two.
-const LIFETIME: Duration = Duration::from_secs(6);
+const LIFETIME_SECONDS: u64 = 6;
 
 /// The penalty of a broken link, or of a slow log. A slow link has half of it, because a single daemon's view can be wrong.
 pub(crate) const FAULT_PENALTY: usize = 2;
 
 /// How long a probe waits without load. Clients wait three seconds for the status that contains the result.
-pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 const MAX_REPORTS: usize = 256;
 const MAX_LINKS: usize = 64;
@@ -72,9 +68,9 @@ impl Node {
     }
 }
 
-/// The last report of each daemon that has a faulty link or exhausted processors, with the time of its arrival.
+/// The last report of each daemon that has a faulty link or exhausted processors.
 #[derive(Default)]
-pub(crate) struct LinkReports(Mutex<BTreeMap<String, (Instant, LinkReport)>>);
+pub(crate) struct LinkReports(RecentReports<String, LinkReport, LIFETIME_SECONDS>);
 
 impl LinkReports {
     pub(crate) fn record(&self, mut report: LinkReport) -> Result<(), Error> {
@@ -84,29 +80,20 @@ impl LinkReports {
         {
             return Err(Error::invalid("an address in the report of links is too long"));
         }
-        let mut reports = self.0.lock();
-        reports.retain(|daemon, (arrival, _)| {
-            *daemon != report.daemon && arrival.elapsed() < LIFETIME
-        });
+        let has_faults = !report.links.is_empty();
         // Busy daemons must leave room for reports of faults.
-        let is_kept = match report.links.is_empty() {
-            true => report.processors_exhausted && reports.len() < MAX_REPORTS / 8,
-            false => reports.len() < MAX_REPORTS,
-        };
-        if is_kept {
-            reports.insert(report.daemon.clone(), (Instant::now(), report));
-        }
+        let limit = if has_faults { MAX_REPORTS } else { MAX_REPORTS / 8 };
+        let is_kept = has_faults || report.processors_exhausted;
+        self.0.replace(report.daemon.clone(), is_kept.then_some(report), limit);
         Ok(())
     }
 
     pub(crate) fn has_faults(&self) -> bool {
-        self.0.lock().values().any(|(_, report)| !report.links.is_empty())
+        self.recent().iter().any(|report| !report.links.is_empty())
     }
 
     pub(crate) fn recent(&self) -> Vec<LinkReport> {
-        let reports = self.0.lock();
-        let recent = reports.values().filter(|(arrival, _)| arrival.elapsed() < LIFETIME);
-        recent.map(|(_, report)| report.clone()).collect()
+        self.0.recent()
     }
 
     /// How poorly the daemon at `address` is connected. A refused connection does not count, since that server is

@@ -1,0 +1,68 @@
+//! What other daemons report to this node. Reports live in memory, and count only for a while.
+
+mod gateways;
+pub(crate) mod links;
+mod remotes;
+mod vaults;
+
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+
+/// The reports that a node holds.
+#[derive(Default)]
+pub(crate) struct Reports {
+    pub(crate) gateways: gateways::GatewayStatuses,
+    pub(crate) links: links::LinkReports,
+    pub(crate) remotes: remotes::RemoteReports,
+    pub(crate) vaults: vaults::VaultReports,
+}
+
+/// The last report for each key, with the time of its arrival. A report counts for `SECONDS`.
+pub(super) struct RecentReports<K, V, const SECONDS: u64>(Mutex<BTreeMap<K, (Instant, V)>>);
+
+impl<K, V, const SECONDS: u64> Default for RecentReports<K, V, SECONDS> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<K: Ord, V: Clone, const SECONDS: u64> RecentReports<K, V, SECONDS> {
+    const LIFETIME: Duration = Duration::from_secs(SECONDS);
+
+    /// Forgets the last report for a key, and keeps the new one unless `limit` other reports count.
+    pub(super) fn replace(&self, key: K, report: Option<V>, limit: usize) {
+        let mut reports = self.0.lock();
+        reports.retain(|other, (arrival, _)| *other != key && arrival.elapsed() < Self::LIFETIME);
+        if let Some(report) = report
+            && reports.len() < limit
+        {
+            reports.insert(key, (Instant::now(), report));
+        }
+    }
+
+    /// The reports that count, in the order of their keys.
+    pub(super) fn recent(&self) -> Vec<V> {
+        let reports = self.0.lock();
+        let recent = reports.values().filter(|(arrival, _)| arrival.elapsed() < Self::LIFETIME);
+        recent.map(|(_, report)| report.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn reports_are_replaced_limited_and_forgotten() {
+        let reports = RecentReports::<u8, &str, 10>::default();
+        for (key, report) in [(2, "old"), (1, "first"), (3, "too many"), (2, "new")] {
+            reports.replace(key, Some(report), 2);
+        }
+        assert_eq!(reports.recent(), ["first", "new"]);
+        reports.replace(1, None, 2);
+        assert_eq!(reports.recent(), ["new"]);
+        tokio::time::advance(Duration::from_secs(10)).await;
+        assert!(reports.recent().is_empty());
+    }
+}
