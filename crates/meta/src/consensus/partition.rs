@@ -89,6 +89,15 @@ impl From<RequestError> for Error {
     }
 }
 
+impl From<state::Failure> for RequestError {
+    fn from(failure: state::Failure) -> Self {
+        Self::Failed(match failure {
+            state::Failure::Rejected(error) => error,
+            state::Failure::Fatal(fatal) => fence::read_error(fatal),
+        })
+    }
+}
+
 impl From<kvstore::Error> for RequestError {
     fn from(error: kvstore::Error) -> Self {
         Self::Failed(fence::read_error(error))

@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, auth::policy_checks, read_failed, unexpected_result},
+    service::{Services, auth::policy_checks, unexpected_result},
 };
 use kvstore::Read;
 use model::{AccountName, Error, Identity, IdentityName, KmsKey, KmsKeyRef, PoliciesBind, UserKey};
@@ -136,7 +136,7 @@ impl Services {
         let bind = if message.all { PoliciesBind::All } else { PoliciesBind::S3 };
         if bind == PoliciesBind::S3 {
             let view = self.node.directory().linearizable_view().await?;
-            if let Some(mirror) = read::sites(&*view, None).map_err(read_failed)?.mirrors.first() {
+            if let Some(mirror) = read::sites(&*view, None)?.mirrors.first() {
                 let text = format!(
                     "the mirror of account {} needs bucket policies that bind every API",
                     mirror.account
@@ -183,7 +183,7 @@ impl Services {
         message: v1::IdentityName,
     ) -> Result<v1::IdentityPage, RequestError> {
         get_identity(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 
     pub(crate) async fn list_identities(
@@ -191,7 +191,7 @@ impl Services {
         message: v1::IdentityName,
     ) -> Result<v1::IdentityPage, RequestError> {
         list_identities(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 
     pub(crate) async fn list_identity_names(
@@ -199,7 +199,7 @@ impl Services {
         message: v1::IdentityName,
     ) -> Result<v1::IdentityPage, RequestError> {
         list_identity_names(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 
     pub(crate) async fn list_holders(
@@ -207,7 +207,7 @@ impl Services {
         message: v1::IdentityName,
     ) -> Result<v1::IdentityNames, RequestError> {
         list_holders(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 
     pub(crate) async fn list_name_page(
@@ -215,7 +215,7 @@ impl Services {
         message: v1::ListNamePageRequest,
     ) -> Result<v1::NamePage, RequestError> {
         list_name_page(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 
     pub(crate) async fn resolve_principal(
@@ -224,8 +224,7 @@ impl Services {
         ignores_suspensions: bool,
     ) -> Result<v1::ResolvePrincipalResponse, RequestError> {
         let view = self.lookup_view(self.node.directory()).await?;
-        let principal =
-            read::resolve_principal(&*view, &message.try_into()?).map_err(read_failed)?;
+        let principal = read::resolve_principal(&*view, &message.try_into()?)?;
         // An older gateway rejects the requests of a principal that it cannot find.
         let principal =
             principal.filter(|found| !ignores_suspensions || found.identity.suspension.is_none());
@@ -237,7 +236,7 @@ impl Services {
         message: v1::ListNumberedAccountsRequest,
     ) -> Result<v1::ListAccountsResponse, RequestError> {
         list_numbered_accounts(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 
     pub(crate) async fn get_kms_key(
@@ -245,7 +244,7 @@ impl Services {
         message: v1::GetKmsKeyRequest,
     ) -> Result<v1::KmsKeyPage, RequestError> {
         get_kms_key(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 
     pub(crate) async fn list_kms_keys(
@@ -253,6 +252,6 @@ impl Services {
         message: v1::ListKmsKeysRequest,
     ) -> Result<v1::KmsKeyPage, RequestError> {
         list_kms_keys(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 }

@@ -22,7 +22,6 @@ use crate::{
         Node,
         foreign::{Freshness, PartitionRead, PartitionView},
     },
-    storage::fence,
 };
 use model::{AccountName, ContainerId, ContainerName, Error, ErrorKind, RequestId, Subject};
 use proto::{LEADER, v1};
@@ -161,14 +160,6 @@ fn error_status(request_error: impl Into<RequestError>) -> Status {
         status.metadata_mut().insert(LEADER, leader);
     }
     status
-}
-
-/// Converts the error of a state read.
-fn read_failed(failure: state::Failure) -> RequestError {
-    match failure {
-        state::Failure::Rejected(error) => error.into(),
-        state::Failure::Fatal(fatal) => fence::read_error(fatal).into(),
-    }
 }
 
 /// The error for a result of the wrong type. That is a bug, but must not crash the node.

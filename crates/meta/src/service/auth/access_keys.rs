@@ -5,7 +5,7 @@ use crate::{
     service::{
         Services,
         auth::policy_checks::{check_key_policy, confirmed_level},
-        read_failed, unexpected_result,
+        unexpected_result,
     },
 };
 use model::{AccessKey, AccessKeyId, Error, MAX_REPORTED_KEYS, Right, UserName, level};
@@ -124,8 +124,7 @@ impl Services {
         };
         let after = message.after.map(AccessKey::try_from).transpose()?;
         let view = self.node.directory().linearizable_view().await?;
-        let (keys, truncated) =
-            read::list_access_keys(&*view, user.as_ref(), after.as_ref()).map_err(read_failed)?;
+        let (keys, truncated) = read::list_access_keys(&*view, user.as_ref(), after.as_ref())?;
         let keys = keys.into_iter().map(Into::into).collect();
         Ok(v1::ListAccessKeysResponse { keys, truncated })
     }
@@ -137,7 +136,7 @@ impl Services {
         let id = message.id.parse()?;
         let found = {
             let view = self.node.directory().linearizable_view().await?;
-            read::find_access_key(&*view, &id).map_err(read_failed)?
+            read::find_access_key(&*view, &id)?
         };
         let stored = match found {
             Some((details, sealed)) => {
@@ -170,7 +169,7 @@ impl Services {
     ) -> Result<v1::FindAccessKeyResponse, RequestError> {
         let id = message.id.parse()?;
         let view = self.lookup_view(self.node.directory()).await?;
-        let access_key = read::find_access_key(&*view, &id).map_err(read_failed)?;
+        let access_key = read::find_access_key(&*view, &id)?;
         let Some((mut details, secret)) = access_key else { return Ok(Default::default()) };
         // Gateways of earlier releases know no expiry.
         details.key.enabled &= !details.has_expired(self.node.time() / 1_000_000);
@@ -200,7 +199,7 @@ impl Services {
         let mut due = Vec::new();
         for id in ids {
             let id: AccessKeyId = id.parse()?;
-            let found = read::find_access_key(&*view, &id).map_err(read_failed)?;
+            let found = read::find_access_key(&*view, &id)?;
             if found.is_some_and(|(details, _secret)| details.is_use_due(now)) {
                 due.push(id);
             }

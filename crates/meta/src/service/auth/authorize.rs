@@ -14,7 +14,7 @@ use super::{
     rights_cache::RightsCache,
     service_needs,
 };
-use crate::{consensus::partition::RequestError, node::Node, service::read_failed};
+use crate::{consensus::partition::RequestError, node::Node};
 use bucket::{BucketDecider, BucketView};
 use model::{
     AccountName, Action, ContainerId, ContainerName, PoliciesBind, Right, action::Service,
@@ -57,7 +57,7 @@ impl UserCall<'_> {
                 Err(state::Failure::Rejected(_)) if reach < Right::Accounts => {
                     return Err(denied().into());
                 }
-                found => found.map_err(read_failed)?,
+                found => found?,
             };
             admitted.check(&found.account)?;
             return Ok(Some((found.account, Some(found.name))));
@@ -166,8 +166,7 @@ impl UserCall<'_> {
         let (view, mut after) = (self.node.directory().local_view(), None);
         loop {
             let (mut keys, more) =
-                state::read::list_kms_keys(&*view, Some(account), after.as_ref())
-                    .map_err(read_failed)?;
+                state::read::list_kms_keys(&*view, Some(account), after.as_ref())?;
             keys.iter().try_for_each(|key| check(&key.name))?;
             if !more {
                 // This name stands for the keys that are created later.
@@ -217,7 +216,7 @@ impl UserCall<'_> {
         self.cache.confirm(self.node, partition, max_age).await?;
         let view = partition.local_view();
         let settings = match &name {
-            Some((id, _)) => self.cache.bucket(&*view, id).map_err(read_failed)?,
+            Some((id, _)) => self.cache.bucket(&*view, id)?,
             None => self.cache.no_settings.clone(),
         };
         Ok(BucketView { name, settings, view })

@@ -4,10 +4,7 @@ mod api_rules;
 mod bucket;
 
 use super::{caller::AuthorizedUser, rights_cache::RightsCache};
-use crate::{
-    consensus::partition::RequestError,
-    service::{Services, read_failed},
-};
+use crate::{consensus::partition::RequestError, service::Services};
 use api_rules::cluster_right;
 use kvstore::Read;
 use model::{
@@ -102,7 +99,7 @@ impl Services {
         let parse = |text: &str| asker.cache.parsed_policy(&name, text);
         let caller =
             S3Caller::with_shared_policies(&principal, key.as_ref(), session.as_ref(), &parse)?;
-        let bind = read::policies_bind(&*view).map_err(read_failed)?;
+        let bind = read::policies_bind(&*view)?;
         let mut context =
             ConditionContext::new(&caller, protocol, bind, source, !message.plain_http, now);
         context.tls_version = context.secure.then_some(model::iam::TlsVersion::V1_3);
@@ -133,7 +130,7 @@ fn find_key(
     user: &IdentityName,
     id: &str,
 ) -> Result<AccessKeyDetails, RequestError> {
-    match read::find_access_key(view, &id.parse()?).map_err(read_failed)? {
+    match read::find_access_key(view, &id.parse()?)? {
         Some((found, _)) if IdentityName::of_user(&found.key.user) == *user => Ok(found),
         _ => Err(Error::not_found(Subject::User, format!("{user} has no access key {id}")).into()),
     }
@@ -197,7 +194,7 @@ fn check_service(
     let mut is_self = false;
     if let Some(parts) = arn::IdentityArn::parse(&format!("arn:aws:iam:::{resource}")) {
         let name = IdentityName::new(account.cloned(), parts.kind, parts.name);
-        let stored: Option<Identity> = read::find_identity(view, &name).map_err(read_failed)?;
+        let stored: Option<Identity> = read::find_identity(view, &name)?;
         if action == Action::StsAssumeRole && name.kind == IdentityKind::Role {
             let missing = || Error::not_found(Subject::User, format!("there is no role {name}"));
             let request = AssumeRequest {

@@ -1,10 +1,7 @@
 //! The master key. It is created on first use, and decrypted only for the calls that need it. So a node with a
 //! different cluster secret still starts, and serves everything else.
 
-use crate::{
-    consensus::partition::RequestError,
-    service::{Services, read_failed},
-};
+use crate::{consensus::partition::RequestError, service::Services};
 use model::{Error, ErrorKind, Sealed, Subject};
 use proto::v1;
 use state::{Command, PutMasterKey};
@@ -60,7 +57,7 @@ impl Services {
 
     async fn read_sealed_master_keys(&self) -> Result<Vec<Sealed>, RequestError> {
         let view = self.node.directory().linearizable_view().await?;
-        state::read::master_key(&*view).map_err(read_failed)
+        Ok(state::read::master_key(&*view)?)
     }
 }
 

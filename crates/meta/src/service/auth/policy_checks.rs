@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, read_failed},
+    service::Services,
 };
 use model::{DocumentKind, Error, Identity, level};
 use s3::{
@@ -79,7 +79,7 @@ impl Services {
         };
         // The write succeeds only with the revision that it names, so it replaces this record or none.
         let view = self.node.directory().linearizable_view().await?;
-        let stored = read::find_identity(&*view, &role.name).map_err(read_failed)?;
+        let stored = read::find_identity(&*view, &role.name)?;
         let is_unchanged = stored.is_some_and(|stored| {
             stored.trust_policy == role.trust_policy && stored.base_role == role.base_role
         });

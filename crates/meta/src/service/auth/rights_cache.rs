@@ -6,7 +6,6 @@
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,
-    service::read_failed,
 };
 use kvstore::Read;
 use model::{
@@ -155,7 +154,7 @@ impl RightsCache {
             && let Some(id) = &session.parent_key
         {
             let view = node.directory().local_view();
-            let key = match read::find_access_key(&*view, id).map_err(read_failed)? {
+            let key = match read::find_access_key(&*view, id)? {
                 // A key that is created again with the same ID revives no session.
                 Some((found, _))
                     if found.denial(now).is_none()
@@ -207,10 +206,10 @@ impl RightsCache {
             return Ok(Some(cached));
         }
         let view = node.directory().local_view();
-        let found = read::resolve_principal(&*view, name).map_err(read_failed)?;
+        let found = read::resolve_principal(&*view, name)?;
         let Some(principal) = found else { return Ok(None) };
         let principal = ParsedPrincipal::new(principal, &|text| self.parsed_policy(name, text))?;
-        let bind = read::policies_bind(&*view).map_err(read_failed)?;
+        let bind = read::policies_bind(&*view)?;
         let cached = CachedPrincipal { principal: Arc::new(principal), bind, applied };
         self.principals.insert(name.clone(), cached.clone());
         Ok(Some(cached))

@@ -5,7 +5,7 @@ use super::{
     match_message,
     needs::Needs,
 };
-use crate::{consensus::partition::RequestError, node::Node, service::read_failed};
+use crate::{consensus::partition::RequestError, node::Node};
 use kvstore::Read;
 use model::{
     AccountName, Action, Error, Identity, IdentityKind, IdentityName, KmsKey, Right, UserName,
@@ -81,7 +81,7 @@ pub(super) fn check_request(
         return Ok(());
     }
     let view = node.directory().local_view();
-    let equivalent = equivalent_needs(&*view, rpc.name, message).map_err(read_failed)?;
+    let equivalent = equivalent_needs(&*view, rpc.name, message)?;
     let is_own = |needs: &ServiceNeeds| {
         needs.account.is_some() && needs.account.as_ref() == claims.user.account()
     };
@@ -139,7 +139,7 @@ fn check_access_query(
         return Err(denied().into());
     }
     user.check_not_denied(user.call.rpc.action, None, "*")?;
-    let identity = stored(&*node.directory().local_view(), principal).map_err(read_failed)?;
+    let identity = stored(&*node.directory().local_view(), principal)?;
     let needs = ServiceNeeds::on_identity(&identity, &[Action::IamSimulatePrincipalPolicy]);
     Ok(needs.check(user, reach >= Right::Manage)?)
 }

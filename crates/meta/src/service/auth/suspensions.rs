@@ -4,7 +4,7 @@ use super::rights::is_daemon;
 use crate::{
     consensus::partition::RequestError,
     node::foreign::PartitionRead,
-    service::{Services, compat::predates, read_failed},
+    service::{Services, compat::predates},
 };
 use model::{AccountName, AccountNumber, Error, ErrorKind, Subject, level};
 use proto::v1;
@@ -41,12 +41,12 @@ impl Services {
     async fn check_account_is_known(&self, account: &AccountName) -> Result<(), RequestError> {
         let number = AccountNumber::of(account);
         let numbered = read::account_of(&*self.node.directory().linearizable_view().await?, number);
-        if numbered.map_err(read_failed)?.as_ref() == Some(account) || self.is_suspended(account)? {
+        if numbered?.as_ref() == Some(account) || self.is_suspended(account)? {
             return Ok(());
         }
         let reads = [PartitionRead::Account(account.clone())];
         let partition = self.read_slot(account.slot(), &reads).await?;
-        read::show_account(&*partition.view, account).map_err(read_failed)?;
+        read::show_account(&*partition.view, account)?;
         Ok(())
     }
 
@@ -56,8 +56,7 @@ impl Services {
     ) -> Result<v1::ListAccountsResponse, RequestError> {
         let after = message.after.map(|name| name.parse::<AccountName>()).transpose()?;
         let view = self.node.directory().linearizable_view().await?;
-        let (accounts, truncated) =
-            read::suspended_accounts(&*view, after.as_ref()).map_err(read_failed)?;
+        let (accounts, truncated) = read::suspended_accounts(&*view, after.as_ref())?;
         let accounts = accounts.iter().map(ToString::to_string).collect();
         Ok(v1::ListAccountsResponse { accounts, truncated })
     }
@@ -68,14 +67,14 @@ impl Services {
     ) -> Result<v1::IsAccountSuspendedResponse, RequestError> {
         let account = message.name.parse()?;
         let view = self.node.directory().linearizable_view().await?;
-        let suspended = read::is_account_suspended(&*view, &account).map_err(read_failed)?;
+        let suspended = read::is_account_suspended(&*view, &account)?;
         Ok(v1::IsAccountSuspendedResponse { suspended })
     }
 
     /// Whether the local replica of the directory shows an account as suspended.
     pub(crate) fn is_suspended(&self, account: &AccountName) -> Result<bool, RequestError> {
         let view = self.node.directory().local_view();
-        read::is_account_suspended(&*view, account).map_err(read_failed)
+        Ok(read::is_account_suspended(&*view, account)?)
     }
 
     /// Hides a suspended account from a gateway of an earlier release, which would serve it to strangers.

@@ -2,11 +2,11 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, read_failed, unexpected_result},
+    service::{Services, unexpected_result},
 };
 use model::{Error, Hash, RequestId, TokenKind};
 use proto::v1;
-use state::{Command, CommandResponse, Date, read};
+use state::{Command, CommandResponse, read};
 use tonic::Request;
 
 /// Whether a request came over the network without TLS.
@@ -50,13 +50,13 @@ impl Services {
         let (request, hash) = (RequestId::try_from(&request.as_bytes()[..16])?, Hash(hash.into()));
         // This call needs no authentication, so only a valid token may reach the log.
         let view = directory.linearizable_view().await?;
-        if read::recorded_reply(&*view, &request).map_err(read_failed)?.is_none() {
+        if read::recorded_reply(&*view, &request)?.is_none() {
             let now = if directory.feature_level() >= model::level::DATES {
                 self.node.date()
             } else {
                 directory.time(self.node.now()).assumed_date()
             };
-            let kind = read::token(&*view, &hash, now).map_err(read_failed)?;
+            let kind = read::token(&*view, &hash, now)?;
             if message.console == (kind == TokenKind::Machine) {
                 return Err(read::invalid_token().into());
             }

@@ -4,7 +4,7 @@ use super::rights::is_daemon;
 use crate::{
     consensus::partition::RequestError,
     node::key_checker::ClientKind,
-    service::{Services, compat::predates, read_failed},
+    service::{Services, compat::predates},
 };
 use kvstore::Read;
 use model::{
@@ -42,7 +42,7 @@ pub(crate) fn ignores_policies<T>(request: &Request<T>) -> bool {
 }
 
 fn with_suspension(view: &dyn Read, user: User) -> Result<v1::User, RequestError> {
-    let suspension = state::read::user_suspension(view, &user.name).map_err(read_failed)?;
+    let suspension = state::read::user_suspension(view, &user.name)?;
     Ok(UserDetails::new(user, suspension).into())
 }
 
@@ -62,7 +62,7 @@ impl Services {
         let key: UserKey = message.key.parse().map_err(|_| rejected())?;
         let name = message.user.parse::<UserName>().ok();
         let record = match &name {
-            Some(name) => state::read::find_user(&*view, name).map_err(read_failed)?,
+            Some(name) => state::read::find_user(&*view, name)?,
             None => None,
         };
         let key_hash = record.as_ref().map(|(_, key_hash)| key_hash);
@@ -74,9 +74,7 @@ impl Services {
         let outcome = if is_valid { "ok" } else { "refused" };
         metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
         let (user, _) = record.filter(|_| is_valid).ok_or_else(rejected)?;
-        if let Some(suspension) =
-            state::read::user_suspension(&*view, &user.name).map_err(read_failed)?
-        {
+        if let Some(suspension) = state::read::user_suspension(&*view, &user.name)? {
             return Err(suspension.login_error().into());
         }
         let lifetime = self.node.config.token_lifetime;
@@ -168,13 +166,13 @@ impl Services {
             let principal = state::read::resolve_principal(&*view, &IdentityName::of_user(&name));
             let is_restricted =
                 |user: Principal| !user.policies.is_empty() || user.identity.suspension.is_some();
-            if principal.map_err(read_failed)?.is_some_and(is_restricted) {
+            if principal?.is_some_and(is_restricted) {
                 let message =
                     format!("this program is too old for the policies of user {name}: upgrade it");
                 return Err(Error::not_found(Subject::User, message).into());
             }
         }
-        let record = state::read::find_user(&*view, &name).map_err(read_failed)?;
+        let record = state::read::find_user(&*view, &name)?;
         let not_found = || Error::not_found(Subject::User, format!("there is no user {name}"));
         with_suspension(&*view, record.ok_or_else(not_found)?.0)
     }
@@ -188,8 +186,7 @@ impl Services {
         let limit = if message.limit == 0 { MAX_PAGE } else { message.limit.min(MAX_PAGE) };
         let view = self.node.directory().linearizable_view().await?;
         let (users, truncated) =
-            state::read::list_users(&*view, account.as_ref(), after.as_ref(), limit)
-                .map_err(read_failed)?;
+            state::read::list_users(&*view, account.as_ref(), after.as_ref(), limit)?;
         let users = users
             .into_iter()
             .map(|user| with_suspension(&*view, user))

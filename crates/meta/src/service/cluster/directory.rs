@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, read_failed, unexpected_result},
+    service::{Services, unexpected_result},
     storage::pre_upgrade_copy,
     worker::status::status_to_proto,
 };
@@ -371,11 +371,11 @@ impl Services {
         let small_bytes = self.announced_inline_limit();
         // Read after the map, so that the setting is never older than the epoch.
         let view = self.node.directory().local_view();
-        let level = state::read::status(&*view).map_err(read_failed)?.feature_level;
-        let bind = state::read::policies_bind(&*view).map_err(read_failed)?;
+        let level = state::read::status(&*view)?.feature_level;
+        let bind = state::read::policies_bind(&*view)?;
         // The list can be long, and the maps that daemons and clients keep fetching need none.
         let steps = if message.leader {
-            self.node.directory().clock_steps(self.node.now()).map_err(read_failed)?
+            self.node.directory().clock_steps(self.node.now())?
         } else {
             model::clock::ClockSteps::default()
         };

@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, read_failed},
+    service::Services,
     storage::{
         grant_scan::{self, Accounts, GrantScan},
         scan_pool,
@@ -41,7 +41,7 @@ impl Services {
         for partition in self.node.data_partitions() {
             let mut next = Some(GrantScan::START);
             while let Some(scan) = next {
-                next = scan.step(&*partition.local_view(), &mut named).map_err(read_failed)?;
+                next = scan.step(&*partition.local_view(), &mut named)?;
                 tokio::task::yield_now().await;
             }
         }

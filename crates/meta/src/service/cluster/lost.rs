@@ -6,7 +6,7 @@
 use crate::{
     consensus::partition::RequestError,
     node::chunk_rpc::{MISSING, VerifyResult},
-    service::{Services, read_failed},
+    service::Services,
 };
 use futures::{StreamExt, future::join_all, stream};
 use kvstore::Read;
@@ -89,7 +89,7 @@ impl Services {
         let mut page = v1::ListLostObjectsResponse::default();
         for (count, (blob, metachunk)) in (1..).zip(metachunks) {
             let suspect = find_suspect(&*partition.local_view(), blob, metachunk, message.counted);
-            if let Some(mut suspect) = suspect.map_err(read_failed)? {
+            if let Some(mut suspect) = suspect? {
                 if let Some(id) = &message.only_in {
                     suspect.objects.retain(|suspect| is_in(&suspect.object, id));
                 }

@@ -3,7 +3,7 @@
 use crate::{
     consensus::partition::RequestError,
     peers::clock_skew::MAX_JOIN_SKEW,
-    service::{Services, read_failed},
+    service::Services,
     worker::members::{
         members_command,
         rules::{MIN_VOTERS, check_departure, check_join},
@@ -25,7 +25,7 @@ use std::{
 impl Services {
     pub(super) async fn latest_layout(&self) -> Result<Arc<SetLayout>, RequestError> {
         let view = self.node.directory().linearizable_view().await?;
-        read::set_layout(&*view).map(Arc::new).map_err(read_failed)
+        Ok(read::set_layout(&*view).map(Arc::new)?)
     }
 
     /// An upgrade raises the directory last, so all partitions have its level.

@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, error_status, parse_container, read_failed},
+    service::{Services, error_status, parse_container},
     worker::{
         PartitionLeader,
         reconcile::listing::VolumeArea,
@@ -51,8 +51,7 @@ impl Services {
             return Ok(v1::GetRecoveryResponse::default());
         };
         let partition = self.node.partition(PartitionId(message.partition))?;
-        let mut note =
-            read::recovery_note(&*partition.local_view(), &recovery).map_err(read_failed)?;
+        let mut note = read::recovery_note(&*partition.local_view(), &recovery)?;
         let mut unregistered = Vec::new();
         if recovery.finished.is_none() {
             unregistered = self.node.unregistered_servers().await?;
@@ -80,7 +79,7 @@ impl Services {
 
     async fn recovery(&self, partition: u32) -> Result<Option<Recovery>, RequestError> {
         read::recovery(&*self.node.partition(PartitionId(partition))?.linearizable_view().await?)
-            .map_err(read_failed)
+            .map_err(RequestError::from)
     }
 
     pub(crate) async fn finish_recovery(
@@ -218,10 +217,10 @@ impl Services {
         let object: Option<model::ObjectName> =
             message.object.as_deref().map(str::parse).transpose()?;
         let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
-        let recovery = read::recovery(&*view).map_err(read_failed)?.ok_or_else(never_restored)?;
+        let recovery = read::recovery(&*view)?.ok_or_else(never_restored)?;
         let deletion = BlobId::of_deletion(&container, object.as_ref());
         let deleted = read::is_deleted_since_restore(&*view, &deletion, &recovery);
-        Ok(v1::FindDeletionResponse { deleted: deleted.map_err(read_failed)? })
+        Ok(v1::FindDeletionResponse { deleted: deleted? })
     }
 
     pub(crate) async fn list_unclaimed(

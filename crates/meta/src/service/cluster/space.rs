@@ -1,9 +1,6 @@
 //! Reports on usage and space. One node adds up all partitions, and fails if it cannot read one.
 
-use crate::{
-    consensus::partition::RequestError,
-    service::{Services, read_failed},
-};
+use crate::{consensus::partition::RequestError, service::Services};
 use model::{AccountName, Administrative, SpaceReport};
 use proto::v1;
 
@@ -26,7 +23,7 @@ impl Services {
         partition.check_is_leader()?;
         self.node.confirm_all_partitions().await?;
         // The report would call a missing account an internal error.
-        state::read::show_account(&*partition.local_view(), &account).map_err(read_failed)?;
+        state::read::show_account(&*partition.local_view(), &account)?;
         Ok(self.node.usage_report(Some(&account), message.limit).await?.into())
     }
 

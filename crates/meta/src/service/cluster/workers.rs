@@ -3,7 +3,7 @@
 use crate::{
     consensus::partition::RequestError,
     node::chunk_rpc::find_volume,
-    service::{Services, read_failed},
+    service::Services,
     worker::{PartitionLeader, reconcile::listing::VolumeArea},
 };
 use futures::future::try_join_all;
@@ -139,7 +139,7 @@ impl Services {
             self.node.request_backup().await?;
         }
         let view = self.node.directory().local_view();
-        let settings = state::read::worker_settings(&*view).map_err(read_failed)?;
+        let settings = state::read::worker_settings(&*view)?;
         Ok(v1::SetWorkerResponse { setting: Some(setting_to(worker, settings.by_id(worker))) })
     }
 

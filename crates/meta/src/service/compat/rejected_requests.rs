@@ -6,7 +6,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, parse_container, read_failed},
+    service::{Services, parse_container},
 };
 use model::{Error, ErrorKind, Subject, level};
 use proto::v1;
@@ -76,7 +76,7 @@ impl Services {
     ) -> Result<(), RequestError> {
         let (_, name, id) = parse_container(&request.account, &request.container)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        if state::read::status(&*view).map_err(read_failed)?.feature_level < level::VERSIONS {
+        if state::read::status(&*view)?.feature_level < level::VERSIONS {
             return Ok(());
         }
         // The call itself reports a missing container.

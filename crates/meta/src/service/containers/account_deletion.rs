@@ -8,7 +8,7 @@
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::foreign::{Freshness, PartitionRead},
-    service::{Services, read_failed},
+    service::Services,
 };
 use model::{
     AccountName, AccountNumber, Error, ErrorKind, IdentityKind, IdentityName, Subject, UserName,
@@ -34,8 +34,8 @@ impl Services {
         }
         self.catch_up(directory).await?;
         let view = directory.local_view();
-        let numbered = read::account_of(&*view, AccountNumber::of(account)).map_err(read_failed)?;
-        let was_deleted = read::are_grants_suspended(&*view, account).map_err(read_failed)?;
+        let numbered = read::account_of(&*view, AccountNumber::of(account))?;
+        let was_deleted = read::are_grants_suspended(&*view, account)?;
         Ok(numbered.as_ref() == Some(account) && !was_deleted
             || !self.active_users(account)?.is_empty()
             || self.first_identity(account, IdentityKind::Role)?.is_some())
@@ -55,7 +55,7 @@ impl Services {
             self.catch_up(self.node.directory()).await?;
         }
         let quota = read::account_quota(&*partition.local_view(), account);
-        let has_quota = quota.map_err(read_failed)?.is_some();
+        let has_quota = quota?.is_some();
         let mut has_identities = false;
         for kind in BLOCKING_KINDS {
             let Some(name) = self.first_identity(account, kind)? else { continue };
@@ -111,7 +111,7 @@ impl Services {
             let mut after = None;
             loop {
                 let page = read::find_containers(&*partition.view, Some(account), after.as_ref());
-                let (found, next) = page.map_err(read_failed)?;
+                let (found, next) = page?;
                 if !found.is_empty() {
                     return Ok(true);
                 }
@@ -144,7 +144,7 @@ impl Services {
     ) -> Result<Option<IdentityName>, RequestError> {
         let start = IdentityName::new(Some(account.clone()), kind, "");
         let page = read::list_identities(&*self.node.directory().local_view(), &start);
-        Ok(page.map_err(read_failed)?.0.into_iter().next().map(|identity| identity.name))
+        Ok(page?.0.into_iter().next().map(|identity| identity.name))
     }
 
     /// The users who are not suspended. So a retry after a timeout continues where the last call ended.
@@ -153,11 +153,11 @@ impl Services {
         let mut active = Vec::new();
         let mut after = IdentityName::new(Some(account.clone()), IdentityKind::User, "");
         loop {
-            let (users, has_more) = read::list_identities(&*view, &after).map_err(read_failed)?;
+            let (users, has_more) = read::list_identities(&*view, &after)?;
             for identity in users {
                 after = identity.name;
                 let Some(user) = after.user_name() else { continue };
-                if read::user_suspension(&*view, &user).map_err(read_failed)?.is_none() {
+                if read::user_suspension(&*view, &user)?.is_none() {
                     active.push(user);
                 }
             }

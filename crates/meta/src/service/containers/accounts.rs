@@ -5,7 +5,7 @@ use crate::{
     service::{
         Services,
         auth::properties::{self, PropertyOwner},
-        property_changes_from, read_failed, unexpected_result,
+        property_changes_from, unexpected_result,
     },
 };
 use model::{
@@ -45,7 +45,7 @@ impl Services {
     ) -> Result<v1::Account, RequestError> {
         let account = message.account.parse()?;
         let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
-        let mut record = state::read::show_account(&*view, &account).map_err(read_failed)?;
+        let mut record = state::read::show_account(&*view, &account)?;
         properties::hide_private(&mut record.properties, highest_right);
         drop(view);
         if ignores_suspensions {
@@ -116,7 +116,7 @@ impl Services {
     ) -> Result<CommandResponse, RequestError> {
         partition.check_is_leader()?;
         let quota = || state::read::account_quota(&*partition.local_view(), account);
-        let had_quota = quota().map_err(read_failed)?.is_some();
+        let had_quota = quota()?.is_some();
         if sets_quota {
             let marked = Box::pin(self.node.mark_quota(partition, account, true)).await;
             marked.map_err(|error| Error::unavailable(error.message))?;
@@ -127,7 +127,7 @@ impl Services {
             Err(RequestError::Failed(error)) => error.kind != ErrorKind::Indeterminate,
             Err(RequestError::NotLeader { .. }) => false,
         };
-        let has_lost_quota = had_quota && quota().map_err(read_failed)?.is_none();
+        let has_lost_quota = had_quota && quota()?.is_none();
         // Meanwhile another change may have cleared the first mark, or the cluster may have begun to mark quotas.
         if is_decided && (sets_quota || has_lost_quota) {
             let marked = Box::pin(self.node.mark_quota(partition, account, false)).await;
@@ -142,8 +142,7 @@ impl Services {
     ) -> Result<v1::ListAccountsResponse, RequestError> {
         let view = self.node.partition(PartitionId(message.partition))?.linearizable_view().await?;
         let limit = if message.limit == 0 { MAX_PAGE } else { message.limit.min(MAX_PAGE) };
-        let (accounts, truncated) =
-            state::read::list_accounts(&*view, &message.marker, limit).map_err(read_failed)?;
+        let (accounts, truncated) = state::read::list_accounts(&*view, &message.marker, limit)?;
         let accounts = accounts.into_iter().map(|a| a.to_string()).collect();
         Ok(v1::ListAccountsResponse { accounts, truncated })
     }
@@ -155,8 +154,7 @@ impl Services {
         let account = message.account.parse()?;
         let query = ListQuery::try_from(message.query.unwrap_or_default())?;
         let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
-        let listing: Listing<_> =
-            state::read::list_containers(&*view, &account, &query).map_err(read_failed)?;
+        let listing: Listing<_> = state::read::list_containers(&*view, &account, &query)?;
         Ok(listing.into())
     }
 
@@ -173,8 +171,7 @@ impl Services {
             id => Some(ContainerId::try_from(id)?),
         };
         let view = self.node.partition(PartitionId(message.partition))?.linearizable_view().await?;
-        let (page, next) = state::read::find_containers(&*view, account.as_ref(), after.as_ref())
-            .map_err(read_failed)?;
+        let (page, next) = state::read::find_containers(&*view, account.as_ref(), after.as_ref())?;
         let names = page.iter().map(|(account, name)| (account.to_string(), name.to_string()));
         let (accounts, containers) = names.unzip();
         let next = next.map(|id| id.0.to_vec()).unwrap_or_default();

@@ -6,7 +6,7 @@
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::foreign::{Freshness, PartitionRead},
-    service::{Services, error_status, parse_container, read_failed, unexpected_result},
+    service::{Services, error_status, parse_container, unexpected_result},
 };
 use futures::FutureExt;
 use model::{
@@ -51,7 +51,7 @@ impl Services {
             return Ok(None);
         }
         let stored = read::claim(&*partition.linearizable_view().await?, bucket);
-        let stored = stored.map_err(read_failed)?;
+        let stored = stored?;
         if let Some(stored) = &stored
             && (stored.account == *requester || self.has_container(&stored.account, bucket).await?)
         {
@@ -79,7 +79,7 @@ impl Services {
         let reads = [PartitionRead::Name(bucket.clone())];
         for partition in self.node.read_all(&reads, Freshness::Local).await? {
             let oldest = read::oldest_container(&*partition.view, bucket);
-            containers.extend(oldest.map_err(read_failed)?);
+            containers.extend(oldest?);
         }
         containers.sort_by_key(|container| container.time);
         Ok(containers)
@@ -92,7 +92,7 @@ impl Services {
     ) -> Result<bool, RequestError> {
         let id = ContainerId::of(account, name);
         let partition = self.read_slot(id.slot(), &[PartitionRead::Bucket(id)]).await?;
-        Ok(read::find_container(&*partition.view, &id).map_err(read_failed)?.is_some())
+        Ok(read::find_container(&*partition.view, &id)?.is_some())
     }
 
     pub(crate) async fn show_claim(
@@ -101,7 +101,7 @@ impl Services {
     ) -> Result<v1::ShowClaimResponse, RequestError> {
         let bucket = message.bucket.parse()?;
         let view = self.node.partition_for_slot(Claim::slot(&bucket))?.linearizable_view().await?;
-        let stored = read::claim(&*view, &bucket).map_err(read_failed)?;
+        let stored = read::claim(&*view, &bucket)?;
         let owner = self.owner_of_name(&bucket, stored).await?;
         Ok(v1::ShowClaimResponse { claim: owner.map(Into::into) })
     }
@@ -135,7 +135,7 @@ impl Services {
         let id = self.node.partition_id(Claim::slot(bucket))?;
         let reads = [PartitionRead::Name(bucket.clone())];
         let partition = self.node.read_partition(id, &reads, freshness).await?;
-        read::claim(&*partition.view, bucket).map_err(read_failed)
+        Ok(read::claim(&*partition.view, bucket)?)
     }
 
     pub(crate) async fn release_bucket(

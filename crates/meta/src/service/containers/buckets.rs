@@ -5,7 +5,7 @@ use crate::{
     service::{
         Services,
         auth::policy_checks::{check_bucket_policy, confirmed_level},
-        parse_container, read_failed, unexpected_result,
+        parse_container, unexpected_result,
     },
 };
 use proto::{convert::document_kind_from, v1};
@@ -43,8 +43,7 @@ impl Services {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let kind = document_kind_from(message.kind)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let (revision, document) =
-            read::bucket_configuration(&*view, &id, kind).map_err(read_failed)?.unzip();
+        let (revision, document) = read::bucket_configuration(&*view, &id, kind)?.unzip();
         Ok(v1::GetDocumentResponse { revision, document: document.unwrap_or_default() })
     }
 }

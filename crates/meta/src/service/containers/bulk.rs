@@ -5,7 +5,7 @@ use super::purge::{cursor_from_proto, cursor_to_proto};
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::worker_state::recounts::OpenRecount,
-    service::{Services, parse_container, read_failed, unexpected_result},
+    service::{Services, parse_container, unexpected_result},
 };
 use model::{ContainerId, Frozen, JobId, RequestId};
 use proto::v1::{self, set_frozen_request as frozen};
@@ -35,8 +35,7 @@ impl Services {
         let after = after.and_then(|cursor| Some((cursor.object, cursor.version?)));
         let record =
             state::read::find_container(&*partition.linearizable_view().await?, &container);
-        let command = match record.map_err(read_failed)?.is_some_and(|record| record.lock.is_some())
-        {
+        let command = match record?.is_some_and(|record| record.lock.is_some()) {
             true => Command::FlushUnlocked(FlushUnlocked { flush, after }),
             false => Command::Flush(flush),
         };
@@ -80,7 +79,7 @@ impl Services {
             .resume(&key)
             .unwrap_or(OpenRecount { view, counted: ContainerRecount::default() });
         let began = Instant::now();
-        while !recount.counted.step(&*recount.view, id).map_err(read_failed)? {
+        while !recount.counted.step(&*recount.view, id)? {
             if message.in_steps && began.elapsed() >= RECOUNT_CALL_TIME {
                 paused.pause(key, recount);
                 return Ok(None);
@@ -98,7 +97,7 @@ impl Services {
         id: &ContainerId,
         OpenRecount { view, counted }: OpenRecount,
     ) -> Result<(), RequestError> {
-        let Some(correction) = counted.correction(&*view, id).map_err(read_failed)? else {
+        let Some(correction) = counted.correction(&*view, id)? else {
             return Ok(());
         };
         tracing::warn!(container = %id, objects = %correction.objects, bytes = %correction.bytes, "correcting the counters of a bucket");

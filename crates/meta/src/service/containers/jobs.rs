@@ -3,7 +3,7 @@
 use crate::{
     consensus::partition::RequestError,
     node::foreign::{Freshness, PartitionRead, PartitionView},
-    service::{Services, parse_container, read_failed, unexpected_result},
+    service::{Services, parse_container, unexpected_result},
 };
 use model::{Error, ErrorKind, Job, JobId, JobKind, JobStep, PartitionId, Subject};
 use proto::v1;
@@ -55,7 +55,7 @@ impl Services {
     ) -> Result<v1::Jobs, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        Ok(read::jobs_of(&*view, &id).map_err(read_failed)?.into())
+        Ok(read::jobs_of(&*view, &id)?.into())
     }
 
     /// Idle gateways poll this constantly, so it costs only one seek in each partition, and no write.
@@ -80,9 +80,12 @@ impl Services {
         for partition in self.node.read_each(&reads, Freshness::Local).await.into_iter().flatten() {
             responding.push(partition.id);
             let from = first_due.get(&partition.id).copied().unwrap_or(0);
-            let (due, from) =
-                read::due_jobs(&*partition.view, LogTime::from_micros(from), partition.time, limit)
-                    .map_err(read_failed)?;
+            let (due, from) = read::due_jobs(
+                &*partition.view,
+                LogTime::from_micros(from),
+                partition.time,
+                limit,
+            )?;
             self.node.first_due.lock().insert(partition.id, from.as_micros());
             let is_listed = |job: &Job| is_listed(job, only, &partition);
             may_hide_jobs |= due.len() == limit && !due.iter().all(is_listed);
@@ -111,8 +114,7 @@ impl Services {
                 let reads =
                     [PartitionRead::Jobs { after, limit: MAX_PAGE }, PartitionRead::Recovery];
                 let partition = self.node.read_partition(id, &reads, Freshness::Local).await?;
-                let mut page =
-                    read::jobs(&*partition.view, after, MAX_PAGE).map_err(read_failed)?;
+                let mut page = read::jobs(&*partition.view, after, MAX_PAGE)?;
                 let Some(last) = page.last() else { break };
                 after = Some(last.place());
                 page.retain(|job| {
@@ -137,7 +139,7 @@ impl Services {
         let reads = [PartitionRead::Jobs { after, limit: MAX_PAGE }];
         let mut jobs = Vec::new();
         for partition in self.node.read_all(&reads, Freshness::Confirmed).await? {
-            jobs.extend(read::jobs(&*partition.view, after, MAX_PAGE).map_err(read_failed)?);
+            jobs.extend(read::jobs(&*partition.view, after, MAX_PAGE)?);
             jobs.sort_by_cached_key(Job::place);
             jobs.truncate(MAX_PAGE);
         }
@@ -178,8 +180,8 @@ impl Services {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
         let mut events = Vec::new();
-        for event in read::events(&*view, &id, message.limit as usize).map_err(read_failed)? {
-            let alias = read::event_alias(&*view, &id, event.id).map_err(read_failed)?;
+        for event in read::events(&*view, &id, message.limit as usize)? {
+            let alias = read::event_alias(&*view, &id, event.id)?;
             events.push(v1::Event { alias, ..event.into() });
         }
         Ok(v1::ListEventsResponse { events })

@@ -16,7 +16,7 @@ use super::{
     Services,
     auth::properties::{self, PropertyOwner},
     objects::archive::{changes_only_setter, check_setter_stays},
-    parse_container, property_changes_from, read_failed, unexpected_result,
+    parse_container, property_changes_from, unexpected_result,
 };
 use crate::consensus::partition::{Partition, RequestError};
 use model::{
@@ -49,7 +49,7 @@ impl Services {
     ) -> Result<(&Partition, Container), RequestError> {
         let partition = self.node.partition_for_container(id)?;
         let view = partition.linearizable_view().await?;
-        Ok((partition, state::read::show_container(&*view, id).map_err(read_failed)?))
+        Ok((partition, state::read::show_container(&*view, id)?))
     }
 
     /// Repeats a command that responds with its progress, until it is complete or the call has done enough.
@@ -210,16 +210,16 @@ impl Services {
         if is_restricted && !record.as_ref().is_ok_and(is_callers) {
             return Err(transport::denied().into());
         }
-        let mut record = record.map_err(read_failed)?;
+        let mut record = record?;
         if ignores_suspensions {
             self.reject_suspended(&record.account)?;
         }
         properties::hide_private(&mut record.properties, highest_right);
-        let role = state::read::container_role(&*view, &id).map_err(read_failed)?;
-        let lost = state::read::lost_history(&*view, &id).map_err(read_failed)?;
+        let role = state::read::container_role(&*view, &id)?;
+        let lost = state::read::lost_history(&*view, &id)?;
         let lost_history =
             lost.iter().map(|it| v1::Period { start: it.start, end: it.end }).collect();
-        let history_since = state::read::status(&*view).map_err(read_failed)?.dates_since;
+        let history_since = state::read::status(&*view)?.dates_since;
         Ok(v1::Container {
             role: Some(role.into()),
             lost_history,
@@ -245,7 +245,7 @@ impl Services {
         let mut properties = property_changes_from(message.properties)?;
         if setter.is_some() && changes_only_setter(&properties) {
             let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
-            check_setter_stays(&properties, &record.map_err(read_failed)?.properties)?;
+            check_setter_stays(&properties, &record?.properties)?;
         }
         if PropertyOwner::Container.needs_narrowing(&properties, highest_right) {
             let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
@@ -328,7 +328,7 @@ impl Services {
             query.limit = query.limit.min(MAX_ENTRIES_WITH_WRITERS);
         }
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let page = state::read::list_objects(&*view, &id, &query).map_err(read_failed)?;
+        let page = state::read::list_objects(&*view, &id, &query)?;
         if !message.writers {
             return Ok(page.into());
         }
@@ -338,14 +338,14 @@ impl Services {
             }
             ListedName::Prefix(_) => Ok(None),
         });
-        let authorships = authorships.collect::<Result<Vec<_>, _>>().map_err(read_failed)?;
+        let authorships = authorships.collect::<Result<Vec<_>, _>>()?;
         let mut response = v1::ListObjectsResponse::from(page);
         for (item, authorship) in response.items.iter_mut().zip(authorships) {
             item.authorship = authorship.map(v1::Authorship::from);
         }
         // A policy may confine the caller to current versions, to one folder or to a prefix.
         if query.versions && query.delimiter.is_empty() {
-            for change in state::read::irreversible_changes(&*view, &id).map_err(read_failed)? {
+            for change in state::read::irreversible_changes(&*view, &id)? {
                 let object = change.object.as_ref().map(|name| name.as_str().to_owned());
                 response.irreversible_changes.push(v1::IrreversibleChange {
                     writer: change.writer.encoded().to_owned(),

@@ -8,7 +8,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, parse_container, read_failed, unexpected_result},
+    service::{Services, parse_container, unexpected_result},
     storage::scan_pool,
 };
 use futures::future::join_all;
@@ -42,7 +42,7 @@ impl Services {
         };
         let (view, asked) = (partition.linearizable_view().await?, purge.clone());
         let pick = Box::pin(async move { pick_versions(&*view, &asked) });
-        if let Some(step) = scan_pool::run_listing(tenant, pick).await?.map_err(read_failed)? {
+        if let Some(step) = scan_pool::run_listing(tenant, pick).await?? {
             if step.scanned > 0 || purge.after.is_some() {
                 return self.remove_picked(partition, &purge, step).await;
             }

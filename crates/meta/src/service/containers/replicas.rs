@@ -2,9 +2,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{
-        Services, auth::properties::require, parse_container, read_failed, unexpected_result,
-    },
+    service::{Services, auth::properties::require, parse_container, unexpected_result},
 };
 use model::{
     Container, ContainerId, DetailsQuery, Error, Frozen, JobId, MAX_DETAILS, ReplicaAction, Right,
@@ -94,7 +92,7 @@ impl Services {
     ) -> Result<v1::ReplicaStatus, RequestError> {
         let (id, session) = parse_session(&message)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let mut status = read::replica_session(&*view, &id, session).map_err(read_failed)?;
+        let mut status = read::replica_session(&*view, &id, session)?;
         status.leader = self.node.process_id;
         Ok(status.into())
     }
@@ -145,7 +143,7 @@ impl Services {
         let job = job.map(JobId::try_from).transpose()?;
         if let Some(job) = job.filter(|_| !is_daemon) {
             let view = partition.linearizable_view().await?;
-            read::show_snapshot_target(&*view, id, &job).map_err(read_failed)?;
+            read::show_snapshot_target(&*view, id, &job)?;
         }
         Ok(job)
     }
@@ -157,7 +155,7 @@ impl Services {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let query = DetailsQuery::try_from(message.query.unwrap_or_default())?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        Ok(read::version_details(&*view, &id, &query).map_err(read_failed)?.into())
+        Ok(read::version_details(&*view, &id, &query)?.into())
     }
 
     pub(crate) async fn look_up_aliases(
@@ -174,9 +172,9 @@ impl Services {
         for item in &mut items {
             let name = item.object.parse()?;
             if let Some(version) = item.version.map(Version) {
-                item.alias = read::alias(&*view, &id, &name, version).map_err(read_failed)?;
+                item.alias = read::alias(&*view, &id, &name, version)?;
             } else if let Some(alias) = &item.alias {
-                let found = read::resolve_alias(&*view, &id, &name, alias).map_err(read_failed)?;
+                let found = read::resolve_alias(&*view, &id, &name, alias)?;
                 item.version = found.map(|version| version.0);
             }
         }

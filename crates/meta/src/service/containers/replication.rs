@@ -3,7 +3,7 @@
 use crate::{
     consensus::partition::RequestError,
     node::foreign::{Freshness, PartitionRead, PartitionView},
-    service::{Services, parse_container, read_failed},
+    service::{Services, parse_container},
 };
 use model::{
     ChangesQuery, ContainerId, Error, ErrorKind, JobId, ReplicationStatus, ReplicationStep,
@@ -32,10 +32,9 @@ impl Services {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
         let view = partition.linearizable_view().await?;
-        read::show_container(&*view, &id).map_err(read_failed)?;
-        let source =
-            read::replication(&*view, &id, partition.time(self.node.now())).map_err(read_failed)?;
-        let replica = read::replica(&*view, &id).map_err(read_failed)?;
+        read::show_container(&*view, &id)?;
+        let source = read::replication(&*view, &id, partition.time(self.node.now()))?;
+        let replica = read::replica(&*view, &id)?;
         Ok(v1::Replications {
             sources: Vec::from_iter(source.map(|status| self.source_message(status))),
             replicas: Vec::from_iter(replica.map(Into::into)),
@@ -75,9 +74,7 @@ impl Services {
             loop {
                 let count_if_full = ids.len() + limit;
                 if kind == Kind::Replicas {
-                    for status in
-                        read::replicas(&*partition.view, after, limit).map_err(read_failed)?
-                    {
+                    for status in read::replicas(&*partition.view, after, limit)? {
                         let id = ContainerId::of(&status.account, &status.container);
                         ids.push(id);
                         replicas.insert(id, status);
@@ -90,7 +87,7 @@ impl Services {
                         due_only,
                         limit,
                     );
-                    for status in page.map_err(read_failed)? {
+                    for status in page? {
                         let id = ContainerId::of(&status.account, &status.container);
                         ids.push(id);
                         sources.insert(id, status);
@@ -160,7 +157,7 @@ impl Services {
             // No change that follows a pause is sent.
             self.check_not_paused(WorkerId::Replication)?;
         }
-        let changes = read::changes(&*view, &id, &query).map_err(read_failed)?;
+        let changes = read::changes(&*view, &id, &query)?;
         Ok(v1::ListChangesResponse { changes: changes.into_iter().map(Into::into).collect() })
     }
 
@@ -189,8 +186,7 @@ impl Services {
         });
         self.propose(partition, &message.request_id, command).await?;
         let view = partition.linearizable_view().await?;
-        let status =
-            read::replication(&*view, &id, partition.time(self.node.now())).map_err(read_failed)?;
+        let status = read::replication(&*view, &id, partition.time(self.node.now()))?;
         status.map(Into::into).ok_or_else(|| {
             let message = format!("the replication of bucket {name} was stopped");
             Error::new(ErrorKind::Conflict, Subject::Container, message).into()
@@ -203,8 +199,7 @@ impl Services {
     ) -> Result<v1::ShowReplicationStateResponse, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let state =
-            read::replication_state(&*view, &id, &message.object.parse()?).map_err(read_failed)?;
+        let state = read::replication_state(&*view, &id, &message.object.parse()?)?;
         Ok(v1::ShowReplicationStateResponse { state: state.map(|state| state as u32) })
     }
 }

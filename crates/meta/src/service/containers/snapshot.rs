@@ -3,9 +3,7 @@
 use super::bulk::flush_response;
 use crate::{
     consensus::partition::RequestError,
-    service::{
-        Services, objects::commit::blob_from, parse_container, read_failed, unexpected_result,
-    },
+    service::{Services, objects::commit::blob_from, parse_container, unexpected_result},
 };
 use model::{
     AccountName, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry,
@@ -62,7 +60,7 @@ impl Services {
         let query = ListQuery::try_from(message.query.unwrap_or_default())?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
         let listing = state::read::list_snapshot_target(&*view, &id, &job, &query);
-        Ok(listing.map_err(read_failed)?.into())
+        Ok(listing?.into())
     }
 
     pub(crate) async fn import_version(
@@ -106,9 +104,7 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let partition = self.node.partition_for_container(&container)?;
         let target = (container, JobId::try_from(&message.job[..])?);
-        let level = state::read::status(&*partition.linearizable_view().await?)
-            .map_err(read_failed)?
-            .feature_level;
+        let level = state::read::status(&*partition.linearizable_view().await?)?.feature_level;
         let protection =
             Protection { encryption: message.encryption.map(Into::into), ..Protection::default() };
         protection.check()?;

@@ -5,7 +5,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, auth::rights::is_daemon, compat::predates, read_failed},
+    service::{Services, auth::rights::is_daemon, compat::predates},
 };
 use model::{
     AccountName, Condition, Container, ContainerId, Error, ErrorKind, Precondition, Properties,
@@ -94,7 +94,7 @@ impl Writer {
         partition.check_is_leader()?;
         let container = match state::read::show_container(&*partition.local_view(), id) {
             Err(Failure::Rejected(_)) => return Ok(None),
-            found => found.map_err(read_failed)?,
+            found => found?,
         };
         let mut archives = LOCATION_KEYS.iter().filter_map(|key| container.properties.get(*key));
         Ok(archives.any(|name| !name.is_empty()).then_some(container))

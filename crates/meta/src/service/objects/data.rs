@@ -4,7 +4,7 @@ use super::archive::Writer;
 use super::commit::{commit_response, extent_from};
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, parse_container, read_failed},
+    service::{Services, parse_container},
 };
 use model::{BlobId, ContentId, ObjectName, Version};
 use proto::v1;
@@ -19,7 +19,7 @@ impl Services {
         let content = ContentId::try_from(&message.content[..])?;
         let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
         let resolved = state::read::resolve_content(&*view, &container, &content);
-        let (object, version) = resolved.map_err(read_failed)?;
+        let (object, version) = resolved?;
         Ok(v1::ResolveContentResponse { object: object.to_string(), version: version.0 })
     }
 

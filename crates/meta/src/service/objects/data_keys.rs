@@ -6,7 +6,7 @@
 use crate::{
     consensus::partition::RequestError,
     node::foreign::{PartitionRead, PartitionView},
-    service::{Services, auth::caller::check_kms, parse_container, read_failed},
+    service::{Services, auth::caller::check_kms, parse_container},
 };
 use cipher::{DataKey, KeyId, StreamId, StreamKey, WrappingKey};
 use model::{
@@ -54,7 +54,7 @@ impl Services {
         let wanted = PartitionRead::Object(container, name.clone(), lookup);
         let partition = self.read_for_key(&container, wanted).await?;
         let object = read::show_object(&*partition.view, &container, &name, lookup);
-        let Some(sealed) = object.map_err(read_failed)?.encryption else {
+        let Some(sealed) = object?.encryption else {
             return Ok(v1::DataKey::default());
         };
         let key = self.open_data_key(&caller, Action::KmsDecrypt, &sealed).await?;
@@ -82,8 +82,7 @@ impl Services {
             let part = part_number(message.part_number)?;
             let page = read::list_parts(&*partition.view, &container, &name, &upload, 0, 0);
             // A stream key of the legacy format is the data key, and would open the other parts.
-            let sealed = page
-                .map_err(read_failed)?
+            let sealed = page?
                 .upload
                 .protection
                 .encryption
@@ -152,7 +151,7 @@ impl Services {
             let account = AccountNumber::new(account).ok_or_else(lost)?;
             let account =
                 read::account_of(&*self.node.directory().linearizable_view().await?, account);
-            let account = account.map_err(read_failed)?.ok_or_else(lost)?;
+            let account = account?.ok_or_else(lost)?;
             self.usable_kms_key(caller, action, &account, KmsKeyRef::Number(number)).await?;
         }
         Ok(WrappingKey::new(id, *self.master_key().await?.reveal())
@@ -173,7 +172,7 @@ impl Services {
             account,
             &wanted,
         );
-        let key = key.map_err(read_failed)?.ok_or_else(|| {
+        let key = key?.ok_or_else(|| {
             Error::invalid(format!("account {account} has no such KMS key: see `cairn kms list`"))
         })?;
         check_kms(caller, action, account, &key.name)?;
@@ -194,7 +193,7 @@ fn default_kms_key(
     container: &ContainerId,
 ) -> Result<Option<String>, RequestError> {
     let (kind, mut settings) = (DocumentKind::Encryption, BucketSettings::default());
-    let stored = read::bucket_configuration(view, container, kind).map_err(read_failed)?;
+    let stored = read::bucket_configuration(view, container, kind)?;
     settings.load(kind, stored.as_ref().map(|(_, document)| &document[..]));
     Ok(settings.default_kms_key().map(str::to_owned))
 }

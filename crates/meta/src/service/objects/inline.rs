@@ -16,7 +16,7 @@ use super::{
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::backlog::BacklogGuard,
-    service::{Services, parse_container, read_failed},
+    service::{Services, parse_container},
 };
 use intake::{ChunksReason, InlineOffer, pack_tolerance};
 use kvstore::Read;
@@ -200,7 +200,7 @@ impl Services {
             DeclineReason::Rejected(Failure::Rejected(error)) => {
                 ("refused", Outcome::Refused(error.into()))
             }
-            DeclineReason::Rejected(fatal) => return Err(read_failed(fatal)),
+            DeclineReason::Rejected(fatal) => return Err(fatal.into()),
         };
         metrics::counter!("cairn_small_declined_total", "reason" => reason).increment(1);
         let response = self.respond(partition, outcome);

@@ -6,7 +6,7 @@
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::chunk_rpc::volume_refs,
-    service::{Services, parse_container, read_failed},
+    service::{Services, parse_container},
 };
 use model::{ContainerId, Error, Notes, Object, ObjectName};
 use proto::{convert::lookup_from, v1};
@@ -30,17 +30,16 @@ impl Services {
         let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
         let lookup = lookup_from(&message)?;
         let is_gateway = lookup.rules.is_some();
-        let object = read::show_object(&*view, &container, &name, lookup).map_err(read_failed)?;
+        let object = read::show_object(&*view, &container, &name, lookup)?;
         let entry = &object.entry;
         let data_modified = if entry.modified == entry.created {
             None
         } else {
-            read::data_modified(&*view, &container, &name, entry.version).map_err(read_failed)?
+            read::data_modified(&*view, &container, &name, entry.version)?
         };
         let has_mirror_hash = entry.hash.is_none()
             && entry.parts.is_none()
-            && read::has_mirror_hash(&*view, &container, &name, entry.version)
-                .map_err(read_failed)?;
+            && read::has_mirror_hash(&*view, &container, &name, entry.version)?;
         let object = if is_gateway { object.into() } else { self.object_to_proto(object)? };
         Ok(v1::Object { data_modified, has_mirror_hash, ..object })
     }
@@ -61,7 +60,7 @@ impl Services {
         let mut last_failure = None;
         for attempt in 0..=MAX_ATTEMPTS {
             let result = find_version(&*partition.linearizable_view().await?, &id, &name, &message);
-            let (object, source, overhead) = result.map_err(read_failed)?;
+            let (object, source, overhead) = result?;
             let Some(source) = source else {
                 return Ok(self.response_with_chunks(object, overhead)?);
             };
@@ -128,7 +127,7 @@ impl Services {
                 Ok(Some(_)) if attempt == MAX_ATTEMPTS => break,
                 Ok(Some(small_object)) => small_object.at.version,
                 Ok(None) | Err(Failure::Rejected(_)) => return Ok(()),
-                Err(fatal) => return Err(read_failed(fatal)),
+                Err(fatal) => return Err(fatal.into()),
             };
             self.node.unpack(id, name, version).await.map_err(|error| {
                 Error::unavailable(format!("cannot unpack object {name} for the append: {error}"))

@@ -5,8 +5,7 @@ use super::commit::{commit_response, mode_from, reject_pack};
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::{
-        Services, compat::part_links::check_part_lookup, parse_container, read_failed,
-        unexpected_result,
+        Services, compat::part_links::check_part_lookup, parse_container, unexpected_result,
     },
 };
 use model::{
@@ -60,9 +59,7 @@ impl Services {
         let of_container = match requested {
             Some(_) => None,
             None => {
-                read::show_container(&*partition.linearizable_view().await?, &container)
-                    .map_err(read_failed)?
-                    .policy
+                read::show_container(&*partition.linearizable_view().await?, &container)?.policy
             }
         };
         let (map, goals) = self.node.registry.map_and_goals()?;
@@ -177,7 +174,7 @@ impl Services {
         let view = partition.linearizable_view().await?;
         let page =
             read::list_parts(&*view, &container, &object, &upload, message.after, message.limit);
-        Ok(page.map_err(read_failed)?.into())
+        Ok(page?.into())
     }
 
     pub(crate) async fn list_uploads(
@@ -189,7 +186,7 @@ impl Services {
         let marker_upload = message.marker_upload.as_deref().map(UploadId::try_from).transpose()?;
         let query = UploadsQuery { prefix, delimiter, marker, marker_upload, limit };
         let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
-        Ok(read::list_uploads(&*view, &container, &query).map_err(read_failed)?.into())
+        Ok(read::list_uploads(&*view, &container, &query)?.into())
     }
 
     pub(crate) async fn locate_parts(
@@ -201,8 +198,8 @@ impl Services {
             self.upload_target(message.upload)?;
         let requested = part_range_from(message.wanted)?;
         let view = partition.linearizable_view().await?;
-        let mut parts = read::locate_parts(&*view, &container, &object, &upload, requested.clone())
-            .map_err(read_failed)?;
+        let mut parts =
+            read::locate_parts(&*view, &container, &object, &upload, requested.clone())?;
         if !message.tables {
             parts.iter_mut().for_each(|located| located.extent = None);
         }

@@ -4,7 +4,7 @@ use super::commit::blob_from;
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::{chunk_rpc::volume_refs, placement_cache::LineKey},
-    service::{Services, auth::capabilities::UploadTerms, parse_container, read_failed},
+    service::{Services, auth::capabilities::UploadTerms, parse_container},
 };
 use model::{
     AccountName, BlobId, Class, ClusterMap, ContainerId, Error, ErrorKind, Goals, JobId, Method,
@@ -68,18 +68,18 @@ impl Services {
         requested.as_ref().map_or(Ok(()), |requested| map.policy(requested).map(drop))?;
         // Write ids are minted from log time, because the GC watermark is in log time. If nothing was committed for a
         // while, log time is later than the value in the state.
-        let log_time = state::read::status(view).map_err(read_failed)?.log_time;
+        let log_time = state::read::status(view)?.log_time;
         let log_time = self.node.mint_time(log_time.max(partition.time(self.node.now())))?;
         let container = match &message.job {
             // Only the job that makes a snapshot sees its target, which nothing else writes to.
             Some(job) => state::read::show_snapshot_target(view, &id, &JobId::try_from(&job[..])?),
             None => state::read::show_container(view, &id),
         };
-        let container = container.map_err(read_failed)?;
+        let container = container?;
         let is_healing = message.session.as_deref() == Some(&model::HEALING_SESSION.0[..]);
         if !is_healing {
             check_frozen(&container, log_time.as_micros())?;
-            check_session(view, &container, message.session.as_deref()).map_err(read_failed)?;
+            check_session(view, &container, message.session.as_deref())?;
         }
         // Truncations and snapshots add no new data.
         if !message.shrinks {
@@ -281,7 +281,7 @@ fn policy_of_existing<'a>(
         .into()),
         Ok(existing) => Ok(map.policy(&existing.entry.policy).ok()),
         Err(state::Failure::Rejected(error)) if error.kind == ErrorKind::NotFound => Ok(None),
-        Err(failure) => Err(read_failed(failure)),
+        Err(failure) => Err(failure.into()),
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::{
     consensus::partition::{Partition, RequestError, unknown_outcome},
     node::quotas::QuotaState,
-    service::{Services, auth::rights::RequestChecks, read_failed},
+    service::{Services, auth::rights::RequestChecks},
 };
 use kvstore::Read;
 use model::{
@@ -86,8 +86,7 @@ impl Services {
         if container.quota.is_none() && container_quota.is_none() && account_quota.is_none() {
             return Ok(());
         }
-        let (freed, is_new) =
-            replaced_usage(view, container, message, self.node.date()).map_err(read_failed)?;
+        let (freed, is_new) = replaced_usage(view, container, message, self.node.date())?;
         // An open multipart upload counts with its stored bytes.
         let bytes =
             counted_size(message.size.unwrap_or(0), message.encrypted && message.part_of.is_none());

@@ -1,9 +1,6 @@
 //! Decides whether a user may delete a chunk. A chunk server asks, because a capability outlives the commit.
 
-use crate::{
-    consensus::partition::RequestError,
-    service::{Services, read_failed},
-};
+use crate::{consensus::partition::RequestError, service::Services};
 use model::{ChunkName, Error, ErrorKind, Subject, VolumeId};
 use proto::v1;
 use state::{Command, read};
@@ -27,14 +24,14 @@ impl Services {
             let why = "no chunk can be deleted during a recovery: see `cairn recovery show`";
             return Err(Error::new(ErrorKind::Conflict, Subject::Chunk, why).into());
         }
-        let is_committed = read::blob_owner(&*view, &blob).map_err(read_failed)?.is_some();
-        let is_closed = is_committed || read::has_tombstone(&*view, &blob).map_err(read_failed)?;
+        let is_committed = read::blob_owner(&*view, &blob)?.is_some();
+        let is_closed = is_committed || read::has_tombstone(&*view, &blob)?;
         if !is_closed {
             // The abort fails if a commit came first, and no commit can follow it.
             partition.propose(self.node.now(), None, Command::Abort { blob }).await?;
             view = partition.linearizable_view().await?;
         }
-        if read::is_abandoned(&*view, chunk, VolumeId(message.volume)).map_err(read_failed)? {
+        if read::is_abandoned(&*view, chunk, VolumeId(message.volume))? {
             self.node.copies.wait_before_deletion().await?;
             return Ok(v1::Empty {});
         }

@@ -3,9 +3,7 @@
 use super::delete::{concerns_one_object, derived_id, object_error};
 use crate::{
     consensus::partition::RequestError,
-    service::{
-        Services, auth::caller::DeniedItems, parse_container, read_failed, unexpected_result,
-    },
+    service::{Services, auth::caller::DeniedItems, parse_container, unexpected_result},
 };
 use futures::future::join_all;
 use kvstore::Read;
@@ -60,7 +58,7 @@ impl Services {
                 if let Some(denial) = denial {
                     return Err(denial.into());
                 }
-                let (change, command) = plan.map_err(read_failed)?;
+                let (change, command) = plan?;
                 let Some(command) = command else { return Ok(change) };
                 match self.propose(partition, &request_id, command).await? {
                     CommandResponse::Changed(queued) => Ok(v1::PolicyChange { queued, ..change }),
@@ -136,9 +134,8 @@ impl Services {
         };
         let target: PolicyName = message.policy.parse()?;
         let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
-        let object = read::show_object(&*view, &container, &at.object, Some(at.version))
-            .map_err(read_failed)?;
-        self.policy_change(&*view, &at, &object, &target).map_err(read_failed)?.ok_or_else(|| {
+        let object = read::show_object(&*view, &container, &at.object, Some(at.version))?;
+        self.policy_change(&*view, &at, &object, &target)?.ok_or_else(|| {
             let why = format!(
                 "the change of {} to policy {target} was superseded by another request, or \
                  dropped because of a lock or the minimum parity",

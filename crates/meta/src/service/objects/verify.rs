@@ -3,7 +3,7 @@
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::chunk_rpc::{MISSING, VerifyResult, find_volume},
-    service::{Services, parse_container, read_failed},
+    service::{Services, parse_container},
     storage::scan_pool::{self, tenant_of},
     worker::PartitionLeader,
 };
@@ -126,14 +126,13 @@ impl Services {
         let partition = self.node.partition_for_container(&container)?;
         let view = partition.linearizable_view().await?;
         let (version, from) = (message.version.map(Version), message.from);
-        let object =
-            VersionChunks::of(&*view, &container, &name, version, from).map_err(read_failed)?;
+        let object = VersionChunks::of(&*view, &container, &name, version, from)?;
         let progress = self.node.repairs.progress(partition.id());
         let mut response =
             v1::CheckChunksResponse { version: object.version.0, ..Default::default() };
         for blob in &object.blobs {
             response.stuck += progress.stuck_in_blob(blob);
-            let queued = read::queued_positions(&*view, blob).map_err(read_failed)?;
+            let queued = read::queued_positions(&*view, blob)?;
             response.waiting += queued.len() as u64;
             let to_message =
                 |(metachunk, positions)| Queued { blob: blob.0.to_vec(), metachunk, positions };

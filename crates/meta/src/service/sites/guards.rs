@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, auth::properties::require, read_failed},
+    service::{Services, auth::properties::require},
 };
 use model::{
     AccountName, AccountNumber, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Quota,
@@ -28,7 +28,7 @@ impl Services {
         highest_right: Right,
     ) -> Result<(), RequestError> {
         let view = self.node.partition_for_container(id)?.linearizable_view().await?;
-        if joins_account_mirror || read::is_in_account_mirror(&*view, id).map_err(read_failed)? {
+        if joins_account_mirror || read::is_in_account_mirror(&*view, id)? {
             require(Right::Cluster, highest_right, "changing the mirror of a whole account")?;
         }
         Ok(())
@@ -42,9 +42,9 @@ impl Services {
     ) -> Result<(), RequestError> {
         let id = ContainerId::of(account, name);
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let role = read::container_role(&*view, &id).map_err(read_failed)?;
+        let role = read::container_role(&*view, &id)?;
         let is_left_over = role.replica && role.fenced;
-        if is_left_over || !read::is_in_account_mirror(&*view, &id).map_err(read_failed)? {
+        if is_left_over || !read::is_in_account_mirror(&*view, &id)? {
             return Ok(());
         }
         drop(view);
@@ -70,7 +70,7 @@ impl Services {
         if mirrors.is_empty() {
             return Ok(());
         }
-        read::check_not_being_fenced(&*partition.local_view(), id, &mirrors).map_err(read_failed)
+        Ok(read::check_not_being_fenced(&*partition.local_view(), id, &mirrors)?)
     }
 
     /// Rejects a change of the properties of an account that this site has a copy of. Each site has its own quotas.
@@ -80,7 +80,7 @@ impl Services {
         changes: &state::PropertyChanges,
     ) -> Result<(), RequestError> {
         let view = self.node.directory().local_view();
-        let mirror = read::account_mirror(&*view, account).map_err(read_failed)?;
+        let mirror = read::account_mirror(&*view, account)?;
         if !mirror.is_some_and(|mirror| mirror.role.follows()) {
             return Ok(());
         }
@@ -124,7 +124,7 @@ impl Services {
             self.catch_up(directory).await?;
         }
         let sites = read::sites(&*directory.local_view(), Some(AccountNumber::of(account)));
-        let is_stored = sites.map_err(read_failed)?.remotes.iter().any(|it| it.name == name);
+        let is_stored = sites?.remotes.iter().any(|it| it.name == name);
         if !is_stored && self.node.reports.remotes.rule_out(name, account)? {
             return Err(Error::invalid(format!(
                 "there is no remote {name} for account {account}: an operator adds it with \
@@ -138,7 +138,7 @@ impl Services {
     /// Whether the account has a mirror, in any role.
     pub(crate) fn is_mirrored(&self, account: &AccountName) -> Result<bool, RequestError> {
         let view = self.node.directory().local_view();
-        Ok(read::account_mirror(&*view, account).map_err(read_failed)?.is_some())
+        Ok(read::account_mirror(&*view, account)?.is_some())
     }
 
     /// Rejects clearing the listing of a mirrored account. Its mirror would take all buckets for deleted.
@@ -159,7 +159,7 @@ impl Services {
     /// Rejects a new bucket in an account whose writes are stopped, by the local replica of the directory.
     pub(crate) fn check_takes_buckets(&self, account: &AccountName) -> Result<(), RequestError> {
         let view = self.node.directory().local_view();
-        let mirror = read::account_mirror(&*view, account).map_err(read_failed)?;
+        let mirror = read::account_mirror(&*view, account)?;
         if mirror.is_some_and(|mirror| mirror.role.stops_writes()) {
             return Err(error_condition::account_fenced(account).into());
         }
@@ -169,7 +169,7 @@ impl Services {
     /// Rejects a client's new bucket at the replica's site: its objects would never reach the source.
     pub(crate) fn check_not_replica(&self, account: &AccountName) -> Result<(), RequestError> {
         let view = self.node.directory().local_view();
-        let mirror = read::account_mirror(&*view, account).map_err(read_failed)?;
+        let mirror = read::account_mirror(&*view, account)?;
         if mirror.is_some_and(|mirror| mirror.role == MirrorRole::Replica) {
             return Err(conflict(format!(
                 "account {account} is a read-only replica at this site: create the bucket at its source"
@@ -184,8 +184,8 @@ impl Services {
         id: &ContainerId,
     ) -> Result<Option<SourceSettings>, RequestError> {
         let view = self.node.partition_for_container(id)?.linearizable_view().await?;
-        let source = read::bucket_site(&*view, id).map_err(read_failed)?.source;
-        let replica = read::replica(&*view, id).map_err(read_failed)?;
+        let source = read::bucket_site(&*view, id)?.source;
+        let replica = read::replica(&*view, id)?;
         let Some(replica) = replica.filter(|it| source.is_none() && is_site_user(&it.user)) else {
             return Ok(source);
         };
@@ -197,7 +197,7 @@ impl Services {
         };
         Ok(Some(SourceSettings {
             bucket: replica.container,
-            documents: restricting_documents(&*view, id).map_err(read_failed)?,
+            documents: restricting_documents(&*view, id)?,
             is_public: false,
             container: Some(record),
         }))

@@ -8,7 +8,7 @@ mod shared;
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, parse_container, read_failed, unexpected_result},
+    service::{Services, parse_container, unexpected_result},
 };
 use model::{
     AccountName, AccountNumber, ContainerId, Error, Frozen, PoliciesBind, ReplicationMode,
@@ -70,7 +70,7 @@ impl Services {
         let number = message.account_number.map(|it| AccountNumber::new(it).ok_or_else(invalid));
         let number = number.transpose()?;
         let view = self.node.directory().linearizable_view().await?;
-        respond(&read::sites(&*view, number).map_err(read_failed)?)
+        respond(&read::sites(&*view, number)?)
     }
 
     pub(crate) async fn set_remote(
@@ -136,8 +136,8 @@ impl Services {
             return Err(Error::invalid("the system account cannot be mirrored").into());
         }
         let view = self.node.directory().linearizable_view().await?;
-        let sites = read::sites(&*view, Some(AccountNumber::of(account))).map_err(read_failed)?;
-        let bind = read::policies_bind(&*view).map_err(read_failed)?;
+        let sites = read::sites(&*view, Some(AccountNumber::of(account)))?;
+        let bind = read::policies_bind(&*view)?;
         if sites.mirrors.is_empty() && bind != PoliciesBind::All {
             let text = "an account mirror needs bucket policies that bind every API: see \
                 `cairn cluster set --policies-bind all --plan`";
@@ -146,7 +146,7 @@ impl Services {
         // The other site does not know of the deletion.
         if sites.mirrors.is_empty()
             && mirror.role == MirrorRole::Source
-            && read::are_grants_suspended(&*view, account).map_err(read_failed)?
+            && read::are_grants_suspended(&*view, account)?
         {
             let text = format!(
                 "account {account} has the name of a deleted account: remove what other accounts \
@@ -172,15 +172,13 @@ impl Services {
     ) -> Result<v1::SiteRecord, RequestError> {
         let Some(bucket) = &message.bucket else {
             let view = self.node.directory().linearizable_view().await?;
-            return respond(
-                &read::local_changes(&*view, &message.owner.parse()?).map_err(read_failed)?,
-            );
+            return respond(&read::local_changes(&*view, &message.owner.parse()?)?);
         };
         let (_, name, id) = parse_container(&message.owner, bucket)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let container = read::show_container(&*view, &id).map_err(read_failed)?;
-        let site = read::bucket_site(&*view, &id).map_err(read_failed)?;
-        let stored = guards::restricting_documents(&*view, &id).map_err(read_failed)?;
+        let container = read::show_container(&*view, &id)?;
+        let site = read::bucket_site(&*view, &id)?;
+        let stored = guards::restricting_documents(&*view, &id)?;
         let own = mirror::account::own(
             &container,
             &mirror::load(&stored).map_err(Error::invalid)?,
@@ -190,7 +188,7 @@ impl Services {
         changes.extend(
             (container.frozen == Frozen::Forever).then(|| format!("bucket {name} is frozen")),
         );
-        let is_retired = read::container_role(&*view, &id).map_err(read_failed)?.fenced;
+        let is_retired = read::container_role(&*view, &id)?.fenced;
         let warnings = site.warnings.iter().filter(|_| !is_retired);
         changes.extend(warnings.map(|warning| format!("bucket {name} {warning}")));
         changes.dedup();
@@ -203,7 +201,7 @@ impl Services {
     ) -> Result<v1::SiteRecord, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        respond(&read::bucket_site(&*view, &id).map_err(read_failed)?)
+        respond(&read::bucket_site(&*view, &id)?)
     }
 
     pub(crate) async fn set_bucket_site(

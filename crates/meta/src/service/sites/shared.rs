@@ -5,9 +5,7 @@ use super::{
     decode, respond,
 };
 use crate::{
-    consensus::partition::RequestError,
-    node::key_checker::is_usual_hash,
-    service::{Services, read_failed},
+    consensus::partition::RequestError, node::key_checker::is_usual_hash, service::Services,
 };
 use model::{
     AccountName, Error, ErrorKind, IdentityKind, IdentityName, Role, Sealed, Suspension, UserName,
@@ -99,8 +97,8 @@ impl Services {
     ) -> Result<v1::SiteRecord, RequestError> {
         let account = message.account.parse()?;
         let view = self.node.directory().linearizable_view().await?;
-        let mut states = read::shared_states(&*view, &account).map_err(read_failed)?;
-        let mirror = read::account_mirror(&*view, &account).map_err(read_failed)?;
+        let mut states = read::shared_states(&*view, &account)?;
+        let mirror = read::account_mirror(&*view, &account)?;
         drop(view);
         if mirror.is_some_and(|mirror| mirror.role == MirrorRole::Replica) {
             self.ask_for_lost_secrets(&account, &mut states).await?;
@@ -121,7 +119,7 @@ impl Services {
         let master = self.master_key().await?;
         let view = self.node.directory().local_view();
         for state in states.iter_mut().filter(|state| is_key(state)) {
-            let local = read::shared_item(&*view, account, &state.name).map_err(read_failed)?;
+            let local = read::shared_item(&*view, account, &state.name)?;
             if let Some((mark, local)) = state.mark.as_mut().zip(local)
                 && open_secret(&master, account, &state.name, &local).is_none()
             {
@@ -150,7 +148,7 @@ impl Services {
         name: &SharedName,
     ) -> Result<Option<LocalItem>, RequestError> {
         let view = self.node.directory().linearizable_view().await?;
-        read::shared_item(&*view, account, name).map_err(read_failed)
+        Ok(read::shared_item(&*view, account, name)?)
     }
 
     async fn secret_of(
@@ -256,13 +254,12 @@ impl Services {
         let mut adopted = vec![(import.name.clone(), Some(local.clone()))];
         {
             let view = self.node.directory().local_view();
-            if read::shared_source(&*view, account, &owner).map_err(read_failed)?.is_none() {
-                let (keys, _) =
-                    read::list_access_keys(&*view, Some(&user), None).map_err(read_failed)?;
+            if read::shared_source(&*view, account, &owner)?.is_none() {
+                let (keys, _) = read::list_access_keys(&*view, Some(&user), None)?;
                 if keys.len() > 1 {
                     return Ok(false);
                 }
-                let item = read::shared_item(&*view, account, &owner).map_err(read_failed)?;
+                let item = read::shared_item(&*view, account, &owner)?;
                 adopted.insert(0, (owner, item));
             }
         }
@@ -285,14 +282,14 @@ impl Services {
     ) -> Result<Import, RequestError> {
         let account = message.account.parse()?;
         let view = self.node.directory().linearizable_view().await?;
-        let mirror = read::account_mirror(&*view, &account).map_err(read_failed)?;
+        let mirror = read::account_mirror(&*view, &account)?;
         let mirror = mirror.filter(|it| it.role.follows() && it.order == message.order);
         let ended = || Error::invalid(format!("account {account} is no longer a replica"));
         Ok(Import {
             mirror: mirror.ok_or_else(ended)?,
-            local: read::shared_item(&*view, &account, &name).map_err(read_failed)?,
-            previous: read::shared_source(&*view, &account, &name).map_err(read_failed)?,
-            restrictions: read::restrictions(&*view, &account, &name).map_err(read_failed)?,
+            local: read::shared_item(&*view, &account, &name)?,
+            previous: read::shared_source(&*view, &account, &name)?,
+            restrictions: read::restrictions(&*view, &account, &name)?,
             has_one_writer: self.node.directory().feature_level() >= level::ONE_WRITER,
             name,
         })
@@ -309,7 +306,7 @@ impl Services {
             secret = self.check_item(import, item, change.secret.clone()).await?;
         }
         let planned = plan(&*self.node.directory().local_view(), import, change, secret);
-        let (share, outcome) = planned.map_err(read_failed)?;
+        let (share, outcome) = planned?;
         if let Some(share) = share {
             self.set_site(request_id, import.with_restrictions(share)).await?;
         }

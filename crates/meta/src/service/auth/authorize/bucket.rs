@@ -1,15 +1,13 @@
 //! Decides one action in a bucket, and looks up the facts that policy conditions test.
 
 use crate::{
+    consensus::partition::RequestError,
     node::Node,
-    service::{
-        auth::{
-            caller::{AuthorizedUser, denial},
-            encryption,
-            needs::{Need, Needs, NewData, Scope},
-            properties::require,
-        },
-        read_failed,
+    service::auth::{
+        caller::{AuthorizedUser, denial},
+        encryption,
+        needs::{Need, Needs, NewData, Scope},
+        properties::require,
     },
 };
 use http::{HeaderMap, HeaderValue};
@@ -51,7 +49,7 @@ pub(super) struct BucketDecider<'a> {
 impl BucketDecider<'_> {
     pub(super) fn check(&self, need: &Need<'_>) -> Result<(), Error> {
         if has_policies(&self.user.context(), &self.bucket.settings) {
-            self.evaluate(need).map_err(|failure| read_failed(failure).into())
+            self.evaluate(need).map_err(|failure| RequestError::from(failure).into())
         } else if self.reach < self.user.call.rpc.right {
             Err(transport::denied())
         } else {

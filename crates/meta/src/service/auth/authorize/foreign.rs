@@ -4,7 +4,7 @@ use super::{UserCall, bucket::BucketView};
 use crate::{
     consensus::partition::RequestError,
     node::foreign::{Freshness, PartitionRead},
-    service::{auth::needs::Scope, read_failed},
+    service::auth::needs::Scope,
 };
 use model::{AccountName, ContainerId, ContainerName, Error, Lookup, UploadId, Which};
 use std::time::Duration;
@@ -23,7 +23,7 @@ impl UserCall<'_> {
         }
         let reads = self.reads_of_decision(id)?;
         let view = self.node.read_partition(partition, &reads, Freshness::Confirmed).await?.view;
-        let settings = self.cache.bucket(&*view, &id).map_err(read_failed)?;
+        let settings = self.cache.bucket(&*view, &id)?;
         Ok(BucketView { name: Some((id, name)), settings, view })
     }
 

@@ -2,9 +2,12 @@
 //! Like an append, it needs the right to delete versions.
 
 use super::bucket::BucketDecider;
-use crate::service::{
-    auth::needs::{Need, Scope},
-    property_changes_from, read_failed,
+use crate::{
+    consensus::partition::RequestError,
+    service::{
+        auth::needs::{Need, Scope},
+        property_changes_from,
+    },
 };
 use model::{Action, Error, Version, Which, redirects_of};
 use proto::{
@@ -22,7 +25,8 @@ impl BucketDecider<'_> {
         }
         let Some((name, which, changes)) = property_changes(request)? else { return Ok(()) };
         let object = self.object(&name.parse()?, which);
-        let Some(object) = object.map_err(|failure| Error::from(read_failed(failure)))? else {
+        let Some(object) = object.map_err(|failure| Error::from(RequestError::from(failure)))?
+        else {
             return Ok(());
         };
         let after = changes.apply_to(object.properties.clone());

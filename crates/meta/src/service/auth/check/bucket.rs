@@ -5,11 +5,7 @@ use super::{
     api_rules::{self, cluster_right},
     denied_because, response,
 };
-use crate::{
-    consensus::partition::RequestError,
-    node::foreign::PartitionRead,
-    service::{Services, read_failed},
-};
+use crate::{consensus::partition::RequestError, node::foreign::PartitionRead, service::Services};
 use cipher::KeyId;
 use kvstore::Read;
 use model::{
@@ -98,7 +94,7 @@ impl Services {
         let is_stranger = context.caller.account_in(&account) != Some(&account);
         let is_suspended =
             read::is_account_suspended(&*self.node.directory().local_view(), &account);
-        if is_stranger && is_suspended.map_err(read_failed)? {
+        if is_stranger && is_suspended? {
             return Ok(denied_because("the bucket's account is suspended"));
         }
         let mut request = AccessRequest::new(context, action, &account, Some(&bucket));
@@ -127,7 +123,7 @@ impl Services {
         }
         if result.allowed {
             let view = self.node.directory().local_view();
-            if let Some(cause) = kms_obstacle(&*view, &request, &records).map_err(read_failed)? {
+            if let Some(cause) = kms_obstacle(&*view, &request, &records)? {
                 result = denied_because(&cause);
             }
         }
@@ -160,7 +156,7 @@ impl Services {
         records.container = if_found(read::show_container(&*view, &id))?;
         let kinds = records.container.iter().flat_map(|container| container.documents.keys());
         for &kind in kinds.filter(|kind| KINDS.contains(kind)) {
-            let stored = read::bucket_configuration(&*view, &id, kind).map_err(read_failed)?;
+            let stored = read::bucket_configuration(&*view, &id, kind)?;
             records.settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
         }
         if let Some(key) = key {
@@ -173,7 +169,7 @@ impl Services {
 fn if_found<T>(result: Result<T, Failure>) -> Result<Option<T>, RequestError> {
     match result {
         Err(Failure::Rejected(error)) if error.kind == ErrorKind::NotFound => Ok(None),
-        result => result.map(Some).map_err(read_failed),
+        result => result.map(Some).map_err(RequestError::from),
     }
 }
 

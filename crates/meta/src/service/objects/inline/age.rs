@@ -9,7 +9,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, read_failed},
+    service::Services,
 };
 use kvstore::Read;
 use model::{Error, RequestId};
@@ -29,7 +29,7 @@ pub(super) fn recorded_result(
     request_id: &[u8],
 ) -> Result<Option<CommandResponse>, RequestError> {
     let reply = state::read::recorded_reply(view, &RequestId::try_from(request_id)?);
-    Ok(reply.map_err(read_failed)?.transpose()?)
+    Ok(reply?.transpose()?)
 }
 
 impl Services {
