@@ -17,20 +17,21 @@ use audit::{Event, Outcome};
 use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, ObjectName, UserName};
 use http::{HeaderMap, Uri};
 use model::{Action, ClusterFeatures, PoliciesBind, Right};
-use quick_cache::sync::Cache;
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
     settings::{BucketSettings, PublicAccess, S3BucketConfig},
 };
-use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc};
-use tokio::time::Instant;
-use transport::{Claims, Delegation};
+use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc, time::Duration};
+use transport::{AccountTag, Cache, Claims, Delegation};
 
 /// The lifetime of a per-request token. A transfer may last that long.
 const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
 
 /// The account of users who have no account of their own, as on the command line.
 pub const DEFAULT_ACCOUNT: &str = "default";
+
+/// During a metadata outage, an operator can see the nodes' status for this long after the last confirmed request.
+const OUTAGE_GRACE: Duration = Duration::from_secs(15 * 60);
 
 /// The calls behind the cluster's report.
 const REPORT_ACTIONS: [Action; 2] = [Action::CairnGetStatus, Action::CairnGetUpkeep];
@@ -41,12 +42,14 @@ pub struct ConsoleState {
     /// The cached cluster report.
     pub(super) health_cache: Arc<HealthCache>,
     /// Each operator's credential generation, and when the metadata last confirmed it.
-    pub(super) operators: Arc<Cache<UserName, (u64, Instant)>>,
+    pub(super) operators: Arc<Cache<UserName, u64>>,
 }
 
 impl Default for ConsoleState {
     fn default() -> Self {
-        Self { health_cache: Arc::default(), operators: Arc::new(Cache::new(256)) }
+        let charge = |name: &UserName, _: &u64| (AccountTag::default(), name.to_string().len());
+        let operators = Cache::new("console_operators", 1 << 20, OUTAGE_GRACE, charge);
+        Self { health_cache: Arc::default(), operators: Arc::new(operators) }
     }
 }
 

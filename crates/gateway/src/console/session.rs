@@ -16,7 +16,7 @@ use client::{Role, User};
 use http::{Response, header};
 use model::{PoliciesBind, Protocol, Session};
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use transport::{Body, Claims, Delegation};
 
 const SESSION_SECONDS: u64 = 12 * 3600;
@@ -27,9 +27,6 @@ const MAX_TOKEN_BYTES: usize = 4000;
 /// The timeout for calls to the cluster partition (partition 0), which holds the users. It is longer than a leader
 /// election.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(6);
-
-/// During a metadata outage, an operator can see the nodes' status for this long after the last confirmed request.
-const OUTAGE_GRACE: Duration = Duration::from_secs(15 * 60);
 
 /// The sender of a request.
 pub enum SessionState {
@@ -68,14 +65,14 @@ pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
     let (Some(user), bind) = found.await? else {
         request
             .deny(Event { user: Some(&claims.user), ..Event::default() }, "the login was revoked");
-        request
-            .state
-            .operators
-            .remove_if(&claims.user, |(revision, _)| *revision == claims.revision);
+        // An old cookie must not remove the entry of a newer login.
+        if request.state.operators.get(&claims.user) == Some(claims.revision) {
+            request.state.operators.remove(&claims.user);
+        }
         return Ok(SessionState::Outdated);
     };
     if user.role == Role::Operator {
-        request.state.operators.insert(claims.user, (claims.revision, Instant::now()));
+        request.state.operators.insert(claims.user, claims.revision);
     }
     Ok(SessionState::Valid(user, bind))
 }
@@ -83,10 +80,7 @@ pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
 /// Whether the cookie belongs to an operator whom the metadata confirmed recently.
 pub fn is_recent_operator(request: &ConsoleRequest) -> bool {
     let Ok(Some((claims, _))) = claims(request) else { return false };
-    let confirmed = request.state.operators.get(&claims.user);
-    confirmed.is_some_and(|(revision, confirmed_at)| {
-        revision == claims.revision && confirmed_at.elapsed() < OUTAGE_GRACE
-    })
+    request.state.operators.get(&claims.user) == Some(claims.revision)
 }
 
 /// The names and values of the request's cookies.
