@@ -162,14 +162,16 @@ impl Node {
 /// Repeats the announcement. A rejection is fatal however late it arrives, except that a node removed while
 /// running stays up: its process may serve volumes.
 async fn keep_announcing(mut announcement: AdmissionRound) {
-    let (mut began, mut is_first) = (Instant::now(), true);
+    let mut began = Instant::now();
+    let mut is_first_round = true;
     loop {
         let outcome = announcement.advance().await;
         let Some(node) = announcement.node() else { return };
         match outcome {
             Ok(()) if began.elapsed() >= ANNOUNCE_INTERVAL => {
-                (announcement, began, is_first) =
-                    (AdmissionRound::new(&node, true), Instant::now(), false);
+                announcement = AdmissionRound::new(&node, true);
+                began = Instant::now();
+                is_first_round = false;
             }
             Ok(()) if node.workers.idle.is_idle() => {
                 let pause = node.workers.idle.pause(RETRY_DELAY);
@@ -178,13 +180,19 @@ async fn keep_announcing(mut announcement: AdmissionRound) {
                 pause.await;
             }
             Ok(()) => {}
-            Err(removal @ AdmissionError::Removed { .. }) if !is_first => {
+            Err(removal @ AdmissionError::Removed { .. }) if !is_first_round => {
                 tracing::warn!(
                     "this metadata node is no longer a member, and serves no more calls"
                 );
-                return drop(node.admission_failure(removal));
+                let _not_fatal = node.admission_failure(removal);
+                return;
             }
-            Err(error) => return drop(node.fatal.send(node.admission_failure(error))),
+            Err(error) => {
+                let fatal = node.admission_failure(error);
+                // Nobody receives it if the node is closing.
+                let _ = node.fatal.send(fatal);
+                return;
+            }
         }
     }
 }

@@ -126,15 +126,20 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     serde_json::from_slice(bytes.strip_prefix(&[FORMAT])?).ok()
 }
 
-/// Sets a field to the decoded value. `decoded` is `None` if nothing is stored, and `Some(None)` if decoding failed;
-/// the field then gets `strictest`, and the result is false.
-fn set_or_fail_closed<T>(
+/// Sets a field to the stored value, or to `strictest` if that cannot be decoded. Returns false in the latter case.
+fn set_or_fail_closed<'a, T>(
     field: &mut Option<T>,
-    decoded: Option<Option<T>>,
+    stored: Option<&'a [u8]>,
+    decode: impl FnOnce(&'a [u8]) -> Option<T>,
     strictest: Option<T>,
 ) -> bool {
-    let is_readable = decoded.as_ref().is_none_or(Option::is_some);
-    *field = decoded.and_then(|value| value.or(strictest));
+    let Some(bytes) = stored else {
+        *field = None;
+        return true;
+    };
+    let decoded = decode(bytes);
+    let is_readable = decoded.is_some();
+    *field = decoded.or(strictest);
     is_readable
 }
 
@@ -145,30 +150,32 @@ impl BucketSettings {
         let policy = |bytes| Policy::parse_for_bucket(&decode::<String>(bytes)?).ok();
         let enforced = ObjectOwnership::BucketOwnerEnforced;
         let is_readable = match kind {
-            Kind::Acl => set_or_fail_closed(&mut self.acl, stored.map(decode), None),
+            Kind::Acl => set_or_fail_closed(&mut self.acl, stored, decode, None),
             Kind::Policy => {
-                set_or_fail_closed(&mut self.policy, stored.map(policy), Some(Policy::deny_all()))
+                set_or_fail_closed(&mut self.policy, stored, policy, Some(Policy::deny_all()))
             }
             Kind::PublicAccess => set_or_fail_closed(
                 &mut self.public_access,
-                stored.map(decode),
+                stored,
+                decode,
                 Some(PublicAccess::BLOCKED),
             ),
             Kind::Ownership => {
-                set_or_fail_closed(&mut self.ownership, stored.map(decode), Some(enforced))
+                set_or_fail_closed(&mut self.ownership, stored, decode, Some(enforced))
             }
-            Kind::Cors => set_or_fail_closed(&mut self.cors, stored.map(decode), None),
-            Kind::Lifecycle => set_or_fail_closed(&mut self.lifecycle, stored.map(decode), None),
-            Kind::Website => set_or_fail_closed(&mut self.website, stored.map(decode), None),
+            Kind::Cors => set_or_fail_closed(&mut self.cors, stored, decode, None),
+            Kind::Lifecycle => set_or_fail_closed(&mut self.lifecycle, stored, decode, None),
+            Kind::Website => set_or_fail_closed(&mut self.website, stored, decode, None),
             Kind::Notifications => {
-                set_or_fail_closed(&mut self.notifications, stored.map(decode), None)
+                set_or_fail_closed(&mut self.notifications, stored, decode, None)
             }
             Kind::Encryption => set_or_fail_closed(
                 &mut self.encryption,
-                stored.map(EncryptionConfig::decode),
+                stored,
+                EncryptionConfig::decode,
                 Some(EncryptionConfig::STRICTEST),
             ),
-            Kind::Tags => set_or_fail_closed(&mut self.tags, stored.map(decode), None),
+            Kind::Tags => set_or_fail_closed(&mut self.tags, stored, decode, None),
         };
         match is_readable {
             true => self.unreadable.remove(&kind),

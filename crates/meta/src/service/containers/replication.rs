@@ -47,69 +47,94 @@ impl Services {
         message: v1::ListReplicationsRequest,
     ) -> Result<v1::Replications, RequestError> {
         let after = message.after.as_deref().map(ContainerId::try_from).transpose()?;
-        let kind = message.kind();
-        let due_only = kind == Kind::Due;
         // Confirm leadership: a node that is cut off would never show new jobs.
         drop(self.node.directory().linearizable_view().await?);
-        if due_only && self.is_paused(WorkerId::Replication) {
-            return Ok(v1::Replications::default());
+        match message.kind() {
+            Kind::Replicas => self.list_replicas(after).await,
+            Kind::Due if self.is_paused(WorkerId::Replication) => Ok(v1::Replications::default()),
+            kind => self.list_sources(after, kind == Kind::Due).await,
         }
-        let limit = if self.node.has_sets() { BUCKETS_PER_READ } else { MAX_PAGE };
-        let read_after = |after| match kind {
-            Kind::Replicas => PartitionRead::Replicas { after, limit },
-            _ => PartitionRead::Replications { after, due_only, limit },
+    }
+
+    async fn list_replicas(
+        &self,
+        after: Option<ContainerId>,
+    ) -> Result<v1::Replications, RequestError> {
+        let request = |after, limit| PartitionRead::Replicas { after, limit };
+        let read = |partition: &PartitionView, after, limit| {
+            let page = read::replicas(&*partition.view, after, limit)?;
+            Ok(page
+                .into_iter()
+                .map(|it| (ContainerId::of(&it.account, &it.container), it))
+                .collect())
         };
-        let reads = [read_after(after)];
+        let (replicas, next) =
+            self.merge_partitions(after, Freshness::Confirmed, request, read).await?;
+        let replicas = replicas.into_iter().map(Into::into).collect();
+        Ok(v1::Replications { replicas, next, sources: Vec::new() })
+    }
+
+    async fn list_sources(
+        &self,
+        after: Option<ContainerId>,
+        due_only: bool,
+    ) -> Result<v1::Replications, RequestError> {
         let freshness = if due_only { Freshness::Local } else { Freshness::Confirmed };
-        let partitions: Vec<PartitionView> = if due_only {
-            // A silent set could grant no lease, and must not stop the jobs of the others.
-            self.node.read_each(&reads, freshness).await.into_iter().flatten().collect()
-        } else {
-            self.node.read_all(&reads, freshness).await?
+        let request = |after, limit| PartitionRead::Replications { after, due_only, limit };
+        let read = |partition: &PartitionView, after, limit| {
+            let page =
+                read::replications(&*partition.view, after, partition.time, due_only, limit)?;
+            Ok(page
+                .into_iter()
+                .map(|it| (ContainerId::of(&it.account, &it.container), it))
+                .collect())
         };
-        let (mut sources, mut replicas) = (BTreeMap::new(), BTreeMap::new());
+        let (sources, next) = self.merge_partitions(after, freshness, request, read).await?;
+        let sources = sources.into_iter().map(|it| self.source_message(it)).collect();
+        Ok(v1::Replications { sources, next, replicas: Vec::new() })
+    }
+
+    /// A page of the containers of all partitions in the order of their ids, and the id after which the next begins.
+    /// `request` fetches the records that `read` needs from another set. Both take a position and a limit.
+    async fn merge_partitions<T>(
+        &self,
+        after: Option<ContainerId>,
+        freshness: Freshness,
+        request: impl Fn(Option<ContainerId>, usize) -> PartitionRead,
+        read: impl Fn(
+            &PartitionView,
+            Option<ContainerId>,
+            usize,
+        ) -> Result<Vec<(ContainerId, T)>, state::Failure>,
+    ) -> Result<(Vec<T>, Option<Vec<u8>>), RequestError> {
+        let limit = if self.node.has_sets() { BUCKETS_PER_READ } else { MAX_PAGE };
+        let reads = [request(after, limit)];
+        let partitions = match freshness {
+            // A silent set could grant no lease, and must not stop the jobs of the others.
+            Freshness::Local => {
+                self.node.read_each(&reads, freshness).await.into_iter().flatten().collect()
+            }
+            _ => self.node.read_all(&reads, freshness).await?,
+        };
+        let mut merged = BTreeMap::new();
         for mut partition in partitions {
-            let mut after = after;
-            let mut ids = Vec::new();
+            let mut position = after;
+            let mut count = 0;
             loop {
-                let count_if_full = ids.len() + limit;
-                if kind == Kind::Replicas {
-                    for status in read::replicas(&*partition.view, after, limit)? {
-                        let id = ContainerId::of(&status.account, &status.container);
-                        ids.push(id);
-                        replicas.insert(id, status);
-                    }
-                } else {
-                    let page = read::replications(
-                        &*partition.view,
-                        after,
-                        partition.time,
-                        due_only,
-                        limit,
-                    );
-                    for status in page? {
-                        let id = ContainerId::of(&status.account, &status.container);
-                        ids.push(id);
-                        sources.insert(id, status);
-                    }
-                }
-                if ids.len() < count_if_full || ids.len() >= MAX_PAGE {
+                let page = read(&partition, position, limit)?;
+                count += page.len();
+                let is_enough = page.len() < limit || count >= MAX_PAGE;
+                position = page.last().map(|(id, _)| *id);
+                merged.extend(page);
+                if is_enough {
                     break;
                 }
-                after = ids.last().copied();
-                let reads = [read_after(after)];
+                let reads = [request(position, limit)];
                 partition = self.node.read_partition(partition.id, &reads, freshness).await?;
             }
         }
-        Ok(v1::Replications {
-            next: sources.keys().chain(replicas.keys()).nth(MAX_PAGE - 1).map(|id| id.0.to_vec()),
-            sources: sources
-                .into_values()
-                .take(MAX_PAGE)
-                .map(|it| self.source_message(it))
-                .collect(),
-            replicas: replicas.into_values().take(MAX_PAGE).map(Into::into).collect(),
-        })
+        let next = merged.keys().nth(MAX_PAGE - 1).map(|id| id.0.to_vec());
+        Ok((merged.into_values().take(MAX_PAGE).collect(), next))
     }
 
     pub(crate) async fn set_replication(
