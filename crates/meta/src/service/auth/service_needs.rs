@@ -251,11 +251,9 @@ fn to_read(identity: &Identity) -> ServiceNeeds {
     ServiceNeeds::on_identity(identity, &actions)
 }
 
-fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failure> {
-    let old = read::find_identity(view, &new.name)?;
+/// The actions of IAM that turn an identity into `new`, apart from those on its groups.
+fn changing_actions(old: &Identity, new: &Identity, is_new: bool) -> Vec<Action> {
     let kind = new.name.kind;
-    let is_new = old.is_none();
-    let old = old.unwrap_or_else(|| Identity::new(new.name.clone()));
     let (before, after) = (&old.inline_policies, &new.inline_policies);
     let changes_settings = old.base_role != new.base_role
         || old.max_session_seconds != new.max_session_seconds
@@ -288,8 +286,25 @@ fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failur
             (old.versions != new.versions, Action::IamCreatePolicyVersion),
             (old.default_version != new.default_version, Action::IamSetDefaultPolicyVersion),
             (old.audiences != new.audiences, Action::IamAddClientIDToOpenIDConnectProvider),
+            (
+                old.audiences.iter().any(|audience| !new.audiences.contains(audience)),
+                Action::IamRemoveClientIDFromOpenIDConnectProvider,
+            ),
+            (old.thumbprints != new.thumbprints, Action::IamUpdateOpenIDConnectProviderThumbprint),
+            (
+                old.versions.keys().any(|id| !new.versions.contains_key(id)),
+                Action::IamDeletePolicyVersion,
+            ),
         ]),
     });
+    actions
+}
+
+fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failure> {
+    let old = read::find_identity(view, &new.name)?;
+    let is_new = old.is_none();
+    let old = old.unwrap_or_else(|| Identity::new(new.name.clone()));
+    let actions = changing_actions(&old, new, is_new);
     let mut needs = vec![ServiceNeeds::on_identity(if is_new { new } else { &old }, &actions)];
     for group in old.groups.symmetric_difference(&new.groups) {
         let action = if new.groups.contains(group) {
@@ -301,4 +316,24 @@ fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failur
         needs.push(ServiceNeeds::on_identity(&group, &[action]));
     }
     Ok(needs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_needs_the_action_that_the_iam_api_has_for_it() {
+        let bare =
+            Identity::new(IdentityName::new(None, IdentityKind::Provider, "sso.example.com"));
+        let mut full = bare.clone();
+        full.audiences.extend(["app".to_owned()]);
+        full.thumbprints.extend(["a".repeat(40)]);
+        let removal = changing_actions(&full, &bare, false);
+        assert!(removal.contains(&Action::IamRemoveClientIDFromOpenIDConnectProvider));
+        assert!(removal.contains(&Action::IamUpdateOpenIDConnectProviderThumbprint));
+        let addition = changing_actions(&bare, &full, false);
+        assert!(!addition.contains(&Action::IamRemoveClientIDFromOpenIDConnectProvider));
+        assert_eq!(changing_actions(&full, &full, false), []);
+    }
 }
