@@ -17,6 +17,7 @@ mod cluster_status;
 mod crashes;
 mod dashboards;
 mod data_loss;
+mod decisions;
 mod disk_faults;
 mod disk_sleep;
 mod erasure_coding;
