@@ -74,7 +74,9 @@ fn table_entry(method: &MethodDescriptor, right: &Ident) -> Result<TokenStream, 
             Some(("s3", name)) => format_ident!("{name}"),
             Some(("iam", name)) => format_ident!("Iam{name}"),
             Some(("cairn", name)) if names_rpc => format_ident!("Cairn{name}"),
-            _ => return Err("add `option (action) = ...;`, as described in options.proto".to_owned()),
+            _ => {
+                return Err("add `option (action) = ...;`, as described in options.proto".to_owned());
+            }
         };
         (action, variant(method, "effect")?)
     };
