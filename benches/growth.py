@@ -311,7 +311,8 @@ def skip_a_day(subject: Subject, goal: int, patience: int) -> int:
     with contextlib.suppress(TimedOut):
         wait_until("the metadata shrinks", lambda: sum(part_sizes(subject)) <= goal, 1, patience)
     wait_until_quiet(subject, patience)
-    return report_size(subject, f"a day later, after {time.monotonic() - began:.0f} s and {daemon.cpu_seconds():.0f} CPU s")
+    seconds = time.monotonic() - began
+    return report_size(subject, f"a day later, after {seconds:.0f} s and {daemon.cpu_seconds():.0f} CPU s")
 
 
 def compare_listings(aged: Subject, fresh: Subject, kept: list[str], outcomes: list[Outcome]) -> None:
