@@ -41,6 +41,10 @@ def reasons(entries):
     return sorted((entry["container"], entry["object"], entry["reason"]) for entry in entries)
 
 
+def wait_for_packs(store):
+    wait_until("the objects are packed", lambda: store.json("cluster", "status")["waiting"]["contents"] == 0)
+
+
 def write_around_a_backup(store, backup):
     s3 = store.user().s3
     for bucket in "plain", "kept", "public", "gone", "secret":
@@ -55,6 +59,8 @@ def write_around_a_backup(store, backup):
     encryption = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
     s3.put_bucket_encryption(Bucket="secret", ServerSideEncryptionConfiguration=encryption)
     upload = Key(s3, "plain", "parts").upload(PARTS[0])
+    # A pack that is written after the backup would be found too, with the object that a put-back overwrites.
+    wait_for_packs(store)
 
     store.cairn("backup", backup)
 
@@ -74,7 +80,7 @@ def write_around_a_backup(store, backup):
     s3.create_bucket(Bucket="later")
     for bucket in "public", "gone", "later", "secret":
         Key(s3, bucket).put_object(Body=NEW)
-    wait_until("the objects are packed", lambda: store.json("cluster", "status")["waiting"]["contents"] == 0)
+    wait_for_packs(store)
 
 
 @pytest.fixture(scope="module")
