@@ -75,7 +75,9 @@ fn table_entry(method: &MethodDescriptor, right: &Ident) -> Result<TokenStream, 
             Some(("iam", name)) => format_ident!("Iam{name}"),
             Some(("cairn", name)) if names_rpc => format_ident!("Cairn{name}"),
             _ => {
-                return Err("add `option (action) = ...;`, as described in options.proto".to_owned());
+                return Err(
+                    "add `option (action) = ...;`, as described in options.proto".to_owned()
+                );
             }
         };
         (action, variant(method, "effect")?)
