@@ -6,6 +6,7 @@ mod goals;
 mod headline;
 mod hosts;
 mod moves;
+mod next_step;
 mod plans;
 mod recovery;
 pub(crate) mod replication;
@@ -13,6 +14,7 @@ mod safety;
 mod speed;
 mod states;
 mod stop;
+mod verdict;
 mod warnings;
 
 use crate::{
@@ -135,7 +137,10 @@ fn health_advice(
         .chain(packing_note(health))
         .chain(scanning)
         .chain([headroom_note(health), checks_note(health), backup_note(health)]);
-    Advice { verdict: safety::verdict(health, warnings, hosts, down_hosts), notes: notes.collect() }
+    Advice {
+        verdict: verdict::verdict(health, warnings, hosts, down_hosts),
+        notes: notes.collect(),
+    }
 }
 
 fn verdict_only(verdict: String) -> Advice {
@@ -158,7 +163,7 @@ fn tolerance_text(losses: i32, more: &str) -> String {
 }
 
 fn advice_without_domain(health: &Health, domain: &str) -> String {
-    let overall = || safety::verdict(health, &[], HostLoss::Unknown, &[]);
+    let overall = || verdict::verdict(health, &[], HostLoss::Unknown, &[]);
     let survives = health
         .domains
         .iter()
