@@ -98,14 +98,6 @@ impl SafetyReport {
         self.health.proved().map(|row| PolicyRow::new(row, self.health.exact)).collect()
     }
 
-    /// Whether work is stalled, or objects are unreadable or would be after one more failure of a volume.
-    pub fn is_critical(&self) -> bool {
-        matches!(self.health.verdict, Verdict::Lost { .. } | Verdict::Reduced { survives: 0 })
-            || has_problem(&self.health, Kind::ObjectsLost)
-            || self.has_stall()
-            || self.health.findings.iter().any(reports_outage)
-    }
-
     /// Whether a partition, a listing or a gateway is stalled.
     #[doc(hidden)]
     pub fn has_stall(&self) -> bool {

@@ -450,7 +450,8 @@ fn single_disk_store_gets_one_setup_note_and_no_alarm() {
     assert!(report.advice.verdict.ends_with("but all volumes share one disk."), "{report:?}");
     let with_steps: Vec<_> =
         report.advice.notes.iter().filter(|note| note.step.is_some()).collect();
-    assert!(with_steps.len() == 1 && report.is_setup_note(with_steps[0]) && !report.is_critical());
+    assert!(with_steps.len() == 1 && report.is_setup_note(with_steps[0]));
+    assert_ne!(report.headline().level, crate::SafetyLevel::Danger);
     let row = &report.rows()[0];
     assert_eq!(
         [&row.encoding, &row.redundancy, &row.volume_failures, &row.host_failures],

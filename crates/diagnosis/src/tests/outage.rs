@@ -5,7 +5,7 @@ use super::{
     volume,
 };
 use crate::{
-    Kind, SafetyReport, StatusResponse, Survey,
+    Kind, SafetyLevel, SafetyReport, StatusResponse, Survey,
     outage::{
         self, EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED, Readiness, ReportedPaths, ServerPaths,
         SetNames, SetOutage,
@@ -47,7 +47,8 @@ fn a_set_without_a_majority_is_one_problem_and_the_next_step() {
         let verdict = &report.advice.verdict;
         assert!(verdict.starts_with("A replica set has no majority"), "{verdict}");
         assert!(verdict.contains(&format!("Next: {start}")), "{verdict}");
-        assert!(report.is_critical() && !report.health.is_readable());
+        assert_eq!(report.headline().level, SafetyLevel::Danger);
+        assert!(!report.health.is_readable());
         let notes = &report.advice.notes;
         assert_eq!(notes[0].text, lines[0]);
         assert!(notes[1..].iter().all(|note| !note.text.contains("10.0.1.")), "{notes:?}");

@@ -2,8 +2,8 @@
 
 use super::{links::servers, nodes, reports};
 use crate::{
-    NodeStatus, Objection, SafetyReport, Survey, Warning, listing_stall_trouble, problems,
-    stall_trouble,
+    NodeStatus, Objection, SafetyLevel, SafetyReport, Survey, Warning, listing_stall_trouble,
+    problems, stall_trouble,
 };
 use model::{NodeId, PartitionId};
 use std::{sync::Arc, time::Duration};
@@ -67,11 +67,12 @@ fn a_stall_leads_the_verdict() {
     let gateway = vec![Warning::of_stalled_gateway("node2:9000".to_owned())];
     assert_eq!(healthy.broken_links_without("node3", &gateway), gateway);
     assert_eq!(healthy.broken_links_without("node2", &gateway), []);
-    assert!(!SafetyReport::new(&healthy).is_critical());
+    assert_ne!(SafetyReport::new(&healthy).headline().level, SafetyLevel::Danger);
     for report in
         [SafetyReport::new(&survey_with(stall)), SafetyReport::with_warnings(&healthy, gateway)]
     {
         assert!(report.advice.verdict.starts_with("A part of the store is stalled"));
-        assert!(report.is_critical() && report.has_stall());
+        assert_eq!(report.headline().level, SafetyLevel::Danger);
+        assert!(report.has_stall());
     }
 }
