@@ -1,5 +1,8 @@
 //! Serves the calls of the other site of an account mirror.
 
+mod identities;
+mod properties;
+
 use super::{
     body::BodyReader,
     error::{ReplicaError, Result},
@@ -21,41 +24,26 @@ use crate::{
         replica::{
             replicas::{Replicas, note_without_source},
             roles::MirroredBuckets,
-            unsent,
         },
     },
 };
 use audit::{Event, Kind};
-use client::{AccountName, Client, Hash, Properties, Which};
+use client::{AccountName, Client, Which};
 use http::Response;
+use identities::is_on_partial_change;
 use model::{
-    Action, Quota, TEMP_URL_KEYS, level,
-    sites::{
-        AccountMirror, MirrorRole, SharedChange, SharedMark, SharedName, SharedOutcome, SharedState,
-    },
+    Action, level,
+    sites::{AccountMirror, MirrorRole, SharedState},
 };
+use properties::UNCOMPARED_PROPERTIES;
 use replication::{
     ErrorKind,
-    account::{
-        AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, NOT_ARRIVED, PARTLY_CHANGED, SiteState,
-        UNSENT, fingerprint,
-    },
+    account::{AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, SiteState, UNSENT},
     wire::{self, Reply, Request},
 };
-use std::collections::{BTreeMap, BTreeSet};
 
 /// How often the contact is recorded, in microseconds. It is longer than a gateway's lease, which each write seems to renew.
 const CONTACT_INTERVAL: u64 = 30_000_000;
-
-/// The note of a replica from its new source's first call until the end of that source's first pass.
-const UNCOMPARED_PROPERTIES: &str =
-    "the account's properties have not been compared with the source's yet";
-
-/// The properties through which an account grants reads.
-const ACCOUNT_GRANTS: [&str; 3] =
-    [TEMP_URL_KEYS[0], TEMP_URL_KEYS[1], "swift:x-account-access-control"];
-
-type ClientResult<T> = std::result::Result<T, client::Error>;
 
 /// Answers a request whose signature is that of the mirror of `account`.
 pub async fn serve(call: &mut S3Call, account: &AccountName) -> S3Result {
@@ -346,146 +334,11 @@ impl SiteCall<'_> {
         }
         Ok(())
     }
-
-    async fn list_shared(&mut self, theirs: Hash) -> Result<AccountReply> {
-        let mut items = Vec::new();
-        for state in self.client.sites().shared(&self.mirror.account).await? {
-            let Some(mark) = state.mark else { continue };
-            // An item that was changed here is sent again, and keeps only its own restrictions.
-            let is_unchanged = state.digest == Some(mark.local);
-            items.push((state.name, if is_unchanged { mark.source } else { SharedMark::UNKNOWN }));
-        }
-        let is_equal = fingerprint(&items) == theirs;
-        if is_equal && self.mirror.checkpoint < self.sender.checkpoint {
-            self.admit().await?;
-        }
-        if is_equal && self.mirror.notes.iter().any(|note| is_on_partial_change(note)) {
-            self.update(|mirror| mirror.notes.retain(|note| !is_on_partial_change(note))).await?;
-        }
-        Ok(AccountReply::Shared((!is_equal).then_some(items)))
-    }
-
-    async fn share(&self, changes: Vec<SharedChange>) -> Result<Vec<SharedOutcome>> {
-        check_count(changes.len(), MAX_ITEMS)?;
-        // Without a bucket, there is no outdated object that a new right could open.
-        let has_buckets = match self.client.show_account(&self.mirror.account).await {
-            Err(error) if error.kind() == client::ErrorKind::NotFound => false,
-            account => account?.containers > 0,
-        };
-        let mut outcomes = Vec::new();
-        for mut change in changes {
-            change.is_early &= has_buckets;
-            let verb = if change.item.is_some() { "set" } else { "delete" };
-            self.call.gateway.note_change(&format!("{verb} {}", change.name));
-            let outcome = self.client.sites().import(&self.mirror, &change).await;
-            self.call.gateway.invalidate_identities(Some(&self.mirror.account));
-            outcomes.push(outcome?);
-        }
-        Ok(outcomes)
-    }
-
-    /// Names the identities that a failover would leave incomplete or missing, after a call with these `outcomes`.
-    async fn note_partial_changes(
-        &mut self,
-        mut outcomes: BTreeMap<SharedName, &SharedOutcome>,
-    ) -> Result<()> {
-        let not_arrived = |name: &SharedName| format!("{name} {NOT_ARRIVED}");
-        let outdated = BTreeSet::from_iter(outcomes.keys().map(not_arrived));
-        let mut notes = Vec::new();
-        for state in self.client.sites().shared(&self.mirror.account).await? {
-            outcomes.remove(&state.name);
-            if state.mark.is_some_and(|mark| mark.source == SharedMark::UNKNOWN) {
-                notes.push(format!("{} {PARTLY_CHANGED}", state.name));
-            }
-        }
-        outcomes.retain(|_, outcome| **outcome == SharedOutcome::Held);
-        notes.extend(outcomes.keys().map(not_arrived));
-        let is_current =
-            |note: &&String| !note.ends_with(PARTLY_CHANGED) && !outdated.contains(*note);
-        let others = self.mirror.notes.iter().filter(is_current);
-        notes.extend(others.cloned());
-        let notes = AccountMirror::bounded(notes);
-        self.update(|mirror| mirror.notes.clone_from(&notes)).await
-    }
-
-    /// Saves the account's properties once, and returns the note that says so.
-    async fn save_properties(&self, own: &Properties) -> ClientResult<Option<String>> {
-        let note = format!(
-            "{UNSENT} the last change of the account's properties, such as a new temp URL key: compare them there"
-        );
-        if self.mirror.notes.contains(&note) {
-            return Ok(None);
-        }
-        let text = format!("{:#}\n", serde_json::json!(own));
-        Box::pin(unsent::save_text(self.client, &self.mirror.account, "properties", text)).await?;
-        Ok(Some(note))
-    }
-
-    /// Removes the temp URL keys and the ACL of a fenced account that its successor lacks.
-    async fn revoke_properties(&mut self, theirs: Properties) -> ClientResult<()> {
-        let account = self.mirror.account.clone();
-        let own = without_quotas(self.client.show_account(&account).await?.properties);
-        if own == without_quotas(theirs.clone()) {
-            return Ok(());
-        }
-        // Nothing records which site has changed them last.
-        if let Some(note) = self.save_properties(&own).await? {
-            let add = |mirror: &mut AccountMirror| {
-                mirror.notes =
-                    AccountMirror::bounded([vec![note.clone()], mirror.notes.clone()].concat());
-            };
-            self.mirror = self.client.sites().update_ordered(&self.mirror, &add).await?;
-        }
-        let mut revoked = Vec::from(ACCOUNT_GRANTS);
-        revoked.retain(|key| own.get(*key).is_some_and(|value| theirs.get(*key) != Some(value)));
-        for key in revoked {
-            self.call.gateway.note_change("the properties of the account");
-            self.client.update_account(&account).remove(key).await?;
-            self.call.gateway.invalidate_account(&account);
-        }
-        Ok(())
-    }
-
-    /// Returns a note if a new source replaces properties, which are saved first.
-    async fn set_properties(&self, theirs: Properties) -> Result<Option<String>> {
-        let account = &self.mirror.account;
-        let own = without_quotas(self.client.show_account(account).await?.properties);
-        let theirs = without_quotas(theirs);
-        if own == theirs {
-            return Ok(None);
-        }
-        // Nothing records which site has changed them last. A former source may also have removed its last one.
-        let may_be_newer = !own.is_empty() || self.mirror.former_term.is_some();
-        let mut note = None;
-        if may_be_newer && self.mirror.notes.iter().any(|note| note == UNCOMPARED_PROPERTIES) {
-            note = self.save_properties(&own).await?;
-        }
-        let mut update = self.client.update_account(account);
-        for key in own.into_keys().filter(|key| !theirs.contains_key(key)) {
-            update = update.remove(key);
-        }
-        self.call.gateway.note_change("the properties of the account");
-        update.set_all(theirs).await?;
-        self.call.gateway.invalidate_account(account);
-        Ok(note)
-    }
-}
-
-/// Each site has its own quotas.
-fn without_quotas(mut properties: Properties) -> Properties {
-    let is_quota =
-        |key: &str| Quota::ACCOUNT_PROPERTIES.iter().any(|it| it.eq_ignore_ascii_case(key));
-    properties.retain(|key, _| !is_quota(key));
-    properties
 }
 
 /// The source would take a rejection for the answer of an older release, and not repeat its call.
 fn try_again(error: impl std::fmt::Display) -> ReplicaError {
     ReplicaError::new(ErrorKind::Unavailable, error.to_string())
-}
-
-fn is_on_partial_change(note: &str) -> bool {
-    note.ends_with(PARTLY_CHANGED) || note.ends_with(NOT_ARRIVED)
 }
 
 fn check_count(count: usize, max: usize) -> Result<()> {
