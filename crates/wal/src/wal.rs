@@ -142,17 +142,6 @@ impl Wal {
         self.submit(permit, SyncUrgency::Now, done, append)
     }
 
-    /// [`Wal::append`] that returns when the entries are durable. Once the call is queued it is
-    /// carried out even if the future is dropped.
-    ///
-    /// # Errors
-    /// As [`Wal::append`].
-    pub async fn append_synced(&self, group: u32, entries: Vec<LogEntry>) -> Result<(), Error> {
-        let (done, durable) = completion_channel();
-        self.append(group, entries, done).await?;
-        wait(durable).await
-    }
-
     /// Removes the entries from an index on; returns when that is durable. The removal is visible
     /// and ordered before later calls as soon as it is queued.
     ///

@@ -2,7 +2,7 @@
 
 use crate::support::model::observe;
 use crate::support::{
-    self, entries, new_disk, open, run_then_drop_runtime, segments, small_config,
+    self, AppendSynced, entries, new_disk, open, run_then_drop_runtime, segments, small_config,
 };
 use disk::testing::DiskDevice;
 use std::path::PathBuf;

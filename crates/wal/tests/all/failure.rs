@@ -1,7 +1,7 @@
 //! A failed write or sync stops the log, and nothing is acknowledged afterwards.
 
 use crate::support::{
-    self, entries, new_disk, open, run_then_drop_runtime, segments, small_config,
+    self, AppendSynced, entries, new_disk, open, run_then_drop_runtime, segments, small_config,
 };
 use bytes::Bytes;
 use disk::testing::DiskDevice;

@@ -1,7 +1,7 @@
 //! The individual calls, group commit, and the lifecycle of segments.
 
 use crate::support::model::observe;
-use crate::support::{entries, new_disk, open, segments, slow_disk, small_config};
+use crate::support::{AppendSynced, entries, new_disk, open, segments, slow_disk, small_config};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;

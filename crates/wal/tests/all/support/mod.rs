@@ -13,6 +13,19 @@ pub const HEADER_BYTES: usize = 48;
 
 const DIRECTORY: &str = "/log";
 
+pub trait AppendSynced {
+    /// [`Wal::append`] that returns when the entries are durable.
+    async fn append_synced(&self, group: u32, entries: Vec<LogEntry>) -> Result<(), Error>;
+}
+
+impl AppendSynced for Wal {
+    async fn append_synced(&self, group: u32, entries: Vec<LogEntry>) -> Result<(), Error> {
+        let (send, durable) = tokio::sync::oneshot::channel();
+        self.append(group, entries, Box::new(move |result| drop(send.send(result)))).await?;
+        durable.await.expect("the log calls every callback")
+    }
+}
+
 /// An empty disk, whose power cuts depend on `seed`. It reports no free space, so that segments stay small.
 pub fn seeded_disk(seed: u64) -> DiskDevice {
     let disk = DiskDevice::new(Rng(seed));
