@@ -2,9 +2,9 @@
 //! `FlushUnlocked`) and `ImportVersion` (now `ImportObject`). Old logs contain them, and old clients send them.
 
 use crate::{
-    CommandResponse, Date, DeleteObject, Flush, ImportVersion, UnixSeconds,
+    CommandResponse, DeleteObject, Flush, ImportVersion,
     error::ApplyError,
-    kv::{self, containers::container as containers, objects::version::VersionRecord},
+    kv::{self, containers::container as containers},
     machine::{
         ApplyContext,
         containers::{
@@ -85,13 +85,12 @@ pub(crate) fn import_version(
     let mut container = snapshot::target(cx, object.container, Some(command.job))?;
     let description = Description::from_flat(&command.mime_type, command.properties.clone());
     validate::description(&description)?;
-    let marker = VersionRecord::marker(
-        command.policy.clone(),
-        Date::from_micros(command.created),
-        Date::from_micros(command.modified),
+    let record = snapshot::without_body(
+        &command.policy,
+        command.created,
+        command.modified,
+        command.delete_at,
     );
-    let record =
-        VersionRecord { delete_at: command.delete_at.map(UnixSeconds::from_secs), ..marker };
     let record = snapshot::with_body(
         cx,
         object,

@@ -26,7 +26,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{ContainerId, Frozen, JobId, Version, VersionId};
+use model::{ContainerId, Frozen, JobId, PolicyName, Version, VersionId};
 use std::time::Duration;
 
 /// How far the versions of other partitions may be ahead of log time.
@@ -85,13 +85,8 @@ pub(crate) fn import_object(
     let mut container = target(cx, object.container, Some(command.job))?;
     validate::description(&command.description)?;
     let version = command.version;
-    let marker = VersionRecord::marker(
-        command.policy.clone(),
-        Date::from_micros(command.created),
-        Date::from_micros(command.modified),
-    );
     let record =
-        VersionRecord { delete_at: command.delete_at.map(UnixSeconds::from_secs), ..marker };
+        without_body(&command.policy, command.created, command.modified, command.delete_at);
     let authenticated = cx.is_authenticated(&command.protection);
     let mut record =
         with_body(cx, object, &mut container, version, record, &command.body, authenticated)?;
@@ -140,6 +135,19 @@ fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason>
         cx.partition.last_version = cx.partition.last_version.max(version.0);
     }
     Ok(())
+}
+
+/// The record of an imported revision before [`with_body`] adds the data. Until then it is a delete marker.
+pub(crate) fn without_body(
+    policy: &PolicyName,
+    created_micros: u64,
+    modified_micros: u64,
+    delete_at_seconds: Option<u64>,
+) -> VersionRecord {
+    let created = Date::from_micros(created_micros);
+    let modified = Date::from_micros(modified_micros);
+    let marker = VersionRecord::marker(policy.clone(), created, modified);
+    VersionRecord { delete_at: delete_at_seconds.map(UnixSeconds::from_secs), ..marker }
 }
 
 /// Checks an imported revision and writes its data. Returns `record`, which has no data yet, with the body filled in.
