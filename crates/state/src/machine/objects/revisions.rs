@@ -350,7 +350,7 @@ impl<'a> ObjectRevisions<'a> {
         self.record_deleter(cx, &record)?;
         self.removed_alias.clone_from(&record.foreign.id);
         self.erase(cx, version, &record, grace)?;
-        self.upgrade_uncovered(cx)?;
+        self.upgrade_after_removal(cx)?;
         self.set_links(cx, links)?;
         Ok(self.update_live_counters(cx)?)
     }

@@ -152,21 +152,23 @@ fn lock_permits_move(
     Ok(lock::permit_conversion(cx, target.object, target.version, record, policy, weakens).is_ok())
 }
 
-/// Returns whether a version's requested or present policy is among the `names` of the pack's policy. Removes such a
-/// request, because the move fulfils it.
+/// Returns whether a version may get the pack's policy: either a transition to that policy is requested, or the version
+/// has the policy already, perhaps under another name. Removes such a request, because the move fulfils it.
+///
+/// `pack_policy_names` are all the names that resolve to the pack's policy.
 fn accept_relabel(
     cx: &mut ApplyContext,
     target: VersionRef,
     record: &VersionRecord,
-    names: &[PolicyName],
+    pack_policy_names: &[PolicyName],
 ) -> Result<bool, Fatal> {
-    let at = target.key();
-    let request = transition::requested(&cx.txn, &at)?;
-    if request.is_some_and(|policy| names.contains(&policy)) {
-        transitions::remove(cx, &at)?;
+    let version_key = target.key();
+    let requested_policy = transition::requested(&cx.txn, &version_key)?;
+    if requested_policy.is_some_and(|policy| pack_policy_names.contains(&policy)) {
+        transitions::remove(cx, &version_key)?;
         return Ok(true);
     }
-    Ok(names.contains(&record.policy))
+    Ok(pack_policy_names.contains(&record.policy))
 }
 
 /// Whether the data of a small object loses redundancy in the code `new`.

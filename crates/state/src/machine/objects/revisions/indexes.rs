@@ -12,7 +12,8 @@ use crate::{
 use model::Version;
 
 impl ObjectRevisions<'_> {
-    /// Moves the entry of a revision in the expiry index.
+    /// Moves the entry of a revision in the expiry index, from the time `before` to the time `after`. `None` means
+    /// that the revision has no entry.
     pub(super) fn index_expiry(
         &self,
         cx: &mut ApplyContext,
@@ -25,8 +26,10 @@ impl ObjectRevisions<'_> {
         if let Some(before) = before {
             cx.txn.delete(key(before).into_bytes());
         }
-        let Some(after) = after else { return Ok(()) };
-        kv::put(&mut cx.txn, key(after), &IndexEntry)
+        if let Some(after) = after {
+            kv::put(&mut cx.txn, key(after), &IndexEntry)?;
+        }
+        Ok(())
     }
 
     /// Moves the entry of a revision in the index of aliases. An alias is the revision's version id in the store from
@@ -42,24 +45,30 @@ impl ObjectRevisions<'_> {
         if let Some(before) = before {
             cx.txn.delete(alias::key(container, name, before).into_bytes());
         }
-        let Some(after) = after else { return Ok(()) };
-        self.container.role.aliases = true;
-        kv::put(&mut cx.txn, alias::key(container, name, after), &version)
+        if let Some(after) = after {
+            self.container.role.aliases = true;
+            kv::put(&mut cx.txn, alias::key(container, name, after), &version)?;
+        }
+        Ok(())
     }
 
-    /// Queues the object's name for the change of a revision, if its container has a replication rule.
+    /// Queues the object for replication because its revision `version` has changed, if the container has a replication
+    /// rule.
     pub(super) fn queue_change(
         &mut self,
         cx: &mut ApplyContext,
         version: Version,
     ) -> Result<(), Fatal> {
-        if self.container.role.rule.is_none() || self.queued.is_some_and(|lowest| lowest <= version)
-        {
+        let is_replicated = self.container.role.rule.is_some();
+        // A queue entry stands for its version and all later ones.
+        let is_already_queued = self.queued.is_some_and(|lowest| lowest <= version);
+        if !is_replicated || is_already_queued {
             return Ok(());
         }
         self.queued = Some(version);
         let ObjectAddress { container, name } = self.object;
-        let (now, level) = (cx.log_time(), cx.partition.feature_level);
+        let now = cx.log_time();
+        let level = cx.partition.feature_level;
         queue::push(&mut cx.txn, (container, name), Some(version), now, cx.index, level)
     }
 }

@@ -38,9 +38,14 @@ impl ObjectRevisions<'_> {
         Ok(())
     }
 
-    /// Upgrades the revision that a removal has made the newest. A pointer that was covered no longer references
-    /// anything, and is removed. A version that was covered has its number as its id.
-    pub(super) fn upgrade_uncovered(&mut self, cx: &mut ApplyContext) -> Result<(), ApplyError> {
+    /// Upgrades the revision that has become the newest through a removal.
+    ///
+    /// In format 1, only the newest revision can be a valid pointer or the null revision, and this revision had a newer
+    /// one above it. So a pointer is erased instead of becoming a link, and a version keeps its number as its id.
+    pub(super) fn upgrade_after_removal(
+        &mut self,
+        cx: &mut ApplyContext,
+    ) -> Result<(), ApplyError> {
         if self.may_upgrade(cx) {
             self.erase_newest_pointers(cx)?;
             self.add_missing_links(cx, RevisionLinks::default())?;
