@@ -1,4 +1,7 @@
-//! The repair of one metachunk.
+//! One attempt to repair a metachunk from the repair queue.
+//!
+//! The attempt verifies the queued chunks, chooses sources and a target, checks the metachunk's other chunks, and
+//! rebuilds one lost chunk. Its verdict tells the worker when to try the metachunk again.
 
 use super::{
     RebuildOutcome, RebuildTask,
@@ -76,7 +79,7 @@ struct PositionAssessment {
     /// Whether a position is on a volume that is down and may return.
     waits_for_volume: bool,
     /// Whether a chunk server gave no verdict.
-    unknown: bool,
+    has_unverified_chunk: bool,
 }
 
 impl PositionAssessment {
@@ -96,12 +99,30 @@ impl PositionAssessment {
 
     /// When to recheck the positions that are not lost.
     fn verdict(&self) -> RepairVerdict {
-        match (self.unknown, self.waits_for_volume) {
-            (true, _) => RepairVerdict::Failed,
-            (false, true) => RepairVerdict::WaitsForVolume,
-            (false, false) => RepairVerdict::Done,
+        if self.has_unverified_chunk {
+            RepairVerdict::Failed
+        } else if self.waits_for_volume {
+            RepairVerdict::WaitsForVolume
+        } else {
+            RepairVerdict::Done
         }
     }
+
+    /// When to retry after the lost positions have met an obstacle. Of two verdicts, the greater one applies.
+    fn verdict_with(&self, obstacle: RepairVerdict) -> RepairVerdict {
+        self.verdict().max(obstacle)
+    }
+}
+
+/// The chunks that a rebuild can read.
+struct RebuildSources {
+    chunks: Vec<(ChunkName, VolumeId)>,
+    /// The positions of the intact ones among `chunks`, best first.
+    intact: Vec<u8>,
+    /// Whether `chunks` includes damaged chunks, because too few are intact.
+    is_salvage: bool,
+    /// The lost positions that `chunks` suffice for.
+    rebuildable: Vec<u8>,
 }
 
 impl RepairAttempt {
@@ -131,8 +152,8 @@ impl RepairAttempt {
     }
 
     async fn try_repair(&self, metachunk_key: MetachunkKey) -> Result<RepairVerdict, Error> {
-        let (PartitionLeader { node, partition }, QueuedRepair { key, repair }) =
-            (&self.leader, &self.queued);
+        let PartitionLeader { node, partition } = &self.leader;
+        let QueuedRepair { key, repair } = &self.queued;
         let priority =
             RepairPriority::Repair { survivable: key.tolerance, queued: repair.queued.as_micros() };
         let _slot = node.repairs.scheduler.acquire_shares(priority, self.shares).await;
@@ -142,6 +163,7 @@ impl RepairAttempt {
         let Some(metachunk_info) =
             metachunk_info.map_err(|fatal| Error::internal(fatal.to_string()))?
         else {
+            // The metachunk no longer exists, so all its positions leave the queue.
             self.mark_intact(u32::MAX).await?;
             return Ok(RepairVerdict::Done);
         };
@@ -160,72 +182,109 @@ impl RepairAttempt {
         if assessment.lost.is_empty() {
             return Ok(assessment.verdict());
         }
-        let mut source_chunks = task.sources(&assessment.damaged);
-        self.add_last_copies(metachunk_key, task.metachunk.origin, &mut source_chunks).await;
-        let (intact_sources, needed) = (source_chunks.len(), metachunk_info.method.data());
-        let intact: Vec<_> = source_chunks.iter().map(|(chunk, _)| chunk.position).collect();
-        // Intact copies of lost chunks are saved first, because a salvage may fail.
-        let is_salvage = !assessment.lost.iter().any(|position| intact.contains(position))
-            && assessment.add_salvageable(&mut source_chunks, needed);
-        let has_enough_sources =
-            |position: &u8| source_chunks.len() >= needed || intact.contains(position);
-        let (rebuildable, unrebuildable): (Vec<u8>, Vec<u8>) =
-            assessment.lost.iter().copied().partition(has_enough_sources);
-        let spread = node.registry.goals()?.spread(&metachunk_info.policy, metachunk_info.method);
-        let draw_candidate = |_| {
-            let seed = u64::from_le_bytes(node.seams.random_bytes());
-            choose_targets(map, spread, &metachunk_info.locations, &rebuildable, seed)
-                .first()
-                .copied()
-        };
-        let candidates: Vec<_> = (0..CANDIDATES).filter_map(draw_candidate).collect();
-        let Some((position, target)) = node.repairs.target_load.least_loaded(map, &candidates)
-        else {
-            let lacks_only_target = unrebuildable.is_empty() && !is_salvage;
-            if lacks_only_target && self.expects_no_target && assessment.damaged.is_empty() {
-                self.count_failure(NO_TARGET);
-                return Ok(assessment.verdict().max(RepairVerdict::NoTarget));
-            }
-            if self.queue_other_lost_chunks(&task, &assessment, &[]).await? {
-                return Ok(RepairVerdict::Done);
-            }
-            if lacks_only_target {
-                self.record_failure(NO_TARGET);
-                return Ok(assessment.verdict().max(RepairVerdict::NoTarget));
-            }
-            self.record_failure(&format!("too few chunks are readable: only {intact_sources}"));
-            return Ok(assessment.verdict().max(RepairVerdict::TooFewLeft));
+        let sources = self.choose_sources(&task, &assessment).await;
+        let Some((position, target)) = self.choose_target(&task, &sources.rebuildable)? else {
+            return self.verdict_without_rebuild(&task, &assessment, &sources).await;
         };
         let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.length);
         // A metachunk that cannot survive another loss is exempt from the rate limit.
-        if intact_sources > needed {
+        if sources.intact.len() > metachunk_info.method.data() {
             let rate = || node.volume_rate(Worker::Repair);
             let pace = node.workers.rate_limiter(Worker::Repair, Some(target));
             if timeout(RATE_LIMIT_TIMEOUT, pace.acquire(bytes, rate)).await.is_err() {
                 return Ok(RepairVerdict::Done);
             }
         }
-        let verified = verified_by_rebuild(metachunk_info.method, &intact, position);
+        let verified = verified_by_rebuild(metachunk_info.method, &sources.intact, position);
         if self.queue_other_lost_chunks(&task, &assessment, &verified).await? {
             return Ok(RepairVerdict::Done);
         }
         node.repairs.target_load.add(target, bytes);
-        let bytes = match task.run(&guard, &source_chunks, (position, target)).await {
+        let bytes = match task.run(&guard, &sources.chunks, (position, target)).await {
             Ok(RebuildOutcome::Recorded(bytes)) => bytes,
             // The metachunk has changed. Retry after a delay.
             Ok(RebuildOutcome::Stale) => return Ok(RepairVerdict::Failed),
-            Err(error) if is_salvage => {
+            Err(error) if sources.is_salvage => {
                 self.record_failure(&format!("too few chunks are readable: {error}"));
-                return Ok(assessment.verdict().max(RepairVerdict::TooFewLeft));
+                return Ok(assessment.verdict_with(RepairVerdict::TooFewLeft));
             }
             Err(error) => return Err(error),
         };
         metrics::counter!("cairn_chunks_repaired_total").increment(1);
         self.progress.record_repair(bytes);
         self.meter.count(bytes);
-        let (RepairRecord { blob, metachunk, .. }, tolerance) = (repair, key.tolerance);
-        tracing::info!(%blob, metachunk, position, volume = %target, survivable = tolerance, "repaired a chunk");
-        Ok(if assessment.lost.len() > 1 { RepairVerdict::Done } else { assessment.verdict() })
+        let RepairRecord { blob, metachunk, .. } = repair;
+        tracing::info!(%blob, metachunk, position, volume = %target, survivable = key.tolerance, "repaired a chunk");
+        // `Done` lets the worker schedule the next lost chunk at once.
+        let has_more_lost_chunks = assessment.lost.len() > 1;
+        Ok(if has_more_lost_chunks { RepairVerdict::Done } else { assessment.verdict() })
+    }
+
+    async fn choose_sources(
+        &self,
+        task: &RebuildTask<'_>,
+        assessment: &PositionAssessment,
+    ) -> RebuildSources {
+        let mut chunks = task.sources(&assessment.damaged);
+        let metachunk_key = MetachunkKey::of(&self.queued.repair);
+        self.add_last_copies(metachunk_key, task.metachunk.origin, &mut chunks).await;
+        let needed = task.metachunk.method.data();
+        let intact: Vec<_> = chunks.iter().map(|(chunk, _)| chunk.position).collect();
+        // Intact copies of lost chunks are saved first, because a salvage may fail.
+        let can_copy_lost_chunk = assessment.lost.iter().any(|position| intact.contains(position));
+        let is_salvage = !can_copy_lost_chunk && assessment.add_salvageable(&mut chunks, needed);
+        let can_decode = chunks.len() >= needed;
+        let mut rebuildable = assessment.lost.clone();
+        rebuildable.retain(|position| can_decode || intact.contains(position));
+        RebuildSources { chunks, intact, is_salvage, rebuildable }
+    }
+
+    /// Chooses one of the `positions` and a volume for its chunk: the least loaded of a few random choices.
+    fn choose_target(
+        &self,
+        task: &RebuildTask<'_>,
+        positions: &[u8],
+    ) -> Result<Option<(u8, VolumeId)>, Error> {
+        let node = &self.leader.node;
+        let metachunk = task.metachunk;
+        let spread = node.registry.goals()?.spread(&metachunk.policy, metachunk.method);
+        let mut candidates = Vec::new();
+        for _ in 0..CANDIDATES {
+            let seed = u64::from_le_bytes(node.seams.random_bytes());
+            let targets = choose_targets(task.map, spread, &metachunk.locations, positions, seed);
+            candidates.extend(targets.first().copied());
+        }
+        Ok(node.repairs.target_load.least_loaded(task.map, &candidates))
+    }
+
+    /// Ends an attempt that lacks a target or sources. It usually still checks the metachunk's other chunks.
+    async fn verdict_without_rebuild(
+        &self,
+        task: &RebuildTask<'_>,
+        assessment: &PositionAssessment,
+        sources: &RebuildSources,
+    ) -> Result<RepairVerdict, Error> {
+        let are_all_rebuildable = sources.rebuildable.len() == assessment.lost.len();
+        let lacks_only_target = are_all_rebuildable && !sources.is_salvage;
+        // While many attempts find no target, each must be cheap: it reads no other chunk, and is not logged.
+        if lacks_only_target && self.expects_no_target && assessment.damaged.is_empty() {
+            self.count_failure(NO_TARGET);
+            return Ok(assessment.verdict_with(RepairVerdict::NoTarget));
+        }
+        if self.queue_other_lost_chunks(task, assessment, &[]).await? {
+            return Ok(RepairVerdict::Done);
+        }
+        if lacks_only_target {
+            self.record_failure(NO_TARGET);
+            return Ok(assessment.verdict_with(RepairVerdict::NoTarget));
+        }
+        self.record_failure(&format!("too few chunks are readable: only {}", sources.intact.len()));
+        Ok(assessment.verdict_with(RepairVerdict::TooFewLeft))
+    }
+
+    /// Whether the repair queue's entry includes a position.
+    fn is_queued(&self, position: u8) -> bool {
+        self.queued.repair.positions >> position & 1 == 1
     }
 
     /// Checks the metachunk's chunks that are not queued for repair. Returns whether it queued any.
@@ -240,30 +299,28 @@ impl RepairAttempt {
         assessment: &PositionAssessment,
         verified: &[u8],
     ) -> Result<bool, Error> {
-        let (node, is_damaged) = (&self.leader.node, !assessment.damaged.is_empty());
+        let node = &self.leader.node;
+        let is_damaged = !assessment.damaged.is_empty();
         let origin = task.metachunk.origin;
-        let is_lost = |(chunk, id): (ChunkName, VolumeId)| async move {
+        let keep_if_lost = |(chunk, id): (ChunkName, VolumeId)| async move {
             let volume = task.map.volume(id)?;
             let check = async {
-                match is_damaged && !volume.is_remote() {
-                    true => matches!(
-                        node.verify_chunk(volume, chunk, origin).await,
-                        VerifyResult::Lost(_)
-                    ),
-                    false => {
-                        let call = |chunks| node.check_footers(volume, chunks);
-                        self.footers.looks_lost(id, chunk, call).await
-                    }
+                if is_damaged && !volume.is_remote() {
+                    matches!(node.verify_chunk(volume, chunk, origin).await, VerifyResult::Lost(_))
+                } else {
+                    let call = |chunks| node.check_footers(volume, chunks);
+                    self.footers.looks_lost(id, chunk, call).await
                 }
             };
             let limit =
                 if node.registry.sleep.may_sleep(id) { model::SPIN_UP_TIME } else { CHECK_TIMEOUT };
-            timeout(limit, check).await.ok()?.then_some((chunk, id))
+            let is_lost = timeout(limit, check).await.unwrap_or(false);
+            is_lost.then_some((chunk, id))
         };
         let mut others = task.sources(&assessment.damaged);
         others.retain(|(chunk, _)| is_damaged || !verified.contains(&chunk.position));
-        others.retain(|(chunk, _)| self.queued.repair.positions >> chunk.position & 1 == 0);
-        let lost = join_all(others.into_iter().map(is_lost)).await;
+        others.retain(|(chunk, _)| !self.is_queued(chunk.position));
+        let lost = join_all(others.into_iter().map(keep_if_lost)).await;
         let lost: Vec<_> = lost.into_iter().flatten().collect();
         Ok(!self.leader.confirm_damage(&lost).await?.lost.is_empty())
     }
@@ -277,10 +334,12 @@ impl RepairAttempt {
     ) {
         let node = &self.leader.node;
         for copy @ (chunk, volume) in node.repairs.last_copies.for_metachunk(metachunk_key) {
-            let up =
-                self.outlook.map.volume(volume).filter(|volume| volume.liveness == Liveness::Up);
-            let is_needed = source_chunks.iter().all(|(other, _)| other.position != chunk.position);
-            let Some(volume) = up.filter(|_| is_needed) else { continue };
+            let Some(volume) = self.outlook.map.volume(volume) else { continue };
+            let has_source =
+                source_chunks.iter().any(|(other, _)| other.position == chunk.position);
+            if has_source || volume.liveness != Liveness::Up {
+                continue;
+            }
             match node.verify_chunk(volume, chunk, origin).await {
                 VerifyResult::Intact => source_chunks.push(copy),
                 VerifyResult::Lost(_) => node.repairs.last_copies.remove(metachunk_key, copy),
@@ -293,12 +352,11 @@ impl RepairAttempt {
     async fn assess(&self, task: &RebuildTask<'_>) -> PositionAssessment {
         let mut assessment = PositionAssessment::default();
         for (position, volume) in (0u8..).zip(&task.metachunk.locations.volumes) {
-            let queued = self.queued.repair.positions >> position & 1 == 1;
             let Some(volume) = *volume else {
                 assessment.lost.push(position);
                 continue;
             };
-            if !queued {
+            if !self.is_queued(position) {
                 continue;
             }
             let known = self.outlook.map.volume(volume);
@@ -325,7 +383,7 @@ impl RepairAttempt {
                 }
                 VerifyResult::Unknown(reason) => {
                     tracing::debug!(position, %volume, reason, "cannot verify a chunk");
-                    assessment.unknown = true;
+                    assessment.has_unverified_chunk = true;
                 }
             }
         }

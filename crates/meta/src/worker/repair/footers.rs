@@ -20,6 +20,7 @@ pub struct FooterChecks(Mutex<BTreeMap<VolumeId, Arc<FooterBatch>>>);
 #[derive(Default)]
 struct FooterBatch {
     request: Mutex<BatchRequest>,
+    /// The response: the chunks that look lost.
     suspects: OnceCell<Vec<ChunkName>>,
 }
 
@@ -60,7 +61,9 @@ impl FooterBatch {
     fn try_add(&self, chunk: ChunkName) -> bool {
         let mut request = self.request.lock();
         let is_open = !request.is_sent && request.chunks.len() < MAX_CHUNKS;
-        request.chunks.extend(is_open.then_some(chunk));
+        if is_open {
+            request.chunks.push(chunk);
+        }
         is_open
     }
 

@@ -2,6 +2,9 @@
 //!
 //! Repairs in progress are tracked only in memory. Each new chunk is announced to the partition before it is written,
 //! so the next leader abandons the announced chunks that it finds, and starts again.
+//!
+//! The partitions of a node take turns in its repair *slots*. A slot is divided into *shares*: a small repair takes one
+//! share, and any other repair a whole slot. A metachunk's *tolerance* is the number of further losses it survives.
 
 mod entry;
 mod footers;
@@ -43,8 +46,8 @@ const PAGE: usize = 256;
 /// Maximum entries scanned in one search for a repair that can start.
 const MAX_SCANNED: usize = 8_192;
 
-/// While repairs are [overwhelmed](PostponedRepairs::is_overwhelmed), a round ends after this many results, and is followed
-/// by this pause.
+/// While repairs are [overwhelmed](PostponedRepairs::is_overwhelmed), a round ends after this many results, and is
+/// followed by this pause.
 const OVERWHELMED_RESULTS: usize = 256;
 const OVERWHELMED_PAUSE: Duration = Duration::from_secs(5);
 
@@ -90,9 +93,10 @@ pub(super) struct RepairWorker {
     has_reached_end: bool,
     /// The entry after which the next repair waits for a slot.
     front: Option<RepairKey>,
+    /// The volumes that were up, and those that were lost, at the last check.
     up: BTreeSet<VolumeId>,
     lost: BTreeSet<VolumeId>,
-    /// The number of last copies that had been found at the last check.
+    /// How many possible last copies of chunks the node had found at the last check. They are new sources for repairs.
     last_copies: u64,
     meter: WorkMeter,
 }
@@ -139,9 +143,9 @@ impl RepairWorker {
 
     /// Starts the repairs that can start, and waits briefly for results. Returns whether more work is ready.
     async fn round(&mut self) -> Result<bool, RequestError> {
-        let before =
+        let recorded_lost =
             read::lost_volumes(&*self.leader.partition.local_view()).map_err(internal_error)?;
-        let outlook = self.leader.node.repairs.losses.assess(&self.leader.node, &before)?;
+        let outlook = self.leader.node.repairs.losses.assess(&self.leader.node, &recorded_lost)?;
         self.note_changes(&outlook);
         let searching = search::step(&self.leader.node, &self.leader.partition, &outlook).await?;
         self.abandon_orphans().await?;
@@ -150,28 +154,29 @@ impl RepairWorker {
             self.adapt_slots()?;
             self.start_repairs(&outlook)?;
         }
-        // While there is work, each finished repair starts the next one immediately.
-        let pause = if searching { Duration::ZERO } else { CHECK_INTERVAL };
-        let collecting = async {
-            let mut results = 0;
-            while let Some(result) = self.tasks.join_next().await {
+        let limit = if searching { Duration::ZERO } else { CHECK_INTERVAL };
+        if let Ok(outcome) = timeout(limit, self.collect_results(&outlook)).await {
+            outcome?;
+        }
+        Ok(searching || !self.tasks.is_empty())
+    }
+
+    /// Records results until no repair is running. Each finished repair starts the next one immediately.
+    async fn collect_results(&mut self, outlook: &RepairOutlook) -> Result<(), RequestError> {
+        let mut results = 0;
+        while let Some(result) = self.tasks.join_next().await {
+            self.record_result(result)?;
+            results += 1;
+            while let Some(result) = self.tasks.try_join_next() {
                 self.record_result(result)?;
                 results += 1;
-                while let Some(result) = self.tasks.try_join_next() {
-                    self.record_result(result)?;
-                    results += 1;
-                }
-                let has_done_enough =
-                    self.postponed.is_overwhelmed() && results >= OVERWHELMED_RESULTS;
-                if !has_done_enough && outlook.paused.is_none() && self.leader.partition.is_leader()
-                {
-                    self.refill(&outlook)?;
-                }
             }
-            Ok::<_, RequestError>(())
-        };
-        timeout(pause, collecting).await.unwrap_or(Ok(()))?;
-        Ok(searching || !self.tasks.is_empty())
+            let has_done_enough = self.postponed.is_overwhelmed() && results >= OVERWHELMED_RESULTS;
+            if !has_done_enough && outlook.paused.is_none() && self.leader.partition.is_leader() {
+                self.refill(outlook)?;
+            }
+        }
+        Ok(())
     }
 
     /// Follows the node's number of slots while the partition has repairs.
@@ -278,7 +283,7 @@ impl RepairWorker {
         Ok(())
     }
 
-    /// Scans a part of the queue and starts its repairs.
+    /// Scans a part of the queue and starts its repairs. Adds every scanned metachunk to `seen`.
     fn scan(
         &mut self,
         mut after: Option<RepairKey>,
@@ -297,7 +302,7 @@ impl RepairWorker {
             let Some(last) = page.last().map(|queued| queued.key) else { return Ok(ScanEnd::End) };
             scanned += page.len();
             for queued in page {
-                let before = after.replace(queued.key);
+                let previous_key = after.replace(queued.key);
                 let metachunk_key = MetachunkKey::of(&queued.repair);
                 seen.insert(metachunk_key);
                 if self.active.contains_key(&metachunk_key)
@@ -310,7 +315,7 @@ impl RepairWorker {
                 let ahead =
                     self.active.values().filter(|active| active.tolerance <= queued.key.tolerance);
                 if ahead.map(|active| active.shares).sum::<usize>() >= self.max_shares {
-                    return Ok(ScanEnd::Full(before));
+                    return Ok(ScanEnd::Full(previous_key));
                 }
                 self.start(queued, outlook);
             }
@@ -327,8 +332,8 @@ impl RepairWorker {
         // The attempt reads the metachunk again, and reports any error.
         let Ok(Some(metachunk)) = read::metachunk_of_repair(&*view, repair) else { return false };
         let is_costly = |position: u8, id: VolumeId| {
-            let needs_verification =
-                repair.positions >> position & 1 == 1 && !outlook.lost.contains(&id);
+            let is_queued = repair.positions >> position & 1 == 1;
+            let needs_verification = is_queued && !outlook.lost.contains(&id);
             needs_verification || outlook.map.volume(id).is_some_and(model::Volume::is_remote)
         };
         let mut volumes = (0..).zip(&metachunk.locations.volumes);
@@ -338,17 +343,18 @@ impl RepairWorker {
 
     fn start(&mut self, queued: QueuedRepair, outlook: &RepairOutlook) {
         let start = self.postponed.start(queued.repair.positions);
-        let (repairs, tolerance) = (&self.leader.node.repairs, queued.key.tolerance);
+        let repairs = &self.leader.node.repairs;
+        let tolerance = queued.key.tolerance;
         let is_small = self.is_small(&queued.repair, outlook);
         let shares = if is_small { 1 } else { repairs.scheduler.shares_per_slot() };
         self.active
             .insert(MetachunkKey::of(&queued.repair), ActiveRepair { tolerance, shares, start });
         self.report_activity();
-        // A metachunk that cannot survive another loss does not wait for other repairs.
-        let shares_entries =
+        // Many small repairs wait for each other to share log entries, unless the metachunk survives no further loss.
+        let shares_log_entries =
             is_small && self.active.len() > repairs.scheduler.slots() && tolerance > 0;
-        let entry = entry::RepairAttempt {
-            gate: shares_entries.then(|| self.gate.clone()),
+        let attempt = entry::RepairAttempt {
+            gate: shares_log_entries.then(|| self.gate.clone()),
             footers: self.footers.clone(),
             shares,
             leader: self.leader.clone(),
@@ -358,7 +364,7 @@ impl RepairWorker {
             expects_no_target: self.postponed.lacks_targets(),
             queued,
         };
-        self.tasks.spawn(entry.repair());
+        self.tasks.spawn(attempt.repair());
     }
 
     fn record_result(
@@ -380,7 +386,8 @@ impl RepairWorker {
     }
 
     fn report_activity(&self) {
-        let (active, postponed) = (self.active.len() as u64, self.postponed.len() as u64);
+        let active = self.active.len() as u64;
+        let postponed = self.postponed.len() as u64;
         self.progress.edit(|counts| {
             counts.active = active;
             counts.postponed = postponed;

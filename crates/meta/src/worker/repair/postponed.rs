@@ -15,8 +15,8 @@ const MAX_DELAY: Duration = Duration::from_secs(10 * 60);
 /// Maximum number of postponed repairs. Beyond it, some are retried early.
 const MAX_POSTPONED: usize = 65_536;
 
-/// After this many attempts in a row without a target, further ones read no chunk and are not logged. A dead disk without
-/// a spare would otherwise have the other disks read all the time.
+/// After this many attempts in a row without a target, further attempts read no chunk and are not logged. A dead disk
+/// without a spare would otherwise have the other disks read all the time.
 const MAX_THOROUGH_FAILURES: usize = 1024;
 
 #[derive(Debug, Clone, Copy)]
@@ -28,12 +28,18 @@ struct RetryState {
     until: Option<Instant>,
 }
 
+impl RetryState {
+    fn is_due(&self, now: Instant) -> bool {
+        self.until.is_some_and(|until| now >= until)
+    }
+}
+
 /// Metachunks that wait for a retry time or for a volume.
 #[derive(Debug, Default)]
 pub struct PostponedRepairs {
     retries: BTreeMap<MetachunkKey, RetryState>,
     /// How often the volumes changed.
-    changes: u64,
+    volume_changes: u64,
     /// The attempts that found no target, since the last success or change of the volumes.
     failures_in_a_row: usize,
 }
@@ -43,7 +49,7 @@ pub struct PostponedRepairs {
 pub struct AttemptStart {
     /// The positions to repair, as a bit mask.
     positions: u32,
-    changes: u64,
+    volume_changes: u64,
 }
 
 impl PostponedRepairs {
@@ -64,13 +70,14 @@ impl PostponedRepairs {
 
     /// Starts an attempt for a bit mask of positions.
     pub fn start(&self, positions: u32) -> AttemptStart {
-        AttemptStart { positions, changes: self.changes }
+        AttemptStart { positions, volume_changes: self.volume_changes }
     }
 
     /// Whether a metachunk must still wait. It need not wait if more positions were lost since the last attempt.
     pub fn must_wait(&self, key: &MetachunkKey, positions: u32) -> bool {
         let Some(retry) = self.retries.get(key) else { return false };
-        positions & !retry.positions == 0 && retry.until.is_none_or(|until| Instant::now() < until)
+        let has_new_positions = positions & !retry.positions != 0;
+        !has_new_positions && !retry.is_due(Instant::now())
     }
 
     /// Records the outcome of an attempt.
@@ -86,21 +93,26 @@ impl PostponedRepairs {
             // An unreadable disk may become readable, and a full one may get free space.
             RepairVerdict::Failed | RepairVerdict::NoTarget | RepairVerdict::TooFewLeft => true,
             // The volume may have come up during the attempt, which did not see it.
-            _ if start.changes != self.changes => true,
+            RepairVerdict::WaitsForVolume if start.volume_changes != self.volume_changes => true,
             RepairVerdict::WaitsForVolume => false,
         };
         let backoff = Backoff { first: FIRST_DELAY, longest: MAX_DELAY };
         let delay = before.map_or(backoff.first, |retry| backoff.after(retry.delay));
         if self.retries.len() >= MAX_POSTPONED {
-            let now = Instant::now();
-            self.retries.retain(|_, retry| retry.until.is_none_or(|until| now < until));
-            // Leave room, so that the next results need not visit all entries again.
-            while self.retries.len() > MAX_POSTPONED / 8 * 7 {
-                self.retries.pop_first();
-            }
+            self.make_room();
         }
         let until = has_timer.then(|| Instant::now() + delay);
         self.retries.insert(key, RetryState { positions: start.positions, delay, until });
+    }
+
+    /// Forgets the repairs that are due, and then others until an eighth of the table is free. The next results then
+    /// need not visit all entries again.
+    fn make_room(&mut self) {
+        let now = Instant::now();
+        self.retries.retain(|_, retry| !retry.is_due(now));
+        while self.retries.len() > MAX_POSTPONED / 8 * 7 {
+            self.retries.pop_first();
+        }
     }
 
     /// Drops the metachunks that are no longer queued.
@@ -110,7 +122,7 @@ impl PostponedRepairs {
 
     /// Makes all repairs due, because a volume came up or was declared lost.
     pub fn volumes_changed(&mut self) {
-        self.changes += 1;
+        self.volume_changes += 1;
         self.failures_in_a_row = 0;
         for retry in self.retries.values_mut() {
             retry.delay = FIRST_DELAY;

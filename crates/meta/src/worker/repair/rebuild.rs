@@ -98,9 +98,8 @@ impl RebuildTask<'_> {
             }
         }
         node.workers.census.note_change(self.leader.partition.id());
-        let is_lost =
-            |source: &(ChunkName, VolumeId)| rebuilt.lost.contains(&source.0.position.into());
-        let lost: Vec<_> = source_chunks.iter().copied().filter(is_lost).collect();
+        let mut lost = source_chunks.to_vec();
+        lost.retain(|(source, _)| rebuilt.lost.contains(&source.position.into()));
         self.leader.confirm_damage(&lost).await?;
         Ok(RebuildOutcome::Recorded(rebuilt.bytes))
     }
@@ -154,15 +153,21 @@ impl RebuildTask<'_> {
         self.leader.node.rebuild_chunk(find_volume(self.map, target)?, request).await
     }
 
-    /// The write id of the chunk whose file a link may share. A stale result only costs space.
+    /// The write id of the same chunk in the blob that this blob is a link of, if that chunk is on `target`. The target
+    /// can then clone its file instead of storing a second copy. A stale result only costs space.
     async fn origin_write(&self, chunk: ChunkName, target: VolumeId) -> Option<WriteId> {
         let origin = &self.metachunk.origin;
         let node = &self.leader.node;
         let id = node.partition_id(origin.slot()).ok()?;
         let reads = [PartitionRead::Metachunk(*origin, chunk.metachunk)];
         let reading = node.read_partition(id, &reads, Freshness::Local);
-        let view = tokio::time::timeout(ORIGIN_TIMEOUT, reading).await.ok()?.ok()?.view;
-        let metachunk = read::find_metachunk(&*view, origin, chunk.metachunk).ok()??;
+        let Ok(Ok(partition)) = tokio::time::timeout(ORIGIN_TIMEOUT, reading).await else {
+            return None;
+        };
+        let Ok(Some(metachunk)) = read::find_metachunk(&*partition.view, origin, chunk.metachunk)
+        else {
+            return None;
+        };
         let is_on_target =
             metachunk.volumes.get(usize::from(chunk.position)) == Some(&Some(target));
         is_on_target.then(|| metachunk.write_of(chunk.position))

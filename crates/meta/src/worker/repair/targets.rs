@@ -12,15 +12,19 @@ pub fn choose_targets(
     positions: &[u8],
     seed: u64,
 ) -> Vec<(u8, VolumeId)> {
-    let (mut chosen, class) = (Vec::<(u8, VolumeId)>::new(), map.class_of_row(&metachunk.volumes));
+    let class = map.class_of_row(&metachunk.volumes);
+    let mut chosen = Vec::<(u8, VolumeId)>::new();
     for position in positions {
-        let others = (0u8..).zip(&metachunk.volumes).filter(|(p, _)| p != position);
-        let (mut keep, mut avoid) = (Vec::new(), Vec::new());
-        for (other, volume) in others {
+        // The volumes whose chunks stay count towards the limits of their hosts and racks.
+        let mut keep = Vec::new();
+        // The volumes of the other lost chunks are only excluded.
+        let mut avoid = Vec::new();
+        for (other, volume) in (0u8..).zip(&metachunk.volumes) {
             let Some(volume) = *volume else { continue };
-            match positions.contains(&other) {
-                true => avoid.push(volume),
-                false => keep.push(volume),
+            if !positions.contains(&other) {
+                keep.push(volume);
+            } else if other != *position {
+                avoid.push(volume);
             }
         }
         keep.extend(chosen.iter().map(|(_, volume)| *volume));
@@ -38,16 +42,15 @@ pub fn choose_targets(
 /// The positions with readable chunks, best first: those on volumes that are up, by score. The positions in `damaged`
 /// are excluded.
 pub fn sources(map: &ClusterMap, metachunk: &Metachunk, damaged: &[u8]) -> Vec<(u8, VolumeId)> {
-    let mut sources: Vec<_> = (0u8..)
-        .zip(&metachunk.volumes)
-        .filter(|(position, _)| !damaged.contains(position))
-        .filter_map(|(position, volume)| {
-            let volume = map.volume((*volume)?)?;
-            (volume.liveness == Liveness::Up).then_some((position, volume.id, volume.score))
-        })
-        .collect();
-    sources.sort_by_key(|(position, _, score)| (std::cmp::Reverse(*score), *position));
-    sources.into_iter().map(|(position, volume, _)| (position, volume)).collect()
+    let mut sources = Vec::new();
+    for (position, id) in (0u8..).zip(&metachunk.volumes) {
+        let Some(volume) = id.and_then(|id| map.volume(id)) else { continue };
+        if volume.liveness == Liveness::Up && !damaged.contains(&position) {
+            sources.push((position, volume));
+        }
+    }
+    sources.sort_by_key(|(position, volume)| (std::cmp::Reverse(volume.score), *position));
+    sources.into_iter().map(|(position, volume)| (position, volume.id)).collect()
 }
 
 /// The positions among `sources`, which are ordered best first, that a rebuild of `target` reads and thus verifies.
