@@ -9,25 +9,34 @@ const MIN_ALLOWANCE: u64 = 1000;
 /// On a large volume, a pass may instead collect its number of chunks divided by this.
 const ALLOWANCE_DIVISOR: u64 = 100;
 
-/// By volume: the chunks that this leader has seen, and has collected, in the current pass.
+/// Limits the orphans that one pass collects from each volume.
 #[derive(Debug, Default)]
 pub(super) struct GarbageBreaker {
-    counts: BTreeMap<VolumeId, (u64, u64)>,
+    counts: BTreeMap<VolumeId, ChunkCounts>,
+}
+
+/// A volume's chunks that this leader has seen, and has collected, in the current pass.
+#[derive(Debug, Default)]
+struct ChunkCounts {
+    seen: u64,
+    collected: u64,
 }
 
 impl GarbageBreaker {
     pub(super) fn add_seen(&mut self, chunks: &BTreeMap<VolumeId, u64>) {
         for (volume, count) in chunks {
-            let (seen, _) = self.counts.entry(*volume).or_default();
-            *seen += count;
+            self.counts.entry(*volume).or_default().seen += count;
         }
     }
 
     /// Whether the next orphan must be kept. Otherwise it is counted as collected.
     pub(super) fn blocks(&mut self, volume: VolumeId) -> bool {
-        let (seen, collected) = self.counts.entry(volume).or_default();
-        let is_blocked = *collected >= MIN_ALLOWANCE.max(*seen / ALLOWANCE_DIVISOR);
-        *collected += u64::from(!is_blocked);
+        let counts = self.counts.entry(volume).or_default();
+        let allowance = MIN_ALLOWANCE.max(counts.seen / ALLOWANCE_DIVISOR);
+        let is_blocked = counts.collected >= allowance;
+        if !is_blocked {
+            counts.collected += 1;
+        }
         is_blocked
     }
 }

@@ -1,4 +1,7 @@
-//! Lists the next chunks of a partition on the volumes.
+//! Lists a partition's chunks on the volumes, one page of blobs at a time.
+//!
+//! A blob's id begins with its slot, so the blobs of a partition form a few ranges of ids. A volume lists the chunks of
+//! all partitions, in the order of their blobs.
 
 use crate::{node::Node, worker::PartitionLeader};
 use futures::future::join_all;
@@ -13,8 +16,8 @@ use std::ops::RangeInclusive;
 const VOLUME_NAMES: RangeInclusive<usize> = 100..=1000;
 const STEP_NAMES: usize = 120_000;
 
-/// The size of the first request in a range of blob ids. A listing has no end, and the names behind the range belong to
-/// other partitions, so the requests grow only while their names are within the range.
+/// The size of the first request in a range of blob ids. A request cannot name the end of the range, and the names
+/// after that end belong to other partitions. So the requests begin small, and grow while they stay within the range.
 const FIRST_PAGE: usize = 16;
 
 /// Which area of a volume to list.
@@ -37,19 +40,24 @@ impl PartitionLeader {
         let (from, to) = next_blob_range(&map.slots, self.partition.id(), from)?;
         let is_range_start = map.slots.ranges().iter().any(|(slot, _)| first_blob(*slot) == from);
         let up: Vec<_> = volumes.filter(|volume| volume.liveness == Liveness::Up).collect();
-        let names =
+        let max_names =
             (STEP_NAMES / up.len().max(1)).clamp(*VOLUME_NAMES.start(), *VOLUME_NAMES.end());
-        let first_page = if is_range_start { FIRST_PAGE } else { names };
-        let request = VolumeListing { area, from, to, names, first_page };
+        let first_page = if is_range_start { FIRST_PAGE } else { max_names };
+        let request = VolumeListing { area, from, to, max_names, first_page };
         let lists = join_all(up.iter().map(|volume| request.run(&self.node, volume))).await;
         let mut listing =
             ListedChunks { from, to, volumes: Default::default(), chunks: Default::default() };
         let mut chunks = Vec::new();
         for (volume, listed) in up.into_iter().zip(lists) {
             match listed {
-                Ok((names, end)) => {
+                Ok((names, incomplete_from)) => {
                     listing.volumes.insert(volume.id);
-                    listing.to = listing.to.into_iter().chain(end).min();
+                    // The page ends at the first blob that some volume has not listed completely.
+                    if let Some(end) = incomplete_from
+                        && listing.to.is_none_or(|to| end < to)
+                    {
+                        listing.to = Some(end);
+                    }
                     chunks.extend(names.into_iter().map(|name| (name, volume.id)));
                 }
                 Err(error) => {
@@ -88,7 +96,7 @@ struct VolumeListing {
     /// The exclusive end of the partition's range.
     to: Option<BlobId>,
     /// The number of names after which the listing stops.
-    names: usize,
+    max_names: usize,
     first_page: usize,
 }
 
@@ -103,7 +111,7 @@ impl VolumeListing {
         let mut names = Vec::<ChunkName>::new();
         loop {
             let marker = names.last().map_or(self.from.to_string(), ToString::to_string);
-            let limit = names.len().clamp(self.first_page, self.names) as u32;
+            let limit = names.len().clamp(self.first_page, self.max_names) as u32;
             let request = v1::ListChunksRequest { volume: volume.id.0, marker, limit };
             let page = node
                 .call_volume(volume, |mut server| async move {
@@ -122,7 +130,8 @@ impl VolumeListing {
             let first = names[0].blob;
             let last = names[names.len() - 1].blob;
             let has_left_range = self.to.is_some_and(|to| last >= to);
-            if has_left_range || (names.len() >= self.names && first != last) {
+            let has_complete_blob = first != last;
+            if has_left_range || (names.len() >= self.max_names && has_complete_blob) {
                 return Ok((names, Some(last)));
             }
         }

@@ -3,6 +3,8 @@
 //!
 //! A pass first reviews and purges the trash of earlier passes, and then scans the partition's blobs.
 //! [`state::read::reconcile_chunks`] decides about each chunk; this worker only acts on the verdicts.
+//!
+//! Requests are dated by the epoch of the cluster map. A pass satisfies those up to the epoch in which it began.
 
 mod breaker;
 pub(crate) mod listing;
@@ -29,9 +31,11 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 /// Maximum delay of a partition's first pass. An upgrade can be rolled back during that time.
 const FIRST_PASS_DELAY: Duration = Duration::from_secs(3600);
 
-/// Minimum time before another pass for a volume that could not be listed. The first delay is for a volume that was
-/// rolled back, and the second for any other.
-const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(6 * 3600));
+/// Minimum time before another pass for a volume that was rolled back, and that the last pass could not list.
+const ROLLED_BACK_RETRY_DELAY: Duration = Duration::from_secs(10);
+
+/// Minimum time before another pass for any other volume that the last pass could not list.
+const SKIPPED_RETRY_DELAY: Duration = Duration::from_secs(6 * 3600);
 
 /// Minimum number of metachunks that a step reads.
 const STEP_METACHUNKS: usize = 4096;
@@ -41,8 +45,10 @@ pub(super) struct ReconcileWorker {
     /// When this node became the leader, or finished its last pass.
     idle_since: Instant,
     breaker: GarbageBreaker,
-    /// When this leader started the pass, and the volumes that have checked their files since then.
-    checked: (Instant, BTreeSet<VolumeId>),
+    /// When this leader started the pass.
+    pass_began: Instant,
+    /// The volumes that have checked their files since `pass_began`, or have failed to.
+    checked_volumes: BTreeSet<VolumeId>,
 }
 
 impl BackgroundTask for ReconcileWorker {
@@ -51,7 +57,8 @@ impl BackgroundTask for ReconcileWorker {
         let mut passes = read::passes(&*self.leader.partition.local_view(), Worker::Comparison)
             .map_err(internal_error)?;
         let Some(mut pass) = passes.current.clone() else {
-            if !(self.leader.records_passes() && self.is_due(&map, &passes)) {
+            let may_begin = self.leader.records_passes() && self.is_due(&map, &passes);
+            if !may_begin {
                 return Ok(IDLE);
             }
             self.begin(&map, passes).await?;
@@ -99,7 +106,8 @@ impl ReconcileWorker {
             leader,
             idle_since: now,
             breaker: GarbageBreaker::default(),
-            checked: (now, BTreeSet::new()),
+            pass_began: now,
+            checked_volumes: BTreeSet::new(),
         }
     }
 
@@ -108,17 +116,20 @@ impl ReconcileWorker {
     }
 
     fn is_due(&self, map: &ClusterMap, passes: &Passes) -> bool {
-        let (last, idle) = (passes.last.as_ref(), self.idle_since.elapsed());
-        let epoch = last.map_or(0, |last| last.epoch);
+        let last = passes.last.as_ref();
+        let idle = self.idle_since.elapsed();
+        let last_epoch = last.map_or(0, |last| last.epoch);
         let is_requested =
-            self.leader.node.registry.settings().of(Worker::Comparison).requested > epoch;
+            self.leader.node.registry.settings().of(Worker::Comparison).requested > last_epoch;
         let needs_pass = |volume: &model::Volume| {
+            let has_released_garbage = volume.standing.garbage_allowed > last_epoch;
+            let is_rollback_new = volume.standing.reverted > last_epoch;
+            let is_rollback_due =
+                passes.doubts(volume) && (is_rollback_new || idle >= ROLLED_BACK_RETRY_DELAY);
+            let was_skipped = last.is_some_and(|last| last.skipped.contains(&volume.id));
+            let is_retry_due = was_skipped && idle >= SKIPPED_RETRY_DELAY;
             volume.liveness == Liveness::Up
-                && (volume.standing.garbage_allowed > epoch
-                    || passes.doubts(volume)
-                        && (volume.standing.reverted > epoch || idle >= RETRY_DELAYS.0)
-                    || idle >= RETRY_DELAYS.1
-                        && last.is_some_and(|last| last.skipped.contains(&volume.id)))
+                && (has_released_garbage || is_rollback_due || is_retry_due)
         };
         let is_time = match last {
             // Wait for the trash to age, or passes in quick succession would never purge it.
@@ -155,10 +166,12 @@ impl ReconcileWorker {
 
     async fn begin(&mut self, map: &ClusterMap, mut passes: Passes) -> Result<(), Error> {
         let now = self.leader.log_time();
+        // No upload that began more than `upload_limit` ago may commit from now on, so its chunks can be collected.
         let millis = (now - self.leader.node.config.upload_limit).as_millis();
         self.leader.propose(Command::RaiseFence { millis }).await?;
-        (self.breaker, self.checked) =
-            (GarbageBreaker::default(), (Instant::now(), BTreeSet::new()));
+        self.breaker = GarbageBreaker::default();
+        self.pass_began = Instant::now();
+        self.checked_volumes.clear();
         // A backup knows nothing of the chunks that were trashed between it and the restore.
         let recovery = read::recovery(&*self.leader.partition.local_view());
         if let Some(recovery) = recovery.map_err(internal_error)? {
@@ -182,11 +195,13 @@ impl ReconcileWorker {
     fn finish(&mut self, map: &ClusterMap, passes: &mut Passes, mut pass: WorkerPass) {
         pass.held.retain(|id, chunks| *chunks > 0 || pass.skipped.contains(id));
         for volume in map.volumes.iter().filter(|volume| !pass.skipped.contains(&volume.id)) {
-            if (1..=pass.epoch).contains(&volume.standing.reverted) {
+            let was_rolled_back_before_pass = (1..=pass.epoch).contains(&volume.standing.reverted);
+            if was_rolled_back_before_pass {
                 passes.settled.insert(volume.id, volume.standing.reverted);
             }
         }
-        let (partition, counts) = (self.leader.partition.id(), pass.counts);
+        let partition = self.leader.partition.id();
+        let counts = pass.counts;
         tracing::debug!(%partition, counts.chunks, counts.missing, counts.trashed, counts.purged, "finished reconciling the volumes with the metadata");
         passes.last = Some(pass);
         self.idle_since = Instant::now();
@@ -200,19 +215,24 @@ impl ReconcileWorker {
         pass: &mut WorkerPass,
         is_awaited: bool,
     ) -> bool {
-        let (node, (since, checked)) = (&self.leader.node, &mut self.checked);
+        let node = &self.leader.node;
+        let since = self.pass_began;
+        let checked = &mut self.checked_volumes;
         let up =
             map.volumes.iter().filter(|volume| volume.exists() && volume.liveness == Liveness::Up);
         let unchecked: Vec<_> = up.filter(|volume| !checked.contains(&volume.id)).collect();
         let responses =
-            join_all(unchecked.iter().map(|volume| node.check_files(volume, *since, is_awaited)))
+            join_all(unchecked.iter().map(|volume| node.check_files(volume, since, is_awaited)))
                 .await;
         for (volume, response) in unchecked.iter().zip(&responses) {
             if let Err(error) = response {
                 tracing::info!(volume = %volume.id, %error, "a volume cannot check its chunk files");
                 pass.skipped.insert(volume.id);
             }
-            checked.extend((!matches!(response, Ok(false))).then_some(volume.id));
+            let is_running = matches!(response, Ok(false));
+            if !is_running {
+                checked.insert(volume.id);
+            }
         }
         unchecked.iter().all(|volume| checked.contains(&volume.id))
     }
@@ -242,18 +262,40 @@ impl ReconcileWorker {
         pass.skipped.extend(confirmed.unknown.iter().map(|(_, volume)| *volume));
 
         self.breaker.add_seen(&reconciled.seen);
+        let garbage = self.select_garbage(map, passes, pass, reconciled.strays)?;
+        if !garbage.is_empty() {
+            // Record the time first, so that a new leader does not mistake this trash for old trash.
+            passes.trashed_at = self.leader.log_time().as_micros();
+            self.leader.save_passes(Worker::Comparison, passes).await?;
+            let action = trash::TrashAction::Trash;
+            pass.counts.trashed +=
+                trash::send_trash_requests(&self.leader, map, action, garbage, pass).await;
+        }
+        Ok(reconciled.next)
+    }
+
+    /// Returns the unreferenced chunks that may go to the trash, by volume. Records in `pass` why others stay.
+    fn select_garbage(
+        &mut self,
+        map: &ClusterMap,
+        passes: &Passes,
+        pass: &mut WorkerPass,
+        strays: Vec<read::StrayChunk>,
+    ) -> Result<BTreeMap<VolumeId, Vec<ChunkName>>, Error> {
         let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
         let registry = &self.leader.node.registry;
         // A volume's registration may yet show that the metadata was rolled back, and its heartbeats come after that.
         let unregistered = registry.without_heartbeat()?;
-        let newer = registry.newer_volumes()?;
-        let is_allowed = |id| {
-            !newer.contains(&id)
+        let newer_than_metadata = registry.newer_volumes()?;
+        // After a rollback, the missing objects may have chunks on any volume.
+        let is_metadata_rolled_back = !newer_than_metadata.is_empty();
+        let is_released_by_operator = |id| {
+            !newer_than_metadata.contains(&id)
                 && map.volume(id).is_some_and(|volume| volume.standing.garbage_allowed > last_epoch)
         };
         let recovery = self.leader.recovery_with_losses()?;
         let mut garbage = BTreeMap::<VolumeId, Vec<ChunkName>>::new();
-        for stray in reconciled.strays {
+        for stray in strays {
             match stray.verdict {
                 ChunkVerdict::Referenced | ChunkVerdict::Pending => {}
                 ChunkVerdict::LastCopy => {
@@ -263,35 +305,23 @@ impl ReconcileWorker {
                 ChunkVerdict::Orphan if unregistered.contains(&stray.volume) => {
                     pass.skipped.insert(stray.volume);
                 }
-                // After a rollback, the missing objects may have chunks on any volume.
-                ChunkVerdict::Orphan
-                    if !is_allowed(stray.volume)
-                        && (!newer.is_empty()
-                            || pass.held.contains_key(&stray.volume)
-                            || recovery.as_ref().is_some_and(|last| was_missed(last, &stray))
-                            || self.breaker.blocks(stray.volume)) =>
-                {
-                    *pass.held.entry(stray.volume).or_default() += 1;
+                ChunkVerdict::Orphan if !is_released_by_operator(stray.volume) => {
+                    let may_be_needed = is_metadata_rolled_back
+                        || recovery.as_ref().is_some_and(|last| was_missed(last, &stray));
+                    let is_volume_held = pass.held.contains_key(&stray.volume);
+                    // The breaker comes last, because it counts every orphan that it lets through.
+                    if may_be_needed || is_volume_held || self.breaker.blocks(stray.volume) {
+                        *pass.held.entry(stray.volume).or_default() += 1;
+                    } else {
+                        garbage.entry(stray.volume).or_default().push(stray.chunk);
+                    }
                 }
                 ChunkVerdict::Orphan | ChunkVerdict::Replaced(..) => {
                     garbage.entry(stray.volume).or_default().push(stray.chunk);
                 }
             }
         }
-        if !garbage.is_empty() {
-            // Record the time first, so that a new leader does not mistake this trash for old trash.
-            passes.trashed_at = self.leader.log_time().as_micros();
-            self.leader.save_passes(Worker::Comparison, passes).await?;
-            pass.counts.trashed += trash::send_trash_requests(
-                &self.leader,
-                map,
-                trash::TrashAction::Trash,
-                garbage,
-                pass,
-            )
-            .await;
-        }
-        Ok(reconciled.next)
+        Ok(garbage)
     }
 }
 
@@ -302,7 +332,8 @@ fn was_missed(recovery: &model::Recovery, stray: &read::StrayChunk) -> bool {
 }
 
 impl PartitionLeader {
-    /// The last recovery, while data is unreadable. An orphan that it missed may be the re-encoded copy of that data.
+    /// The last recovery, if some data is unreadable. An orphan that the recovery missed may be the re-encoded copy of
+    /// that data.
     fn recovery_with_losses(&self) -> Result<Option<model::Recovery>, Error> {
         let view = self.partition.local_view();
         let has_losses =

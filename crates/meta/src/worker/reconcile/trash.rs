@@ -38,13 +38,14 @@ pub(super) async fn step(
     };
     let view = leader.partition.linearizable_view().await?;
     let has_repairs = read::status(&*view).map_err(internal_error)?.repairs > 0;
-    let is_held = !pass.held.is_empty() || !leader.node.registry.newer_volumes()?.is_empty();
+    let holds_orphans = !pass.held.is_empty() || !leader.node.registry.newer_volumes()?.is_empty();
     let judge = move |(chunk, volume)| Ok((chunk, volume, read::judge(&*view, chunk, volume)?));
     let judged: Vec<_> =
         leader.run_long_read(move || listing.chunks.into_iter().map(judge).collect()).await?;
 
-    let (mut referenced, mut garbage, mut replaced) =
-        (ChunksByVolume::new(), ChunksByVolume::new(), Vec::new());
+    let mut referenced = ChunksByVolume::new();
+    let mut garbage = ChunksByVolume::new();
+    let mut replaced = Vec::new();
     for (chunk, volume, verdict) in judged {
         match verdict {
             ChunkVerdict::Referenced => {
@@ -53,8 +54,9 @@ pub(super) async fn step(
                 referenced.entry(volume).or_default().push(chunk);
             }
             ChunkVerdict::Pending => {}
-            // The circuit breaker has tripped, and the objects that it protects may have chunks on any volume.
-            ChunkVerdict::Orphan if is_held => {}
+            // The circuit breaker has tripped, or the metadata was rolled back. The objects that the metadata lacks may
+            // have chunks on any volume.
+            ChunkVerdict::Orphan if holds_orphans => {}
             // After a restore, the metadata may reference deleted packs whose objects were merged into this pack. Keep
             // it while repairs are queued.
             ChunkVerdict::Orphan if chunk.blob.is_pack() && has_repairs => {}
@@ -69,16 +71,18 @@ pub(super) async fn step(
         // Record the alarm first: once the chunks are restored, nothing shows that they were in the trash.
         leader.save_passes(model::Worker::Comparison, passes).await?;
         send_trash_requests(leader, map, TrashAction::Return, referenced, pass).await;
-        return Ok(listing.to.filter(|_| pass.stage == Stage::Review));
+        // A review continues, but a purge ends here.
+        return Ok(if pass.stage == Stage::Review { listing.to } else { None });
     }
     if pass.stage == Stage::Purge {
         // So far only the chunk server's index has confirmed each replacement, so verify it on the disk.
         let replacements: Vec<_> = replaced.iter().map(|(.., replacement)| *replacement).collect();
         let verified = leader.confirm_damage(&replacements).await?;
         for (chunk, volume, replacement) in replaced {
-            match verified.is_lost_or_unknown(&replacement) {
-                true => leader.node.repairs.last_copies.add(chunk, volume),
-                false => garbage.entry(volume).or_default().push(chunk),
+            if verified.is_lost_or_unknown(&replacement) {
+                leader.node.repairs.last_copies.add(chunk, volume);
+            } else {
+                garbage.entry(volume).or_default().push(chunk);
             }
         }
         pass.counts.purged +=
@@ -92,12 +96,12 @@ pub(super) async fn step(
 pub(super) async fn send_trash_requests(
     leader: &PartitionLeader,
     map: &ClusterMap,
-    order: TrashAction,
+    action: TrashAction,
     chunks: ChunksByVolume,
     pass: &mut WorkerPass,
 ) -> u64 {
     let send = async |id: VolumeId, chunks: Vec<ChunkName>| {
-        if !matches!(order, TrashAction::Return) {
+        if !matches!(action, TrashAction::Return) {
             leader.node.copies.wait_before_deletion().await?;
         }
         let mut done = 0;
@@ -106,7 +110,7 @@ pub(super) async fn send_trash_requests(
             let request =
                 v1::TrashRequest { volume: id.0, chunks, era: leader.node.registry.generation()? };
             let call = leader.node.call_volume(find_volume(map, id)?, |mut server| async move {
-                match order {
+                match action {
                     TrashAction::Trash => server.trash_chunks(request).await,
                     TrashAction::Return => server.return_chunks(request).await,
                     TrashAction::Purge => server.purge_trash(request).await,
@@ -123,7 +127,7 @@ pub(super) async fn send_trash_requests(
         match response {
             Ok(count) => done += count,
             Err(error) => {
-                let order = match order {
+                let order = match action {
                     TrashAction::Trash => "trash",
                     TrashAction::Return => "return",
                     TrashAction::Purge => "purge",
