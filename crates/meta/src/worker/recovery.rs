@@ -4,6 +4,8 @@
 //! chunks that exist now. Re-encoded blobs replace their extents, and small objects that moved to packs unknown to the
 //! backup are packed again. The pass is repeated whenever another volume comes up, and a new leader restarts it.
 //! Nothing is deleted meanwhile. At its end, a pass notes whether there are lost versions for an operator to drop.
+//!
+//! A *stray* is a listed chunk that no chunk map references. An *unclaimed* blob is one that the backup does not know.
 
 pub(crate) mod lost;
 mod open_parts;
@@ -18,7 +20,7 @@ use model::{
     Losses, Recovery, RecoveryNote, RecoveryPass, Remains, SYSTEM_ACCOUNT, VolumeId, level,
 };
 use proto::v1;
-use reencoded::ReencodedCopies;
+use reencoded::{Coverage, ReencodedCopies};
 use state::{
     Command,
     read::{self, ListedChunks, ReconcileResult, StrayChunk},
@@ -54,11 +56,12 @@ pub(super) struct RecoveryWorker {
 /// How far a pass has come.
 #[derive(Clone, Copy)]
 enum PassStage {
-    /// It searches from this blob on.
+    /// The pass searches the volumes, from this blob on.
     Search(BlobId),
-    /// It looks for lost versions from this blob on. That has to follow the search, which may find a packed object in a
-    /// later blob.
+    /// The pass looks for lost versions from this blob on, and has found these losses so far. This stage follows the
+    /// whole search, because the search may find a packed object in a later blob.
     Losses(BlobId, Losses),
+    /// The pass records its result.
     Record(Losses),
 }
 
@@ -87,6 +90,7 @@ impl BackgroundTask for RecoveryWorker {
             }
             PassStage::Losses(from, before) => {
                 let page = leader.find_lost(&map, &recovery, pass.unread_packs > 0, from).await?;
+                // `Droppable` is the greatest value, so further pages cannot change it.
                 let losses = before.max(page.losses());
                 match page.next {
                     Some(next) if losses != Losses::Droppable => PassStage::Losses(next, losses),
@@ -111,7 +115,9 @@ impl BackgroundTask for RecoveryWorker {
 /// Whether a volume that a pass has listed was given up since, so that more may be lost than the pass has noted.
 pub(crate) fn relies_on_lost_volume(map: &ClusterMap, pass: &RecoveryPass) -> bool {
     let mut listed = pass.volumes.iter().filter_map(|id| map.volume(*id));
-    listed.any(|it| it.administrative == Administrative::Out && it.liveness != Liveness::Up)
+    listed.any(|volume| {
+        volume.administrative == Administrative::Out && volume.liveness != Liveness::Up
+    })
 }
 
 impl RecoveryWorker {
@@ -127,13 +133,14 @@ impl RecoveryWorker {
             .map(|volume| volume.id)
             .collect();
         if self.up != up {
-            (self.up, self.since) = (up, Instant::now());
+            self.up = up;
+            self.since = Instant::now();
         }
         let is_needed = match &recovery.pass {
             Some(last) => {
-                !self.up.is_subset(&last.volumes)
-                    || relies_on_lost_volume(map, last)
-                    || (last.unread_packs > 0 && self.since.elapsed() >= RETRY_DELAY)
+                let has_unsearched_volume = !self.up.is_subset(&last.volumes);
+                let is_retry_due = last.unread_packs > 0 && self.since.elapsed() >= RETRY_DELAY;
+                has_unsearched_volume || relies_on_lost_volume(map, last) || is_retry_due
             }
             None => {
                 !self.up.is_empty()
@@ -157,11 +164,12 @@ fn require_complete(blob: &Remains) -> Result<(), Error> {
 }
 
 impl PartitionLeader {
-    /// A pass queues the chunks that its volumes lack for repair.
+    /// Whether any version can be lost. The search has queued the missing chunks of its volumes for repair, so none is
+    /// lost if the queue is empty and all volumes were searched.
     fn may_have_losses(&self, map: &ClusterMap, pass: &RecoveryPass) -> Result<bool, Error> {
         let status = read::status(&*self.partition.local_view()).map_err(internal_error)?;
         let lacks_volume =
-            map.volumes.iter().any(|it| it.exists() && !pass.volumes.contains(&it.id));
+            map.volumes.iter().any(|volume| volume.exists() && !pass.volumes.contains(&volume.id));
         Ok(status.repairs > 0 || lacks_volume)
     }
 
@@ -228,13 +236,11 @@ impl PartitionLeader {
         recovery: &Recovery,
         pass: &mut RecoveryPass,
     ) -> Result<(), Error> {
-        let coverage = copies.is_covered(remains)?;
-        let is_readable = coverage == Some(true);
-        let is_copy_of_unreadable_extent = coverage == Some(false);
-        if is_readable || !is_user_data(remains) {
+        let coverage = copies.coverage(remains)?;
+        if coverage == Coverage::Readable || !is_user_data(remains) {
             return Ok(());
         }
-        if is_copy_of_unreadable_extent {
+        if coverage == Coverage::CopyOfUnreadableExtent {
             let Label { account, container, object, .. } = &remains.label;
             tracing::warn!(
                 blob = %remains.extent.blob, %account, %container, %object,
@@ -282,7 +288,7 @@ impl PartitionLeader {
             ReencodedCopies::find(self, (map, recovery), (listing, page), &unclaimed).await?;
         let mut claimable = Vec::new();
         for (blob, _) in unclaimed {
-            if is_user_data(&blob) && copies.is_covered(&blob)? != Some(true) {
+            if is_user_data(&blob) && copies.coverage(&blob)? != Coverage::Readable {
                 claimable.push(blob);
             }
         }
@@ -300,7 +306,7 @@ impl PartitionLeader {
             .max(self.log_time().as_millis().saturating_sub(UPLOAD_WINDOW_MILLIS));
         let view = self.partition.local_view();
         let strays: Vec<_> = strays.iter().map(|stray| (stray.chunk, stray.volume)).collect();
-        let blobs: Vec<_> = strays.chunk_by(|a, b| a.0.blob == b.0.blob).collect();
+        let blobs: Vec<_> = strays.chunk_by(|(a, _), (b, _)| a.blob == b.blob).collect();
         let mut reads = Vec::new();
         for chunks in blobs {
             let (first_chunk, _) = chunks[0];
@@ -314,7 +320,7 @@ impl PartitionLeader {
     }
 
     /// Assembles one blob from its footers, and counts its chunks. Returns `None` if no footer is readable, or if the
-    /// blob may be an upload in progress.
+    /// blob may be an upload in progress: it is incomplete, and has no chunk from before `cutoff_millis`.
     async fn gather_blob(
         &self,
         map: &ClusterMap,
@@ -340,13 +346,10 @@ impl PartitionLeader {
     ) -> Result<Option<Label>, Error> {
         let request =
             v1::VerifyChunkRequest { volume: volume.0, chunk: chunk.to_string(), origin: vec![] };
-        match self
-            .node
-            .call_volume(find_volume(map, volume)?, |mut server| async move {
-                server.describe_chunk(request).await
-            })
-            .await
-        {
+        let call = self.node.call_volume(find_volume(map, volume)?, |mut server| async move {
+            server.describe_chunk(request).await
+        });
+        match call.await {
             Ok(response) => response.label.map(Label::try_from).transpose(),
             Err(error) if error.kind == ErrorKind::Unavailable => Err(error),
             Err(_) => Ok(None),
@@ -378,15 +381,16 @@ impl PartitionLeader {
         )
         .ok()
         .flatten();
-        if small.is_some() && label.reencoded_version().is_some() {
-            require_complete(blob)?;
-        }
-        if let Some(small_object) = small
-            && small_object.size == extent.length()
-        {
-            recover(Some(small_object)).await?;
-            if label.reencoded_version().is_some() {
-                return Ok(BTreeSet::new());
+        if let Some(small_object) = small {
+            let is_reencoded = label.reencoded_version().is_some();
+            if is_reencoded {
+                require_complete(blob)?;
+            }
+            if small_object.size == extent.length() {
+                recover(Some(small_object)).await?;
+                if is_reencoded {
+                    return Ok(BTreeSet::new());
+                }
             }
         }
         Ok([container].into())

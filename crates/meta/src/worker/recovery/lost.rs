@@ -1,7 +1,7 @@
 //! Finds the versions and open uploads whose data is gone, and drops them.
 //!
-//! The repair queue and the census lag behind the volumes, and know no strays. So each page lists the volumes again, and
-//! the chunk servers verify every chunk that a verdict depends on.
+//! The repair queue and the census lag behind the volumes, and do not know the unreferenced chunks that a repair could
+//! use. So each page lists the volumes again, and the chunk servers verify every chunk that a verdict depends on.
 
 use super::reencoded::ReencodedCopies;
 use crate::{
@@ -48,7 +48,7 @@ pub(crate) struct LostPage {
 }
 
 impl LostPage {
-    /// What an order could drop, now or later.
+    /// The most that an operator could drop from this page, now or later.
     pub(crate) fn losses(&self) -> Losses {
         self.entries.iter().map(|(_, verdict)| losses_of(*verdict)).max().unwrap_or_default()
     }
@@ -62,7 +62,7 @@ pub(crate) fn losses_of(verdict: Verdict) -> Losses {
     }
 }
 
-/// The state of a chunk, or of bytes that need several. The worst comes last.
+/// The state of a chunk, or of bytes that need several chunks. Ordered from best to worst, so `max` picks the worse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum DataState {
     Intact,
@@ -76,7 +76,8 @@ enum DataState {
 type ChunkStates = BTreeMap<u32, Vec<DataState>>;
 
 impl PartitionLeader {
-    /// Judges the next blobs. With `spares_unread`, a version stays if a blob that the search could not use may have it.
+    /// Judges the versions and uploads of the blobs from `from` on. With `spares_unread`, a version is not to be
+    /// dropped if its bytes may be in an *unread* blob: one that the recovery has found, but could not use.
     pub(crate) async fn find_lost(
         &self,
         map: &ClusterMap,
@@ -101,7 +102,9 @@ impl PartitionLeader {
             unread = self.blobs_with_unread_copies(map, recovery, listing, &candidates).await?;
         }
         let started = Instant::now();
-        let checks = Vec::from_iter(candidates.iter().map(|it| self.verify_candidate(map, it)));
+        let checks = Vec::from_iter(
+            candidates.iter().map(|candidate| self.verify_candidate(map, candidate)),
+        );
         let mut checks = stream::iter(checks).buffered(MAX_CONCURRENT_BLOBS);
         for (index, LostCandidate { extent, .. }) in candidates.iter().enumerate() {
             let is_full = page.entries.len() >= PAGE_ENTRIES || started.elapsed() > PAGE_TIME;
@@ -113,8 +116,9 @@ impl PartitionLeader {
             let owners = read::owners_of_data(&*self.partition.local_view(), &extent.blob);
             for owner in owners.map_err(internal_error)? {
                 let state = state_of_bytes(extent, &states, owner.range.clone());
-                let verdict = self.verdict(&owner, state, unread.contains(&extent.blob));
-                page.entries.extend(verdict.map(|verdict| (owner, verdict)));
+                if let Some(verdict) = self.verdict(&owner, state, unread.contains(&extent.blob)) {
+                    page.entries.push((owner, verdict));
+                }
             }
         }
         Ok(page)
@@ -146,7 +150,8 @@ impl PartitionLeader {
         for (&number, &present) in &candidate.present {
             let positions = 0..extent.metachunks[number as usize].volumes.len() as u8;
             let checks = positions.map(|position| async move {
-                if present >> position & 1 == 1 {
+                let is_known_to_exist = present >> position & 1 == 1;
+                if is_known_to_exist {
                     return DataState::Intact;
                 }
                 self.verify_position(map, extent, number, position).await
@@ -154,6 +159,7 @@ impl PartitionLeader {
             let chunks = join_all(checks).await;
             let is_gone = state_of_metachunk(&chunks, extent.method.data()) == DataState::Gone;
             states.insert(number, chunks);
+            // One lost metachunk decides about a whole blob, except in a pack, whose objects are judged one by one.
             if is_gone && !extent.blob.is_pack() {
                 break;
             }
@@ -185,7 +191,7 @@ impl PartitionLeader {
         }
     }
 
-    /// `None` if the data is readable.
+    /// Whether a version or upload is to be dropped, or why not. `None` if its data is readable.
     fn verdict(&self, owner: &DataOwner, state: DataState, is_unread: bool) -> Option<Verdict> {
         let role = owner.role;
         let is_replica = role.replica || role.fenced;
@@ -208,8 +214,8 @@ impl PartitionLeader {
         })
     }
 
-    /// Removes a version by its number, so that no delete marker is written, or aborts an upload. Returns what became
-    /// of it: the state machine has the last word on locks.
+    /// Removes a version by its number, so that no delete marker is written, or aborts an upload. Returns the final
+    /// verdict, because the state machine may still find the version locked or its container frozen.
     pub(crate) async fn drop_lost(&self, owner: &DataOwner) -> Result<Verdict, RequestError> {
         let container = ContainerId::of(&owner.account, &owner.container);
         let object = owner.object.clone();
@@ -262,7 +268,7 @@ impl PartitionLeader {
     }
 }
 
-/// The state of a metachunk that needs `needed` of its chunks.
+/// The state of a metachunk that needs `needed` of its chunks: that of the worst among its best `needed` chunks.
 fn state_of_metachunk(chunks: &[DataState], needed: usize) -> DataState {
     let mut best_first = chunks.to_vec();
     best_first.sort();
@@ -285,6 +291,7 @@ fn state_of_bytes(extent: &Extent, states: &ChunkStates, range: Option<Range<u64
                 direct = direct.max(chunks.get(position).copied().unwrap_or(DataState::Gone));
             }
         }
+        // The better way of reading counts.
         direct.min(decoded)
     };
     states.iter().map(state_in).max().unwrap_or(DataState::Intact)

@@ -1,5 +1,7 @@
-//! The parts of uploads that are open in the restored metadata. A client may have completed such an upload after the
-//! backup, so a salvage needs these parts beside the unclaimed ones.
+//! Describes the parts of the multipart uploads that are open in the restored metadata.
+//!
+//! A client may have completed such an upload after the backup. To salvage that object, an operator needs these parts
+//! as well as the later parts, which the backup does not know.
 
 use super::MAX_CONCURRENT_FOOTERS;
 use crate::worker::{PartitionLeader, internal_error};
@@ -18,12 +20,15 @@ impl PartitionLeader {
         let is_in_page = |blob: BlobId| blob >= listing.from && next.is_none_or(|end| blob < end);
         let mut chunks = Vec::from_iter(listing.chunks.iter().copied());
         chunks.retain(|(chunk, _)| is_in_page(chunk.blob));
-        let blobs: Vec<_> = chunks.chunk_by(|a, b| a.0.blob == b.0.blob).collect();
+        let blobs: Vec<_> = chunks.chunk_by(|(a, _), (b, _)| a.blob == b.blob).collect();
         let view = self.partition.local_view();
         let mut reads = Vec::new();
         for chunks in blobs {
-            if read::is_part_of_open_upload(&*view, &chunks[0].0.blob).map_err(internal_error)? {
-                reads.push(self.gather_blob(map, chunks, u64::MAX));
+            let (first_chunk, _) = chunks[0];
+            if read::is_part_of_open_upload(&*view, &first_chunk.blob).map_err(internal_error)? {
+                // The metadata knows this part, so it is no upload in progress, however young it is.
+                let cutoff_millis = u64::MAX;
+                reads.push(self.gather_blob(map, chunks, cutoff_millis));
             }
         }
         let gathered: Vec<_> =

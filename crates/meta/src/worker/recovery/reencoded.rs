@@ -1,7 +1,9 @@
 //! Adopts the blobs into which extents were re-encoded after the backup.
 //!
-//! Such a blob has addresses of its extent, so volumes list the two close to each other. A page of the listing is
-//! therefore completed by the few extents that reach beyond it, and nothing is carried from page to page.
+//! A re-encoded blob, here a *copy*, holds the bytes of an extent or of one segment of it. A blob's id contains the
+//! *address* of its first byte (see [`BlobId::address`]), and a copy keeps the addresses of its bytes. So the volumes
+//! list an extent and its copies close to each other, mostly in the same page. For the few extents whose copies may lie
+//! outside the page, the volumes are listed again. Nothing is carried from page to page.
 
 use crate::worker::{PartitionLeader, internal_error, reconcile::listing::VolumeArea};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -27,8 +29,18 @@ pub(super) struct ReencodedCopies<'a> {
     /// The volumes that listed everything.
     pub(super) volumes: BTreeSet<VolumeId>,
     chunks: BTreeSet<(ChunkName, VolumeId)>,
-    /// By the blob of the extent, and by their own.
+    /// For the blob of each extent: its copies, by their own blobs.
     copies: BTreeMap<BlobId, BTreeMap<BlobId, Remains>>,
+}
+
+/// Whether the metadata can read the bytes of a blob that the backup does not know.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Coverage {
+    /// The blob was adopted, or is a copy of a readable extent.
+    Readable,
+    CopyOfUnreadableExtent,
+    /// The blob is not a copy of any extent.
+    Unrelated,
 }
 
 impl<'a> ReencodedCopies<'a> {
@@ -49,7 +61,8 @@ impl<'a> ReencodedCopies<'a> {
                 .map_err(internal_error)?;
             let Some(extent) = extent else { continue };
             for (first, last) in id_ranges(blob, extent.length()) {
-                if first < from || page.next.is_some_and(|end| last >= end) {
+                let reaches_beyond_page = first < from || page.next.is_some_and(|end| last >= end);
+                if reaches_beyond_page {
                     found.search(recovery, first, last).await?;
                 }
             }
@@ -58,13 +71,16 @@ impl<'a> ReencodedCopies<'a> {
         Ok(found)
     }
 
+    /// Lists the blobs from `first` to `last`, and adds the copies among them.
     async fn search(
         &mut self,
         recovery: &Recovery,
         first: BlobId,
         last: BlobId,
     ) -> Result<(), Error> {
-        let (leader, map, mut next) = (self.leader, self.map, Some(first));
+        let leader = self.leader;
+        let map = self.map;
+        let mut next = Some(first);
         while let Some(from) = next.filter(|from| *from <= last) {
             let volumes = map.volumes.iter().filter(|volume| volume.exists());
             let Some(listing) = leader.list_chunks(map, volumes, VolumeArea::Chunks, from).await
@@ -98,12 +114,17 @@ impl<'a> ReencodedCopies<'a> {
         stream::iter(adoptions).buffer_unordered(MAX_CONCURRENT).try_collect().await
     }
 
-    /// Reads all footers where there is a choice, because a volume's index may list a file that is gone.
+    /// Forgets the listed chunks whose footers cannot be read, because a volume's index may list a file that is gone.
+    /// Checks only the extents for which several blobs compete.
     async fn confirm_chunks(&mut self) -> Result<(), Error> {
-        let (leader, map, mut checks) = (self.leader, self.map, Vec::new());
+        let leader = self.leader;
+        let map = self.map;
+        let mut checks = Vec::new();
         for (blob, copies) in &self.copies {
             let addresses = BTreeSet::from_iter(copies.keys().map(|copy| copy.address(0)));
-            if addresses.len() == copies.len() && self.listed(*blob).next().is_none() {
+            let has_rival_copies = addresses.len() < copies.len();
+            let has_own_chunks = self.listed(*blob).next().is_some();
+            if !has_rival_copies && !has_own_chunks {
                 continue;
             }
             for (chunk, volume) in copies.keys().chain([blob]).flat_map(|blob| self.listed(*blob)) {
@@ -134,7 +155,8 @@ impl<'a> ReencodedCopies<'a> {
         blob: BlobId,
         copies: &BTreeMap<BlobId, Remains>,
     ) -> Result<(), Error> {
-        // Only the tail of an extent can be replaced, so the last segment comes first.
+        // Only the tail of an extent can be replaced, so the last segment comes first. Among the copies of one segment,
+        // the one that survives the most losses comes first, and then the newest.
         let mut copies = Vec::from_iter(copies.values());
         copies.sort_by_cached_key(|copy| {
             let offset = blob.offset_of(copy.extent.blob.address(0));
@@ -150,9 +172,12 @@ impl<'a> ReencodedCopies<'a> {
             if self.tolerance(&command.extent) <= self.tolerance(&current) {
                 continue;
             }
-            // A new name queues a transition, which must not lead back to the backup's definition of that name.
+            // A new policy name queues a transition to the map's definition of that name. The restored map may define
+            // the name with another method, and the transition would then undo the re-encoding.
             let new = &mut command.extent;
-            if !self.map.policy(&new.policy).is_ok_and(|policy| policy.method == new.method) {
+            let is_defined_alike =
+                self.map.policy(&new.policy).is_ok_and(|policy| policy.method == new.method);
+            if !is_defined_alike {
                 new.policy = current.policy;
             }
             command.delete_grace = self.leader.node.config.delete_grace.as_micros() as u64;
@@ -172,13 +197,16 @@ impl<'a> ReencodedCopies<'a> {
         self.copies.contains_key(blob)
     }
 
-    /// Whether the metadata can read this blob's bytes. `None` unless the blob is a copy of an extent.
-    pub(super) fn is_covered(&self, blob: &Remains) -> Result<Option<bool>, Error> {
+    pub(super) fn coverage(&self, blob: &Remains) -> Result<Coverage, Error> {
         let owner = read::blob_owner(&*self.leader.partition.local_view(), &blob.extent.blob);
         if owner.map_err(internal_error)?.is_some() {
-            return Ok(Some(true));
+            return Ok(Coverage::Readable);
         }
-        Ok(self.adoptable(blob)?.map(|copy| self.tolerance(&copy.current).is_some()))
+        Ok(match self.adoptable(blob)? {
+            Some(copy) if self.tolerance(&copy.current).is_some() => Coverage::Readable,
+            Some(_) => Coverage::CopyOfUnreadableExtent,
+            None => Coverage::Unrelated,
+        })
     }
 
     fn adoptable(&self, blob: &Remains) -> Result<Option<Adoptable>, Error> {
@@ -198,20 +226,20 @@ impl<'a> ReencodedCopies<'a> {
                 *mask |= 1 << chunk.position;
             }
         }
-        positions
-            .iter()
-            .map(|mask| mask.count_ones() as usize)
-            .min()?
-            .checked_sub(extent.method.data())
+        let fewest_chunks = positions.iter().map(|mask| mask.count_ones() as usize).min()?;
+        fewest_chunks.checked_sub(extent.method.data())
     }
 }
 
 /// The first and last ids of blobs that begin within `length` bytes of `blob`. Addresses may wrap around.
 fn id_ranges(blob: BlobId, length: u64) -> Vec<(BlobId, BlobId)> {
     let range = |first, last| (blob.reencoded(first, [0; 6]), blob.reencoded(last, [0xff; 6]));
-    match blob.offset_of(0) {
-        wrap @ 1.. if wrap < length => vec![range(0, wrap - 1), range(wrap, length - 1)],
-        _ => vec![range(0, length - 1)],
+    // The offset of the byte whose address is 0.
+    let wrap = blob.offset_of(0);
+    if (1..length).contains(&wrap) {
+        vec![range(0, wrap - 1), range(wrap, length - 1)]
+    } else {
+        vec![range(0, length - 1)]
     }
 }
 

@@ -1,4 +1,6 @@
-//! Finds the volumes that were added after the backup and have not registered. The search cannot know that it lacks them.
+//! After a restore: finds the chunk servers with volumes that were added after the backup and have not registered.
+//!
+//! The restored cluster map lacks those volumes, so the recovery's search for chunks would not notice their absence.
 
 use crate::node::Node;
 use diagnosis::UnregisteredServer;
@@ -9,7 +11,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tonic::Code;
 
-/// Status waits for the probes.
+/// Timeout for asking a server for its volumes. It is short, because the status waits for these probes.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Node {
@@ -20,7 +22,8 @@ impl Node {
         }
     }
 
-    /// Those of the members and of the noted servers that have, or may have, volumes which the cluster map lacks.
+    /// The servers that have, or may have, volumes which the cluster map lacks. Probes the addresses of the metadata
+    /// nodes, and those that [`Self::note_unsettled_server`] has noted.
     pub(crate) async fn unregistered_servers(&self) -> Result<Vec<UnregisteredServer>, Error> {
         let servers = &self.workers.known_servers;
         let map = self.registry.logged_map()?;
@@ -32,7 +35,7 @@ impl Node {
         Ok(servers.unregistered(&*self.registry.logged_map()?))
     }
 
-    /// `None` if nothing responds there.
+    /// The volumes of the server at an address, or `None` if nothing responds there.
     async fn volumes_at(&self, address: &str, map: &ClusterMap) -> Option<Vec<ListedVolume>> {
         let mut server = self.peers.volumes(address).ok()?;
         let is_own = map.node(self.id()).is_some_and(|node| node.address == address);
@@ -44,7 +47,7 @@ impl Node {
             {
                 Some(Vec::new())
             }
-            // Such a process may not reach its own address. If it has volumes, they call this node.
+            // This process may be unable to reach its own address. If it had volumes, they would have called this node.
             _ if is_own && !self.workers.known_servers.has_called(address) => Some(Vec::new()),
             _ => None,
         }
