@@ -16,12 +16,14 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval at which a node without peers checks for new ones.
 const SOLO_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How long a node must have been well before it gets a partition. Longer than a flapping link stays up.
-const WELL_FOR: Duration = Duration::from_secs(30);
+/// How long a node must have been healthy before it gets a partition. Longer than a flapping link stays up.
+const MIN_HEALTHY_TIME: Duration = Duration::from_secs(30);
 
-/// Until a new cluster is balanced, a partition with a shorter log moves at once, or this long after a node was unwell.
+/// Until a cluster has been balanced once, a partition with fewer log entries than this counts as new.
 const NEW_LOG_ENTRIES: u64 = 32;
-const WELL_FOR_NEW: Duration = Duration::from_secs(3);
+
+/// Replaces [`MIN_HEALTHY_TIME`] for a new partition. A node that was never seen unhealthy gets one at once.
+const MIN_HEALTHY_TIME_FOR_NEW: Duration = Duration::from_secs(3);
 
 pub(in crate::worker) async fn run(node: Node) {
     let mut balancer = Balancer::new(&node);
@@ -44,17 +46,21 @@ pub(in crate::worker) async fn run(node: Node) {
 }
 
 struct Balancer {
-    /// Since when this node leads too many partitions, and watches the others.
-    since: Instant,
-    /// When each other voter was last silent, had a faulty link or a slow log, or declined.
-    unwell_at: BTreeMap<u64, Instant>,
+    /// When this node began to lead too many partitions. It has observed the other voters' health only since then.
+    observing_since: Instant,
+    /// When each other voter was last silent, had a faulty link or a slow log, or declined to lead.
+    unhealthy_at: BTreeMap<u64, Instant>,
     /// The applied index of each partition at the last check.
     applied: BTreeMap<PartitionId, u64>,
 }
 
 impl Balancer {
     fn new(node: &Node) -> Self {
-        Self { since: Instant::now(), unwell_at: BTreeMap::new(), applied: applied_indexes(node) }
+        Self {
+            observing_since: Instant::now(),
+            unhealthy_at: BTreeMap::new(),
+            applied: applied_indexes(node),
+        }
     }
 
     async fn hand_over_excess(&mut self, node: &Node, was_balanced: bool) {
@@ -67,14 +73,15 @@ impl Balancer {
                 && layout.assignment(partition.id()).moving.is_none()
         };
         let mut led: Vec<_> = node.data_partitions().filter(may_hand_over).collect();
-        led.sort_by_key(|p| {
-            applied[&p.id()].saturating_sub(self.applied.get(&p.id()).copied().unwrap_or(0))
-        });
+        let entries_since_last_check = |id: PartitionId| {
+            applied[&id].saturating_sub(self.applied.get(&id).copied().unwrap_or(0))
+        };
+        led.sort_by_key(|partition| entries_since_last_check(partition.id()));
         let Some(idlest) = led.first() else { return };
         let successors = node.successors(idlest);
         for id in idlest.peer_set().voters() {
             if !successors.contains(&id) || node.penalty(id).total() >= FAULT_PENALTY {
-                self.unwell_at.insert(id, Instant::now());
+                self.unhealthy_at.insert(id, Instant::now());
             }
         }
         for partition in led {
@@ -83,24 +90,26 @@ impl Balancer {
             if node.is_fit_to_lead(target).await {
                 node.hand_over_to(partition, target).await;
             } else {
-                self.unwell_at.insert(target, Instant::now());
+                self.unhealthy_at.insert(target, Instant::now());
             }
         }
     }
 
-    /// The well node that leads the fewest groups, if a handover to it would improve the balance.
+    /// The healthy node that leads the fewest groups, if a handover to it would improve the balance.
     fn target(&self, node: &Node, partition: &Partition, is_new: bool) -> Option<u64> {
         if !has_excess(node) {
             return None;
         }
-        let is_well = |id: &u64| match self.unwell_at.get(id) {
-            Some(at) => at.elapsed() >= if is_new { WELL_FOR_NEW } else { WELL_FOR },
-            None => is_new || self.since.elapsed() >= WELL_FOR,
+        let min_healthy_time = if is_new { MIN_HEALTHY_TIME_FOR_NEW } else { MIN_HEALTHY_TIME };
+        let is_healthy = |id: &u64| match self.unhealthy_at.get(id) {
+            Some(at) => at.elapsed() >= min_healthy_time,
+            None => is_new || self.observing_since.elapsed() >= MIN_HEALTHY_TIME,
         };
-        let candidates = node.successors(partition).into_iter().filter(is_well);
+        let candidates = node.successors(partition).into_iter().filter(is_healthy);
         let candidates = candidates.filter(|id| node.penalty(*id).total() == 0);
         let target = candidates.min_by_key(|id| groups_led_by(node, *id))?;
-        (groups_led_by(node, target) + 1 < groups_led_by(node, node.id().0)).then_some(target)
+        let improves_balance = groups_led_by(node, target) + 1 < groups_led_by(node, node.id().0);
+        improves_balance.then_some(target)
     }
 }
 

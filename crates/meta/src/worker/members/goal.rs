@@ -7,7 +7,7 @@ use crate::{
     peers::peer_set::PeerSet,
     worker::{IDLE, PartitionLeader},
 };
-use model::{Error, Member, Members, PartitionId, SetChange, SetId, SetLayout};
+use model::{Error, Member, Members, MembersReport, PartitionId, SetChange, SetId, SetLayout};
 use state::{Command, SetMembers};
 use std::{collections::BTreeMap, sync::Arc};
 use work::{BackgroundTask, NextStep, WorkMeter};
@@ -71,14 +71,16 @@ impl GoalWorker {
         let map = node.registry.logged_map()?;
         let (reports, troubles) = tokio::join!(node.ask_all_sets(layout), node.troubles(members));
         let report = reports.members_report(set, members, &troubles, &map);
-        if report.changed == report.groups {
+        let has_reached_goal = report.changed == report.groups;
+        if has_reached_goal {
             let mut next = members.clone();
-            next.nodes.retain(|member| {
+            let has_left = |member: &Member| {
                 let may_go = member.leaving && !members.voters.contains(&member.id);
-                !(may_go
+                may_go
                     && reports.has_left(member.id, PartitionId::DIRECTORY)
-                    && reports.has_left_data(member.id))
-            });
+                    && reports.has_left_data(member.id)
+            };
+            next.nodes.retain(|member| !has_left(member));
             if next != *members {
                 return Ok(Some(next));
             }
@@ -88,23 +90,24 @@ impl GoalWorker {
                 return Ok(Some(Members { size: voters.len() as u32, voters, ..next }));
             }
         }
-        let ready = report.ready();
-        let reason = match report
-            .nodes
-            .iter()
-            .find(|node| !node.member.leaving && !ready.contains(&node.member.id))
-        {
-            Some(node) => {
-                let trouble = node.trouble.as_deref().unwrap_or("it has not caught up");
-                format!("{}: {trouble}", node.member.address)
-            }
-            None => "the set's partitions are still changing their members".to_owned(),
-        };
+        let reason = reason_to_wait(&report);
         if self.logged.entry(set).or_default().update(&reason) {
             tracing::info!(%set, reason, "a change of a replica set's members is waiting");
         }
         Ok(None)
     }
+}
+
+/// Why the members of a set cannot change yet.
+fn reason_to_wait(report: &MembersReport) -> String {
+    let ready = report.ready();
+    let unready =
+        report.nodes.iter().find(|node| !node.member.leaving && !ready.contains(&node.member.id));
+    let Some(node) = unready else {
+        return "the set's partitions are still changing their members".to_owned();
+    };
+    let trouble = node.trouble.as_deref().unwrap_or("it has not caught up");
+    format!("{}: {trouble}", node.member.address)
 }
 
 /// The command that replaces the members of a set.
@@ -120,22 +123,27 @@ pub(crate) fn members_command(set: SetId, expected: Members, members: Members) -
 ///
 /// A cluster with one set uses the local replicas, because nodes of older releases do not report their groups.
 async fn next_membership(node: &Node, members: &Members) -> Option<Members> {
-    let peer_sets = node.partitions.values().map(|partition| {
-        partition.settled_peer_set().filter(|peer_set| has_goal_voters(peer_set, members))
-    });
-    let peer_sets: Vec<PeerSet> = peer_sets.collect::<Option<_>>()?;
-    let mut next = members.clone();
-    next.nodes.retain(|member| {
-        !member.leaving
-            || peer_sets.iter().any(|peer_set| peer_set.nodes.contains_key(&member.id.0))
-    });
-    if next == *members {
-        if !can_change_voters(members) {
+    let mut peer_sets: Vec<PeerSet> = Vec::new();
+    for partition in node.partitions.values() {
+        let peer_set = partition.settled_peer_set()?;
+        if !has_goal_voters(&peer_set, members) {
             return None;
         }
-        next.voters = members.next_voter_set(&node.report_only_set(members).await.ready())?;
-        next.size = next.voters.len() as u32;
+        peer_sets.push(peer_set);
     }
+    let is_in_any_group = |member: &Member| {
+        peer_sets.iter().any(|peer_set| peer_set.nodes.contains_key(&member.id.0))
+    };
+    let mut next = members.clone();
+    next.nodes.retain(|member| !member.leaving || is_in_any_group(member));
+    if next != *members {
+        return Some(next);
+    }
+    if !can_change_voters(members) {
+        return None;
+    }
+    next.voters = members.next_voter_set(&node.report_only_set(members).await.ready())?;
+    next.size = next.voters.len() as u32;
     Some(next)
 }
 

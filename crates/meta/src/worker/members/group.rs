@@ -1,4 +1,7 @@
 //! Changes the membership of one Raft group to match the members and the assignments in the directory.
+//!
+//! The group's leader makes one change at a time: it adds learners, then replaces the voters, and then removes the
+//! nodes that are no longer wanted. An *incarnation* tells a node's new replica from one that it has discarded.
 
 use super::{reports::MAX_LAG, waiting::LoggedReason};
 use crate::{
@@ -35,7 +38,7 @@ impl BackgroundTask for GroupWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         let PartitionLeader { node, partition } = &self.leader;
         let layout = node.registry.layout()?;
-        let since = partition.peer_set().since;
+        let membership_entry = partition.peer_set().since;
         let Some(change) = self.pending_change(&layout) else {
             if !layout.has_sets() {
                 return Ok(IDLE);
@@ -53,7 +56,7 @@ impl BackgroundTask for GroupWorker {
         }
         // A layout that is older than the group's membership would revert that membership.
         let confirmed = self.confirmed_layout().await?;
-        let is_current = partition.peer_set().since == since
+        let is_current = partition.peer_set().since == membership_entry
             && self.pending_change(&confirmed).as_ref() == Some(&change);
         if !is_current {
             return Ok(NextStep::Wait(RETRY_INTERVAL));
@@ -154,10 +157,8 @@ fn majority_keeps_up(partition: &Partition, voters: &BTreeSet<u64>) -> bool {
     let matched = metrics.replication.unwrap_or_default();
     let responses = metrics.heartbeat.unwrap_or_default();
     let keeps_up = |id: &u64| {
-        let responds =
-            responses.get(id).is_some_and(|at| at.is_some_and(|at| at.elapsed() < MAX_SILENCE));
-        let has_log =
-            matched.get(id).is_some_and(|last| last.is_some_and(|last| last.index >= needed));
+        let responds = matches!(responses.get(id), Some(Some(at)) if at.elapsed() < MAX_SILENCE);
+        let has_log = matches!(matched.get(id), Some(Some(last)) if last.index >= needed);
         partition.is_on_node(*id) || (responds && has_log)
     };
     2 * voters.iter().copied().filter(keeps_up).count() > voters.len()
@@ -198,12 +199,14 @@ pub(super) fn next_change(
     let voters = &layout.sets.get(&assignment.voting().set)?.members.voters;
     let goal: BTreeSet<u64> = voters.iter().map(|id| id.0).collect();
     let wanted = wanted_replicas(layout, id);
-    // The address in a single-member group is never used.
-    if goal.is_empty() || (wanted.len() == 1 && peer_set.nodes.keys().eq(wanted.keys())) {
+    // A single node needs no change even if its address differs, because nobody uses that address.
+    let stays_single = wanted.len() == 1 && peer_set.nodes.keys().eq(wanted.keys());
+    if goal.is_empty() || stays_single {
         return None;
     }
 
-    // The leader would credit a new replica with the log of the discarded one, so that one leaves first.
+    // A node that has discarded its replica must leave the group before it joins with a new incarnation. The leader
+    // would otherwise assume that the new replica has the log of the old one.
     let is_discarded =
         |id: &u64| incarnations.get(id).is_some_and(|known| Some(known) != wanted.get(id));
     let discarded: BTreeSet<u64> = wanted.keys().copied().filter(is_discarded).collect();
@@ -218,7 +221,10 @@ pub(super) fn next_change(
         let id = member.id.0;
         // The source of a move must stay reachable as long as it votes.
         let is_needed = assignment.moving.is_some() && current_voters.contains(&id);
-        let incarnation = wanted.get(&id).or(incarnations.get(&id).filter(|_| is_needed));
+        let incarnation = match wanted.get(&id) {
+            None if is_needed => incarnations.get(&id),
+            wanted => wanted,
+        };
         if let Some(incarnation) = incarnation
             && peer_set.nodes.get(&id) != Some(&member.address)
         {

@@ -16,8 +16,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// After a change of the layout, the nodes are asked this often at first, because a small partition needs no longer for
-/// a stage. The interval then grows to the step interval.
+/// Just after a change of the layout, the nodes are asked for their progress at this interval, because a small
+/// partition finishes a stage that quickly. The interval then grows to the step interval.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// While the layout stays the same and no move is due, moves are planned once in this many step intervals.
@@ -115,10 +115,11 @@ impl PartitionMover {
     /// The first planned move that can begin.
     async fn next_move(&mut self, layout: &Arc<SetLayout>) -> Result<Option<SetChange>, Error> {
         let mut busy = busy_sets(layout);
-        let free =
+        let free_sets =
             layout.sets.iter().filter(|(id, set)| set.is_formed() && !busy.contains(id)).count();
+        let has_source_and_target = free_sets >= 2;
         let wants_moves = !layout.settings.paused || layout.sets.values().any(|set| set.draining);
-        if free < 2 || !wants_moves || Instant::now() < self.next_plan_at {
+        if !has_source_and_target || !wants_moves || Instant::now() < self.next_plan_at {
             return Ok(None);
         }
         let reports = self.node.ask_all_sets(layout).await;
@@ -153,11 +154,13 @@ impl PartitionMover {
 
 /// The sources and targets of the running moves.
 pub(super) fn busy_sets(layout: &SetLayout) -> Vec<SetId> {
-    let pairs = layout
-        .assignments
-        .values()
-        .filter_map(|assignment| Some([assignment.home.set, assignment.moving?.to.set]));
-    pairs.flatten().collect()
+    let mut busy = Vec::new();
+    for assignment in layout.assignments.values() {
+        if let Some(moving) = assignment.moving {
+            busy.extend([assignment.home.set, moving.to.set]);
+        }
+    }
+    busy
 }
 
 impl Node {
@@ -167,8 +170,9 @@ impl Node {
         layout: &SetLayout,
         change: SetChange,
     ) -> Result<(), RequestError> {
-        // Losses from before the second set would be unknown to the partition's next leader. Later ones are counted in
-        // the directory, so only the first move away from set 0 must wait for this node's replicas.
+        // Chunk losses from before the second set are counted only in the data partitions, so a partition's leader in
+        // another set would not see them. The first move away from set 0 therefore copies them to the directory, where
+        // all later losses are counted.
         let is_all_in_first_set =
             layout.assignments.values().all(|assignment| assignment.home.set == SetId::FIRST);
         if is_all_in_first_set && matches!(change, SetChange::Begin { .. }) {

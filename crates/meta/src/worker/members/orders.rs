@@ -1,4 +1,5 @@
-//! An operator's changes of the replica sets. Each is checked on the layout that it would lead to.
+//! Checks and commits an operator's *orders* for the replica sets: to drain or remove a set, to move a partition, or to
+//! change the settings of moves. An order is checked on the layout that it would lead to.
 
 use super::{moves::busy_sets, reports::held_by, rules::conflict};
 use crate::{consensus::partition::RequestError, node::Node};
@@ -20,11 +21,12 @@ impl Node {
         let mut next = layout.clone();
         let change = apply_order(&mut next, order)?;
         let next = Arc::new(next);
-        let needs_reports = matches!(order, Change::Rate(_))
-            || matches!(
-                change,
-                Some(SetChange::Begin { .. } | SetChange::Drain { draining: true, .. })
-            );
+        let changes_rate = matches!(order, Change::Rate(_));
+        let begins_moves = matches!(
+            change,
+            Some(SetChange::Begin { .. } | SetChange::Drain { draining: true, .. })
+        );
+        let needs_reports = changes_rate || begins_moves;
         if !needs_reports {
             return Ok(next);
         }
@@ -33,6 +35,7 @@ impl Node {
         match change {
             Some(SetChange::Begin { partition, to, .. }) => planner.check_move(partition, to)?,
             Some(SetChange::Drain { .. }) => planner.check_drains()?,
+            // The new rate must suffice for the copies in progress.
             _ => {
                 for (id, assignment) in &next.assignments {
                     if let Some(PartitionMove { to, stage: MoveStage::Copy }) = assignment.moving {
@@ -104,6 +107,7 @@ fn remove(layout: &mut SetLayout, set: SetId) -> Result<Option<SetChange>, Error
     Ok((members != expected).then_some(SetChange::Members { set, expected, members }))
 }
 
+/// Begins to move a partition. An order to move it back to its home set cancels a copy in progress.
 fn relocate(
     layout: &mut SetLayout,
     partition: PartitionId,
@@ -169,6 +173,7 @@ fn change_settings(
     Ok((previous != settings).then_some(SetChange::Settings(settings)))
 }
 
+/// A set other than set 0.
 fn further_set(layout: &mut SetLayout, set: SetId) -> Result<&mut ReplicaSet, Error> {
     if set == SetId::FIRST {
         return Err(Error::invalid(

@@ -1,4 +1,4 @@
-//! Which moves of partitions are due, and whether a move may begin.
+//! Plans which partitions move between replica sets, to balance or to drain the sets, and checks that a move may begin.
 
 use super::{
     reports::GroupReports,
@@ -57,7 +57,8 @@ impl MovePlanner<'_> {
                     });
                 }
             }
-            // A drain that has run out of room must not look finished.
+            // A drain that has run out of room must not look finished, so its partitions are listed with the error as
+            // their obstacle. They have no target, and set 0 stands in for one.
             Err(error) => {
                 for (&partition, assignment) in &self.reports.layout.assignments {
                     if assignment.moving.is_none() && self.is_draining(partition) {
@@ -147,7 +148,7 @@ impl MovePlanner<'_> {
         Ok(moves)
     }
 
-    /// A move to any set that has fewer partitions, even if the move only reverses the gap.
+    /// A planted fault for tests: a move to any set that has fewer partitions, even if that only reverses the gap.
     fn move_without_margin(&self) -> Option<(PartitionId, SetId)> {
         let layout = &self.reports.layout;
         let count =
@@ -160,14 +161,15 @@ impl MovePlanner<'_> {
 
     fn obstacle(&self, id: PartitionId, to: SetId) -> Option<String> {
         let reports = self.reports;
-        let obstacle = self
-            .check_move(id, to)
-            .err()
-            .map(|error| error.message)
-            .or_else(|| reports.silent_voter(to));
-        // A failed node may be the very reason for a drain.
-        if obstacle.is_some() || self.is_draining(id) {
-            return obstacle;
+        if let Err(error) = self.check_move(id, to) {
+            return Some(error.message);
+        }
+        if let Some(reason) = reports.silent_voter(to) {
+            return Some(reason);
+        }
+        // A drain does not wait for a silent node of its source, because that node may be the reason for the drain.
+        if self.is_draining(id) {
+            return None;
         }
         reports.silent_voter(self.home(id)).or_else(|| self.forming_set())
     }

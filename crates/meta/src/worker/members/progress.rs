@@ -1,4 +1,8 @@
-//! How far the nodes have caught up, and the moves have come: the responses to `GetMembers` and `GetSets`.
+//! Builds the responses to `GetMembers` and `GetSets`: how far the nodes have caught up, and how far the moves of
+//! partitions have come.
+//!
+//! The reports count Raft *groups*. A group is *copied* to a node whose replica has caught up, and has *changed* once
+//! its voters are those that the directory prescribes.
 
 use super::{
     reports::{GroupReports, MAX_LAG, STATUS_TIMEOUT, has_goal_voters},
@@ -31,7 +35,8 @@ impl Node {
         let mut all = MembersReport { nodes: Vec::new(), groups, changed: groups };
         let (_, sets) = self.report_each_set(layout).await?;
         for set in sets.into_values() {
-            all.changed -= set.groups - set.changed;
+            let unchanged_groups = set.groups - set.changed;
+            all.changed -= unchanged_groups;
             for node in set.nodes {
                 all.nodes.push(MemberReport { copied: node.copied + groups - set.groups, ..node });
             }
@@ -95,19 +100,22 @@ impl Node {
     }
 
     async fn report_member(&self, member: &Member, votes: bool) -> MemberReport {
-        let needed = |group: &Partition| {
+        // For each group that has the member: the index that its replica must have applied to count as copied.
+        let mut needed_indexes = BTreeMap::new();
+        for group in self.partitions.values() {
             let peer_set = group.peer_set();
-            let needed =
-                group.watch_applied().borrow().saturating_sub(MAX_LAG).max(peer_set.since.1);
-            peer_set.nodes.contains_key(&member.id.0).then_some((group.id().0, needed))
-        };
-        let needed: BTreeMap<u32, u64> = self.partitions.values().filter_map(needed).collect();
+            if peer_set.nodes.contains_key(&member.id.0) {
+                let (_term, membership_index) = peer_set.since;
+                let recent_index = group.watch_applied().borrow().saturating_sub(MAX_LAG);
+                needed_indexes.insert(group.id().0, recent_index.max(membership_index));
+            }
+        }
         let status = self.status_of(member).await;
         let trouble = self.trouble(status.as_ref(), votes);
         let mut report =
             MemberReport { member: member.clone(), votes, copied: 0, leads: 0, trouble };
         for replica in status.iter().flat_map(|status| &status.replicas) {
-            let needed = needed.get(&replica.partition);
+            let needed = needed_indexes.get(&replica.partition);
             report.copied += u32::from(needed.is_some_and(|needed| replica.applied >= *needed));
             report.leads += u32::from(replica.state == "leader");
         }
@@ -146,16 +154,17 @@ impl Node {
 
     async fn status_of(&self, member: &Member) -> Option<v1::NodeStatus> {
         if member.id == self.id() {
-            return self
-                .status()
-                .ok()
-                .map(|status| status_to_proto(status, None, Vec::new(), Vec::new()));
+            let status = self.status().ok()?;
+            return Some(status_to_proto(status, None, Vec::new(), Vec::new()));
         }
         let mut peer = self.peers.directory(&member.address).ok()?;
-        let response =
-            tokio::time::timeout(STATUS_TIMEOUT, peer.get_status(v1::GetStatusRequest::default()))
-                .await;
-        Some(response.ok()?.ok()?.into_inner()).filter(|status| status.id == member.id.0)
+        let call = peer.get_status(v1::GetStatusRequest::default());
+        let Ok(Ok(response)) = tokio::time::timeout(STATUS_TIMEOUT, call).await else {
+            return None;
+        };
+        let status = response.into_inner();
+        // Another node may have taken over the address.
+        (status.id == member.id.0).then_some(status)
     }
 }
 
@@ -171,6 +180,7 @@ impl GroupReports {
         let votes_in = |id: &PartitionId| self.layout.assignment(*id).voting().set == set;
         let mut groups = vec![PartitionId::DIRECTORY];
         groups.extend(self.layout.assignments.keys().copied().filter(votes_in));
+        // Only set 0 votes in the directory, so for any other set the directory has nothing to change.
         let changed = groups.iter().filter(|id| !votes_in(id) || self.has_reached(**id, members));
         let mut report = MembersReport {
             nodes: Vec::new(),
@@ -195,7 +205,7 @@ impl GroupReports {
                 trouble: troubles.get(&member.id).cloned(),
             });
         }
-        // A node's host may become known only after its join, when its volumes register.
+        // The join has checked the hosts too, but a node's host may become known only later, when its volumes register.
         if let Some(voters) = members.next_voter_set(&report.ready())
             && let Err(error) = check_new_voters(map, set, members, &voters)
         {

@@ -53,7 +53,8 @@ impl GroupReports {
             .then(|| format!("a majority of set {set} does not respond: {}", silent.join(", ")))
     }
 
-    /// A node's replica, unless that is left over from an earlier assignment.
+    /// A node's report on its replica of a partition. A replica that is left over from an earlier assignment has
+    /// another incarnation, and is ignored.
     pub(super) fn replica(&self, node: NodeId, id: PartitionId) -> Option<&Group> {
         let replica = self.nodes.get(&node)?.groups.iter().find(|group| group.partition == id.0)?;
         let assigned = self.layout.assignment(id).incarnation_in(self.layout.set_of(node)?);
@@ -72,10 +73,13 @@ impl GroupReports {
         self.replicas(id).any(|replica| replica.leads)
     }
 
-    /// A group's membership, unless that is changing. Without a leader's report, all reports may be outdated.
+    /// A group's membership. `None` while the membership is changing, and if no leader has reported, because all
+    /// reports may then be outdated.
     pub(super) fn settled(&self, id: PartitionId) -> Option<PeerSet> {
-        let settled = self.most_advanced(id)?.settled.clone()?;
-        self.has_leader(id).then(|| settled.into())
+        if !self.has_leader(id) {
+            return None;
+        }
+        self.most_advanced(id)?.settled.clone().map(PeerSet::from)
     }
 
     /// Whether a group has settled on the voters of `members`.
@@ -138,13 +142,11 @@ pub(super) fn has_goal_voters(peer_set: &PeerSet, members: &Members) -> bool {
 impl Node {
     /// This node's report on its open replicas.
     pub(crate) fn groups_report(&self) -> v1::GroupsReport {
-        let usable = self.space.last_measurement().map_or(UNMEASURED, |space| {
-            if space.shortage.is_some() {
-                0
-            } else {
-                space.usable.saturating_sub(self.config.reserve_bytes)
-            }
-        });
+        let usable = match self.space.last_measurement() {
+            None => UNMEASURED,
+            Some(space) if space.shortage.is_some() => 0,
+            Some(space) => space.usable.saturating_sub(self.config.reserve_bytes),
+        };
         v1::GroupsReport {
             node: self.id().0,
             groups: self.partitions.values().filter_map(report_replica).collect(),
@@ -167,7 +169,8 @@ impl Node {
             let others = set.members.nodes.iter().filter(|member| member.id != self.id());
             calls.extend(others.map(|member| self.ask_member(member)));
         }
-        // After the wait for a silent node, this node's replicas would seem far ahead of all others.
+        // Take this node's report first. After the wait for a silent node, its replicas would seem far ahead of all
+        // others.
         let mut nodes = BTreeMap::from([(self.id(), self.groups_report())]);
         for report in join_all(calls).await.into_iter().flatten() {
             nodes.insert(NodeId(report.node), report);
@@ -177,8 +180,12 @@ impl Node {
 
     async fn ask_member(&self, member: &Member) -> Option<v1::GroupsReport> {
         let mut peer = self.peers.get(&member.address).ok()?;
-        let response = timeout(STATUS_TIMEOUT, peer.get_groups(v1::Empty {})).await;
-        Some(response.ok()?.ok()?.into_inner()).filter(|report| report.node == member.id.0)
+        let Ok(Ok(response)) = timeout(STATUS_TIMEOUT, peer.get_groups(v1::Empty {})).await else {
+            return None;
+        };
+        let report = response.into_inner();
+        // Another node may have taken over the address.
+        (report.node == member.id.0).then_some(report)
     }
 }
 

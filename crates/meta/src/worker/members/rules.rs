@@ -1,4 +1,7 @@
-//! The members that a replica set may have, in a cluster with several sets.
+//! Checks the members of a replica set, in a cluster with several sets: a set needs enough voters for the redundancy
+//! goals, and no host may have a majority of them.
+//!
+//! A node's host is inferred from the volumes at its address. The host is *known* if only one host is possible.
 
 use diagnosis::{nodes_left, possible_hosts};
 use model::{
@@ -13,7 +16,7 @@ pub(crate) const MIN_VOTERS: usize = 3;
 pub(crate) fn check_join(map: &ClusterMap, set: SetId, members: &Members) -> Result<(), Error> {
     let staying = addresses(members, |member| !member.leaving);
     let size = if staying.len() > MIN_VOTERS { MAX_VOTERS } else { MIN_VOTERS };
-    // A server's volumes register after its join and then tell its host. `check_new_voters` waits for that.
+    // A node's host may be unknown until its volumes register, after the join. `check_new_voters` checks it then.
     check_hosts(map, set, members, &with_known_host(map, &staying), size)
 }
 
@@ -77,8 +80,9 @@ pub(super) fn check_target(
         )));
     }
     let hosts: Vec<_> = addresses.iter().map(|address| possible_hosts(map, address)).collect();
-    let lost = goals.goals.iter().map(|goal| goal.failures.hosts).max().unwrap_or_default();
-    if lost > 0 && 2 * nodes_left(&Vec::from_iter(&hosts), lost) <= voters.len() {
+    let host_failures =
+        goals.goals.iter().map(|goal| goal.failures.hosts).max().unwrap_or_default();
+    if host_failures > 0 && 2 * nodes_left(&Vec::from_iter(&hosts), host_failures) <= voters.len() {
         return Err(conflict(format!(
             "set {set} takes no partitions, because its majority may not survive the host failures of the \
              redundancy goal: run the set's nodes on {} different hosts, or lower the goal",
@@ -101,7 +105,7 @@ fn check_size(goals: &Goals, set: SetId, voters: usize) -> Result<(), Error> {
     }
 }
 
-/// A node and its successor at the same address count once.
+/// The addresses of the selected members. A node and its successor at the same address count once.
 fn addresses(members: &Members, is_selected: impl Fn(&Member) -> bool) -> BTreeSet<&str> {
     let selected = members.nodes.iter().filter(|member| is_selected(member));
     selected.map(|member| member.address.as_str()).collect()
@@ -117,16 +121,18 @@ fn check_hosts(
     size: usize,
 ) -> Result<(), Error> {
     let mut current = addresses(members, |member| members.voters.contains(&member.id));
-    // The unknown host of a voter that goes, such as a dead server without its volumes, excuses nothing.
-    current.retain(|address| planned.contains(address) || possible_hosts(map, address).len() == 1);
-    if host_with_majority(map, &with_known_host(map, &current), members.voters.len()).is_some() {
+    // Ignore a departing voter whose host is unknown, such as a dead server without its volumes. That voter must not
+    // make the set seem to depend on one host already.
+    current.retain(|address| planned.contains(address) || has_known_host(map, address));
+    let voter_count = members.voters.len();
+    let depends_on_one_host =
+        host_with_majority(map, &with_known_host(map, &current), voter_count).is_some();
+    if depends_on_one_host {
         return Ok(());
     }
-    // A majority that is only possible today does not excuse a certain one.
-    let planned = match host_with_majority(map, &current, members.voters.len()) {
-        Some(_) => &with_known_host(map, planned),
-        None => planned,
-    };
+    // If unknown hosts already leave room for a majority on one host, reject only a majority that is certain.
+    let may_depend_on_one_host = host_with_majority(map, &current, voter_count).is_some();
+    let planned = if may_depend_on_one_host { &with_known_host(map, planned) } else { planned };
     let Some(host) = host_with_majority(map, planned, size) else {
         return Ok(());
     };
@@ -146,10 +152,15 @@ fn check_hosts(
     )))
 }
 
-fn with_known_host<'a>(map: &ClusterMap, addresses: &BTreeSet<&'a str>) -> BTreeSet<&'a str> {
-    addresses.iter().copied().filter(|address| possible_hosts(map, address).len() == 1).collect()
+fn has_known_host(map: &ClusterMap, address: &str) -> bool {
+    possible_hosts(map, address).len() == 1
 }
 
+fn with_known_host<'a>(map: &ClusterMap, addresses: &BTreeSet<&'a str>) -> BTreeSet<&'a str> {
+    addresses.iter().copied().filter(|address| has_known_host(map, address)).collect()
+}
+
+/// A host that could run more than half of `size` voters. An address counts for each of its possible hosts.
 fn host_with_majority(map: &ClusterMap, addresses: &BTreeSet<&str>, size: usize) -> Option<String> {
     let mut counts = BTreeMap::<&str, usize>::new();
     for address in addresses {

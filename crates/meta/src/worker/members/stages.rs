@@ -1,4 +1,7 @@
-//! When a partition's move enters its next stage.
+//! Decides from the nodes' reports when a partition's move between replica sets enters its next stage.
+//!
+//! In the stage `Copy`, the nodes of the target set catch up as learners. In `Switch` they become the voters, and the
+//! nodes of the source set leave the Raft group. In `Cancel` the target's nodes leave instead.
 
 use super::reports::GroupReports;
 use model::{Holder, MoveStage, PartitionId, PartitionMove};
@@ -58,15 +61,13 @@ fn during_copy(reports: &GroupReports, id: PartitionId, to: Holder) -> MoveStep 
     MoveStep::Switch
 }
 
-/// The sources discard their replicas after `Finish`. A membership of the targets alone that one of them has applied is
-/// committed, so a majority of the targets has that entry and all earlier ones.
+/// Finishes once a target node has applied a membership that has only target nodes. That entry is then committed, so a
+/// majority of the target nodes has the whole log up to it, and the source nodes may discard their replicas.
 fn during_switch(reports: &GroupReports, id: PartitionId, to: Holder) -> MoveStep {
     let has_only_targets = |replica: &Group| {
         let is_target = |node: &u64| replica.incarnations.get(node) == Some(&to.incarnation);
-        replica
-            .settled
-            .as_ref()
-            .is_some_and(|group| !group.nodes.is_empty() && group.nodes.keys().all(is_target))
+        let Some(group) = &replica.settled else { return false };
+        !group.nodes.is_empty() && group.nodes.keys().all(is_target)
     };
     let voters = reports.voters(to.set);
     let replicas: Vec<&Group> =

@@ -1,9 +1,9 @@
 //! Leadership changes that Raft alone would make late, or never.
 //!
-//! A follower without recent heartbeats calls its leader. If the call fails immediately, the leader's process is gone
-//! or no longer leads, and the follower starts an election without waiting for its timeout. A node that is no longer a
-//! voter yields all its groups.
-//! A leader that yields, or that has worse links or a much slower log than another voter, hands its groups over.
+//! - A follower without recent heartbeats calls its leader. If the call fails immediately, the leader's process is gone
+//!   or no longer leads, and the follower starts an election without waiting for its timeout.
+//! - A leader that is no longer a voter *yields*: it hands the group over, and stays out of its elections.
+//! - A leader hands its groups over if another voter has a much lower *penalty*, which rates bad links and a slow log.
 
 use crate::{
     consensus::partition::{LEASE, Partition},
@@ -36,13 +36,13 @@ const YIELD_DURATION: Duration = Duration::from_secs(4);
 /// How long a leader's penalty must be higher than another voter's. Reports of one fault arrive up to this far apart.
 const PENALTY_DELAY: Duration = Duration::from_secs(3);
 
-/// A node that was slow relieves no slow leader for this long. If it is the work of leading that makes nodes slow,
-/// leadership would otherwise circle.
+/// For this long after a node was slow, it does not take over from a slow leader. If the work of leading is what makes
+/// nodes slow, leadership would otherwise pass from node to node forever.
 const SLOWNESS_MEMORY: Duration = Duration::from_secs(5 * 60);
 
 pub(in crate::worker) async fn run(node: Node) {
     let mut checked_at = Instant::now();
-    let mut fit_at = Instant::now();
+    let mut last_without_better_successor = Instant::now();
     let mut slow_nodes = SlowNodes::default();
     let mut leaders = BTreeMap::new();
     loop {
@@ -59,24 +59,25 @@ pub(in crate::worker) async fn run(node: Node) {
         node.update_leadership();
         node.note_peers();
         count_leader_changes(&node, &mut leaders);
-        let silent = node
+        let with_silent_leader = node
             .partitions
             .values()
             .filter(|partition| partition.observed_silence() > LEASE && !partition.is_leader());
-        join_all(silent.map(|partition| elect_if_leader_is_gone(&node, partition))).await;
+        join_all(with_silent_leader.map(|partition| elect_if_leader_is_gone(&node, partition)))
+            .await;
         for id in node.directory().peer_set().nodes.into_keys() {
             slow_nodes.observe(id, node.penalty(id));
         }
-        let better = |partition: &Partition| better_successor(&node, partition, &slow_nodes);
-        if node.partitions.values().all(|partition| better(partition).is_none()) {
-            fit_at = Instant::now();
+        let find_better = |partition: &Partition| better_successor(&node, partition, &slow_nodes);
+        if node.partitions.values().all(|partition| find_better(partition).is_none()) {
+            last_without_better_successor = Instant::now();
         }
         let mut handovers = Vec::new();
         for partition in node.partitions.values() {
             let successor = if partition.is_yielding() {
                 node.successor(partition)
-            } else if fit_at.elapsed() >= PENALTY_DELAY {
-                better(partition)
+            } else if last_without_better_successor.elapsed() >= PENALTY_DELAY {
+                find_better(partition)
             } else {
                 None
             };
@@ -86,7 +87,7 @@ pub(in crate::worker) async fn run(node: Node) {
     }
 }
 
-/// `leaders` has the last known leader of each partition.
+/// Updates the metric of leader changes. `leaders` has the last known leader of each partition.
 fn count_leader_changes(node: &Node, leaders: &mut BTreeMap<PartitionId, u64>) {
     let mut changes = 0;
     for partition in node.partitions.values() {
@@ -97,7 +98,7 @@ fn count_leader_changes(node: &Node, leaders: &mut BTreeMap<PartitionId, u64>) {
     metrics::counter!("cairn_leader_changes_total").increment(changes);
 }
 
-/// A loop of its own, because probes take long enough to delay an election.
+/// Hands groups over after a link has broken. This is a separate loop, because its probes could delay an election.
 pub(in crate::worker) async fn watch_for_broken_links(node: Node) {
     loop {
         let is_solo = node.directory().voter_count() <= 1;
@@ -141,15 +142,15 @@ impl SlowNodes {
 /// Yields the partitions in which this node is no longer a voter. Openraft would let it continue to lead as a learner,
 /// and it would never learn of its removal from the other groups.
 fn yield_if_not_voter(node: &Node) {
-    let has_no_vote = |partition: &&Partition| {
+    let has_no_vote = |partition: &Partition| {
         partition
             .settled_peer_set()
             .is_some_and(|peer_set| !peer_set.voters().contains(&node.id().0))
     };
-    for partition in
-        node.partitions.values().filter(|partition| partition.is_leader()).filter(has_no_vote)
-    {
-        partition.yield_for(YIELD_DURATION);
+    for partition in node.partitions.values() {
+        if partition.is_leader() && has_no_vote(partition) {
+            partition.yield_for(YIELD_DURATION);
+        }
     }
 }
 
@@ -173,18 +174,16 @@ async fn refuses_at_once(node: &Node, partition: &Partition) -> bool {
 /// Returns the silent leader, if this replica may lead and it is its turn to start an election.
 fn overdue_leader(node: &Node, partition: &Partition) -> Option<u64> {
     let metrics = partition.metrics();
-    let leader = metrics.current_leader.filter(|_| metrics.state == ServerState::Follower)?;
-    let turn = partition
-        .peer_set()
-        .voters()
-        .into_iter()
-        .filter(|id| *id != leader)
-        .position(|id| partition.is_on_node(id))?;
+    if metrics.state != ServerState::Follower {
+        return None;
+    }
+    let leader = metrics.current_leader?;
+    let mut followers = partition.peer_set().voters().into_iter().filter(|id| *id != leader);
+    let turn = followers.position(|id| partition.is_on_node(id))?;
+    let tolerated_silence = LEASE + CHECK_INTERVAL + ELECTION_STAGGER * turn as u32;
     let may_lead =
         node.admission.is_admitted() && !partition.is_yielding() && partition.may_campaign();
-    (may_lead
-        && partition.leader_silence() > LEASE + CHECK_INTERVAL + ELECTION_STAGGER * turn as u32)
-        .then_some(leader)
+    (may_lead && partition.leader_silence() > tolerated_silence).then_some(leader)
 }
 
 #[cfg(test)]

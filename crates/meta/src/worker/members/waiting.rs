@@ -1,4 +1,5 @@
-//! How the workers of this folder wait for each other.
+//! Lets the membership workers wait for a change of the layout (the replica sets and the partitions assigned to them),
+//! and log each reason for a wait only once.
 
 use crate::node::Node;
 use model::SetLayout;
@@ -25,6 +26,7 @@ impl Node {
         while self.registry.layout().is_ok_and(|layout| layout.epoch == epoch) {
             let has_applied = matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(())));
             if !has_applied {
+                // If the replica has closed, `changed` fails at once, and the caller must not spin.
                 sleep_until(deadline).await;
                 break;
             }
@@ -40,6 +42,7 @@ pub(super) struct LoggedReason(Option<String>);
 impl LoggedReason {
     /// Records a reason, and returns whether it differs from the previous one.
     pub(super) fn update(&mut self, reason: &str) -> bool {
-        self.0.replace(reason.to_owned()).as_deref() != Some(reason)
+        let previous = self.0.replace(reason.to_owned());
+        previous.as_deref() != Some(reason)
     }
 }
