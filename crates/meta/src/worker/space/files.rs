@@ -1,4 +1,5 @@
-//! Fetches the sizes of one volume's files, and assigns each file to the terms of a measurement.
+//! Fetches the sizes of one volume's files, and adds each file to a category of the [`SpaceMeasurement`], such as
+//! referenced, deleted or trashed chunks.
 
 use super::reads::KeyLookup;
 use crate::node::{Node, foreign::PartitionRead};
@@ -21,7 +22,9 @@ pub(super) struct FileTally {
     on_disks: u64,
 }
 
-/// Returns `None` for a volume that is remote, removed, out or down, or whose server fails a call. `deleted` is sorted.
+/// Measures a volume, one directory after another. `deleted` has the blobs in the deletion queues, sorted.
+///
+/// Returns `None` for a volume that is remote, removed, out or down, or whose server fails a call.
 pub(super) async fn measure_volume(
     node: &Node,
     volume: &Volume,
@@ -50,6 +53,7 @@ pub(super) async fn measure_volume(
         };
         next = match page.next.take() {
             Some(after) => Some(v1::MeasureFilesRequest { volume: id.0, directory, after }),
+            // The trash is the last directory.
             None if page.trash => None,
             None => Some(v1::MeasureFilesRequest {
                 volume: id.0,
@@ -90,7 +94,7 @@ impl FileTally {
         let references = node.look_up_keys(chunks.clone(), lookup).await?;
         for ((file, (chunk, _)), referenced_bytes) in page.files.iter().zip(chunks).zip(references)
         {
-            // Each name of a file takes an equal share, so no table of inodes is needed.
+            // Each hard link of a file counts for an equal share of its bytes, so no table of inodes is needed.
             let share = file.allocated / file.links.max(1);
             self.on_disks += share;
             self.shared += file.allocated - share;

@@ -6,7 +6,7 @@ use model::{Sizes, UsageReport};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// This many accounts and buckets give at most 1,203 series.
+/// How many of the largest accounts, and of the largest buckets, get gauges. That gives at most 1,203 series.
 const ROWS: u32 = 100;
 
 /// Interval between checks whether this node has become the leader.
@@ -15,28 +15,28 @@ const LEADER_INTERVAL: Duration = Duration::from_secs(2);
 const MIN_INTERVAL: Duration = Duration::from_secs(15);
 const MAX_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The next pass waits this multiple of the last one's duration.
+/// The next update waits this multiple of the last update's duration, within the two limits above.
 const DELAY_FACTOR: u32 = 200;
 
 pub async fn run(node: Node) {
-    let mut rendered_at = None;
+    let mut rendered_indexes = None;
     let mut interval = LEADER_INTERVAL;
     loop {
         node.pause(interval).await;
         if !node.directory().is_leader() {
             node.usage.gauges.lock().clear();
-            rendered_at = None;
+            rendered_indexes = None;
             interval = LEADER_INTERVAL;
             continue;
         }
         let began = Instant::now();
         let applied = sum_of_applied_indexes(&node);
         // The local indexes do not show the changes in other sets.
-        if rendered_at != Some(applied) || node.has_sets() {
+        if rendered_indexes != Some(applied) || node.has_sets() {
             match node.usage_report(None, ROWS).await {
                 Ok(report) => {
                     *node.usage.gauges.lock() = render(&report);
-                    rendered_at = Some(applied);
+                    rendered_indexes = Some(applied);
                 }
                 Err(error) => {
                     tracing::debug!(%error, "cannot update the metrics of usage");

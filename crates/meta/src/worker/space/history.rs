@@ -22,7 +22,7 @@ const MAX_SAMPLES: usize = 256;
 impl Node {
     /// The forecast from the history and the present.
     pub(crate) fn space_forecast(&self) -> Result<Option<SpaceForecast>, Error> {
-        // The free space in the log is outdated, and so would the forecast be.
+        // Without all heartbeats, a forecast would rest on the outdated free space in the logged map.
         let Some(samples) = samples_until_now(self)? else { return Ok(None) };
         Ok(diagnosis::forecast(&samples, &*self.registry.map()?, self.config.repair_room))
     }

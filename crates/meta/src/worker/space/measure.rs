@@ -1,7 +1,8 @@
-//! Measures, on request, each term that leads from the sizes of the objects to the bytes on the disks.
+//! Explains, on request, why the disks hold more bytes than the objects have: it measures redundancy, checksums,
+//! pending deletions and the other terms of a [`SpaceMeasurement`].
 //!
-//! The chunk maps give the bytes that the volumes should hold. The files add only what the metadata cannot know, so a
-//! lost file makes the sum and the disks differ.
+//! The chunk maps give the bytes that the volumes should hold. The volumes' files add only the terms that the metadata
+//! cannot know. So if a file is lost, the sum of the terms differs from the bytes on the disks.
 
 use super::files::{FileTally, measure_volume};
 use crate::node::{Node, foreign::PartitionRead};
@@ -18,7 +19,8 @@ const FOREIGN_CHUNK_MAP_PAGE: usize = 512;
 
 const DELETION_PAGE: usize = 256;
 
-/// These ids take 16 MiB. The chunks of further blobs count as unreferenced.
+/// The most blob ids read from the deletion queues, which take 16 MiB. The chunks of further blobs count as
+/// unreferenced.
 const MAX_DELETED_BLOBS: usize = 1 << 20;
 
 const CONCURRENT_VOLUMES: usize = 8;
@@ -27,7 +29,8 @@ const CONCURRENT_VOLUMES: usize = 8;
 type ExpectedBytes = BTreeMap<VolumeId, u64>;
 
 impl Node {
-    /// Starts a measurement unless one is running. That measurement ends no earlier than the returned report's time.
+    /// Starts a measurement unless one is running. The caller recognizes its result by the end time, which is no
+    /// earlier than the `time` of the returned report.
     pub(crate) fn request_measurement(&self) -> SpaceReport {
         let mut report = self.usage.report.lock();
         report.time = self.time();

@@ -15,7 +15,9 @@ const CONCURRENT_READS: usize = 8;
 
 /// How to look up a key of type `K`.
 pub(super) struct KeyLookup<K, T> {
+    /// The key's slot, which selects its partition.
     pub(super) slot: fn(&K) -> Slot,
+    /// The records that `read` needs, for a partition of another replica set.
     pub(super) request: fn(&K) -> PartitionRead,
     pub(super) read: fn(&dyn Read, &K) -> Result<T, Failure>,
 }
@@ -26,14 +28,16 @@ impl Node {
         self.read_all(&[], Freshness::Confirmed).await.map(drop)
     }
 
-    /// Runs `read`, which `requests` describe, on a blocking thread.
+    /// Runs `read` on a view of a partition, on a blocking thread. `requests` name the records that `read` needs, so
+    /// that they can be fetched if the partition is in another replica set.
     pub(super) fn scan_partition<T: Send + 'static>(
         &self,
         id: PartitionId,
         requests: Vec<PartitionRead>,
         read: impl FnOnce(&dyn Read) -> Result<T, Failure> + Send + 'static,
     ) -> BoxFuture<'_, Result<T, Error>> {
-        // A local replica catches up once for a report. Each foreign page may come from another holder.
+        // A local replica catches up once, at the start of a report. Each page from another set may come from a
+        // different node, so each must be confirmed.
         let freshness =
             if self.readable(id).is_some() { Freshness::Local } else { Freshness::Confirmed };
         Box::pin(async move {
