@@ -24,15 +24,22 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 /// Interval between checks for a due scan, and the minimum time between unrequested scans.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// After volumes or chunks change, the next scan waits this multiple of the last scan's duration.
-const DELAY_AFTER_CHANGE: u32 = 10;
+/// The wait between the end of a scan and the next scan: a multiple of that scan's duration, but at least a minimum.
+struct ScanDelay {
+    factor: u32,
+    minimum: Duration,
+}
 
-/// After any other command, the next scan waits this multiple of the last scan's duration, and at least this long.
-/// Writes hardly change the result, because new metachunks are complete or queued for repair.
-const DELAY_AFTER_WRITES: (u32, Duration) = (1000, Duration::from_secs(60));
+/// The delay after volumes or chunks change.
+const DELAY_AFTER_CHANGE: ScanDelay = ScanDelay { factor: 10, minimum: CHECK_INTERVAL };
+
+/// The delay after any other command. Writes hardly change the result, because new metachunks are complete or queued
+/// for repair.
+const DELAY_AFTER_WRITES: ScanDelay = ScanDelay { factor: 1000, minimum: Duration::from_secs(60) };
 
 /// Replaces [`DELAY_AFTER_WRITES`] while a goal has work left, because commands then show its progress.
-const DELAY_DURING_GOAL_WORK: (u32, Duration) = (100, Duration::from_secs(2));
+const DELAY_DURING_GOAL_WORK: ScanDelay =
+    ScanDelay { factor: 100, minimum: Duration::from_secs(2) };
 
 impl PartitionLeader {
     fn census_inputs(
@@ -40,7 +47,8 @@ impl PartitionLeader {
         map: &ClusterMap,
         state: &PartitionCensus,
     ) -> Result<CensusInputs, Error> {
-        let (view, now) = (self.partition.local_view(), self.node.time());
+        let view = self.partition.local_view();
+        let now = self.node.time();
         let reconciliation = read::passes(&*view, Worker::Comparison).map_err(internal_error)?;
         let unavailable =
             map.volumes.iter().filter(|volume| volume.is_off(now) || reconciliation.doubts(volume));
@@ -66,11 +74,14 @@ impl PartitionLeader {
         let awaits_disks = self.node.registry.sleep.delays_proofs(&*self.node.registry.map()?);
         let restarted_volumes = self.awaited_starts()?;
         let suspects = self.suspects()?;
-        let (id, view) = (self.partition.id(), self.partition.local_view());
+        let id = self.partition.id();
+        let view = self.partition.local_view();
         let state = self.node.workers.census.get(id);
         let inputs = self.census_inputs(&*self.node.registry.map()?, &state)?;
         let last = state.last.as_deref();
-        let (registry, map) = (&self.node.registry, self.node.registry.logged_map()?);
+        let registry = &self.node.registry;
+        let map = registry.logged_map()?;
+
         let serving = map
             .volumes
             .iter()
@@ -86,12 +97,13 @@ impl PartitionLeader {
         let lost = read::lost_volumes(&*view).map_err(internal_error)?;
         let exists = |id: &VolumeId| map.volume(*id).is_some_and(model::Volume::exists);
         let silent = unavailable.iter().filter(|id| exists(id) && !lost.contains(id)).count();
-        let queued = read::least_tolerance(&*view).map_err(internal_error)?;
+        let least_queued_tolerance = read::least_tolerance(&*view).map_err(internal_error)?;
+
         let is_relied_on = |id: &VolumeId| {
             let load = last.and_then(|last| last.census.volumes.get(id));
             !unavailable.contains(id) && load.is_some_and(|load| load.chunks > 0)
         };
-        let is_unsure =
+        let awaits_volume_checks =
             awaits_disks || !unconfirmed.is_empty() || restarted_volumes.iter().any(is_relied_on);
         let mut reencode = self.node.workers.reencode_status(id);
         reencode.per_second /= self.node.led_partitions().count().max(1) as u64;
@@ -101,9 +113,10 @@ impl PartitionLeader {
             term: self.partition.metrics().current_term,
             census: last.map(|last| last.census.clone()),
             current: last.is_some_and(|last| last.inputs == inputs),
-            counting: last.is_none_or(|last| last.requests < state.requests) || is_unsure,
+            counting: last.is_none_or(|last| last.requests < state.requests)
+                || awaits_volume_checks,
             off: unavailable,
-            queued: queued.map(|minimum| minimum - silent as i32),
+            queued: least_queued_tolerance.map(|tolerance| tolerance - silent as i32),
             comparison: dated_passes(&*view, Worker::Comparison).map_err(internal_error)?,
             moves: dated_passes(&*view, Worker::Moves).map_err(internal_error)?,
             goals: Arc::unwrap_or_clone(registry.goals()?),
@@ -134,9 +147,12 @@ pub(crate) struct CensusWorker {
 
 struct CensusScan {
     ranges: Vec<RangeScan>,
+    /// The number of alarms that the partition's goal watch had raised when the scan began.
     alarms: u64,
     inputs: CensusInputs,
+    /// The number of requests for a census when the scan began.
     requests: u64,
+    /// The applied index when the scan began.
     applied: u64,
 }
 
@@ -153,30 +169,42 @@ impl CensusWorker {
         Self { leader, scan: None, cuts: Vec::new() }
     }
 
+    fn is_due(&self, state: &PartitionCensus, applied: u64) -> Result<bool, Error> {
+        let PartitionLeader { node, partition } = &self.leader;
+        let Some(last) = &state.last else { return Ok(true) };
+        let inputs = self.leader.census_inputs(&*node.registry.map()?, state)?;
+        let idle = last.ended.elapsed();
+        let took = Duration::from_micros(last.census.took);
+        let has_waited = |delay: ScanDelay| idle >= (delay.factor * took).max(delay.minimum);
+        let settings = node.registry.settings();
+        let has_new_goal_work =
+            !last.has_goal_work && last.alarms != partition.goal_watch().alarms();
+
+        let is_requested = last.requests < state.requests
+            || last.inputs.epoch < settings.of(Worker::Census).requested;
+        if is_requested {
+            return Ok(true);
+        }
+        let period_end = last.census.began.saturating_add(settings.period_micros(Worker::Census));
+        if node.time() >= period_end || model::clock::is_future(last.census.began, node.time()) {
+            return Ok(true);
+        }
+        let has_changed = last.inputs != inputs || has_new_goal_work;
+        if has_changed && has_waited(DELAY_AFTER_CHANGE) {
+            return Ok(true);
+        }
+        let has_new_commands = last.applied != applied;
+        let delay = if last.has_goal_work { DELAY_DURING_GOAL_WORK } else { DELAY_AFTER_WRITES };
+        Ok(has_new_commands && has_waited(delay))
+    }
+
     /// Starts a scan, if one is due.
     async fn begin(&self) -> Result<Option<CensusScan>, Error> {
         let PartitionLeader { node, partition } = &self.leader;
         let state = node.workers.census.get(partition.id());
         let applied = *partition.watch_applied().borrow();
-        if let Some(last) = &state.last {
-            let inputs = self.leader.census_inputs(&*node.registry.map()?, &state)?;
-            let (idle, took) = (last.ended.elapsed(), Duration::from_micros(last.census.took));
-            let settings = node.registry.settings();
-            let (factor, minimum) =
-                if last.has_goal_work { DELAY_DURING_GOAL_WORK } else { DELAY_AFTER_WRITES };
-            let has_new_goal_work =
-                !last.has_goal_work && last.alarms != partition.goal_watch().alarms();
-            let is_due = last.requests < state.requests
-                || last.inputs.epoch < settings.of(Worker::Census).requested
-                || node.time()
-                    >= last.census.began.saturating_add(settings.period_micros(Worker::Census))
-                || model::clock::is_future(last.census.began, node.time())
-                || ((last.inputs != inputs || has_new_goal_work)
-                    && idle >= (DELAY_AFTER_CHANGE * took).max(CHECK_INTERVAL))
-                || (last.applied != applied && idle >= (factor * took).max(minimum));
-            if !is_due {
-                return Ok(None);
-            }
+        if !self.is_due(&state, applied)? {
+            return Ok(None);
         }
         // A new leader may not have applied everything that was acknowledged.
         drop(partition.linearizable_view().await?);
@@ -184,7 +212,8 @@ impl CensusWorker {
         let inputs = self.leader.census_inputs(&map, &state)?;
         let rules = GoalRules::new(map.clone(), goals.clone());
         let check = Arc::new(GoalCheck { rules, off: inputs.unavailable_volumes.clone() });
-        let alarms = partition.goal_watch().set((!goals.goals.is_empty()).then(|| check.clone()));
+        let has_goals = !goals.goals.is_empty();
+        let alarms = partition.goal_watch().set(has_goals.then(|| check.clone()));
         let builder = CensusBuilder::new(&map.volumes, inputs.unavailable_volumes.clone());
         let ranges = RangeScan::new(builder, check, node.time()).split(&self.cuts);
         Ok(Some(CensusScan { ranges, alarms, inputs, requests: state.requests, applied }))
@@ -196,7 +225,10 @@ impl CensusWorker {
             return Ok(range);
         }
         let PartitionLeader { node, partition } = self.leader.clone();
-        let read = move || Ok((range.scan_page(&*partition.local_view())?, range));
+        let read = move || {
+            let chunks = range.scan_page(&*partition.local_view())?;
+            Ok((chunks, range))
+        };
         let (chunks, range) = self.leader.run_long_read(read).await?;
         meter.count(chunks);
         let rate = || node.registry.settings().rate(Worker::Census);
@@ -229,6 +261,7 @@ impl BackgroundTask for CensusWorker {
         }
         let merged = scan.ranges.drain(..).reduce(RangeScan::merge);
         let mut whole = merged.ok_or_else(|| Error::internal("the census has no range"))?;
+        // The versions and parts are counted. The packs follow, in a single range.
         if !whole.includes_packs() {
             self.cuts = whole.cuts(node.config.scan_threads);
             whole.include_packs();

@@ -1,4 +1,7 @@
-//! Keeps the dates in the logs close to the clock, and confirms a clock that other nodes agree with, or that is trusted.
+//! Records this node's clock in the logs of the partitions that it leads.
+//!
+//! Every log entry carries a date. If the last date is too far from the clock, the leader appends an empty entry. The
+//! leader also confirms a step of the clock, if the other nodes agree with the clock or the clock is trusted.
 
 pub(super) mod overdue;
 

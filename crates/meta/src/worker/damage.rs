@@ -10,7 +10,6 @@ use crate::node::{
 };
 use futures::{StreamExt, stream};
 use model::{Error, VolumeId};
-
 use state::{Command, DamagedChunk, read};
 use std::collections::BTreeSet;
 use work::{BackgroundTask, NextStep, WorkMeter};
@@ -34,10 +33,11 @@ impl BackgroundTask for DamageWorker {
         };
         let reports = Vec::from_iter(reports);
         let verified_chunks = self.leader.confirm_damage(&reports).await?;
-        reports
-            .into_iter()
-            .filter(|report| !verified_chunks.unknown.contains(report))
-            .for_each(|report| inbox.mark_handled(report));
+        for report in reports {
+            if !verified_chunks.unknown.contains(&report) {
+                inbox.mark_handled(report);
+            }
+        }
         Ok(NextStep::More)
     }
 }
@@ -81,37 +81,40 @@ impl PartitionLeader {
         &self,
         chunks: &[ReportedChunk],
     ) -> Result<VerifiedChunks, Error> {
-        let (mut verified_chunks, mut referenced) = (VerifiedChunks::default(), Vec::new());
+        let mut verified_chunks = VerifiedChunks::default();
         if chunks.is_empty() {
             return Ok(verified_chunks);
         }
-        let (map, view) =
-            (self.node.registry.logged_map()?, self.partition.linearizable_view().await?);
+        let map = self.node.registry.logged_map()?;
+        let view = self.partition.linearizable_view().await?;
+        let mut verifications = Vec::new();
         for &(chunk, volume) in chunks {
             if read::find_chunk(&*view, &chunk).map_err(internal_error)? == Some(volume)
                 && let Some(owner) =
                     read::blob_owner(&*view, &chunk.blob).map_err(internal_error)?
                 && let Some(origin) = owner.origin(&*view, &chunk.blob).map_err(internal_error)?
             {
-                let (node, chunk_volume) = (self.node.clone(), find_volume(&map, volume)?.clone());
+                let node = self.node.clone();
+                let chunk_volume = find_volume(&map, volume)?.clone();
                 let damage = owner.damage(volume, &chunk);
-                let entry = read::queued_repair(&*view, &chunk.blob, chunk.metachunk);
-                let is_new = entry
-                    .map_err(internal_error)?
-                    .is_none_or(|entry| entry.positions >> chunk.position & 1 == 0);
-                referenced.push(async move {
-                    (chunk, damage, is_new, node.verify_chunk(&chunk_volume, chunk, origin).await)
+                let entry = read::queued_repair(&*view, &chunk.blob, chunk.metachunk)
+                    .map_err(internal_error)?;
+                let is_queued =
+                    entry.is_some_and(|entry| entry.positions >> chunk.position & 1 == 1);
+                verifications.push(async move {
+                    let result = node.verify_chunk(&chunk_volume, chunk, origin).await;
+                    (chunk, damage, is_queued, result)
                 });
             }
         }
         drop(view);
-        let mut verified = stream::iter(referenced).buffered(MAX_CONCURRENT);
-        while let Some((chunk, damage, is_new, result)) = verified.next().await {
+        let mut verified = stream::iter(verifications).buffered(MAX_CONCURRENT);
+        while let Some((chunk, damage, is_queued, result)) = verified.next().await {
             let volume = damage.volume;
             match result {
                 VerifyResult::Intact => {}
                 VerifyResult::Lost(reason) => {
-                    if is_new {
+                    if !is_queued {
                         tracing::warn!(%chunk, %volume, reason, "a chunk is confirmed missing or damaged");
                         metrics::counter!("cairn_damaged_chunks_total").increment(1);
                         verified_chunks.newly_damaged_volumes.insert(volume);

@@ -13,6 +13,7 @@ use state::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 use tokio::task::JoinSet;
@@ -44,44 +45,44 @@ pub(crate) struct DeletionBatch {
     upto: LogTime,
 }
 
-/// Returns the next batch of the queue. While the cluster is full, deleted chunks are kept only for [`SHORT_GRACE`],
-/// because users are deleting to free space.
+/// Returns the next batch of the queue. While the cluster is full, users are deleting to free space. Entries are then
+/// taken before they are due, so that their grace period shrinks to [`SHORT_GRACE`].
 pub(crate) async fn next_batch(node: &Node, partition: &Partition) -> Result<DeletionBatch, Error> {
     let view = partition.local_view();
-
     let log_time = read::status(&*view).map_err(internal_error)?.log_time;
     let mut cursors = partition.lock_cursors().await;
     // Due times are in log time, which may be ahead of this node's clock.
     let now = partition.time(node.now()).max(log_time);
-    let due =
+    let due_between =
         |from, upto| read::due_deletions(&*view, from, upto, BATCH_ENTRIES).map_err(internal_error);
-    let entries = due(cursors.deletions, now)?;
-    // Entries queued from now on are due at log time or later. Existing entries that are not due yet are due after
-    // this node's clock, which may be behind log time.
-    let first = entries.first().map_or(now, |first| first.key.due);
-    cursors.deletions = first.min(log_time);
+    let entries = due_between(cursors.deletions, now)?;
+    // The next scan must also find the entries that are queued from now on, which are due at `log_time` or later.
+    let first_due = entries.first().map_or(now, |first| first.key.due);
+    cursors.deletions = first_due.min(log_time);
     if !entries.is_empty() {
         return Ok(DeletionBatch { entries, upto: now });
     }
-    // Abandoned chunks get their full grace period: they may still be on their way to a disk.
-    let from = cursors.early_deletions.max(now + ABANDON_GRACE + LogTime::RESOLUTION);
-    let upto = now + node.config.delete_grace.saturating_sub(SHORT_GRACE);
+
+    // Nothing is due, so only a lack of space can lead to a batch.
     if node.volumes_are_full() {
         // Only packs whose objects were moved out are due this late. They are kept for backups, but full volumes need
         // their space now.
         let config = &node.config;
         let from = now + config.delete_grace.max(ABANDON_GRACE) + RETRY_DELAY + LogTime::RESOLUTION;
         let upto = now + config.bounded_pack_grace().saturating_sub(SHORT_GRACE);
-        let entries = due(from, upto)?;
+        let entries = due_between(from, upto)?;
         if !entries.is_empty() {
             return Ok(DeletionBatch { entries, upto });
         }
     }
+    // Abandoned chunks get their full grace period: they may still be on their way to a disk.
+    let from = cursors.early_deletions.max(now + ABANDON_GRACE + LogTime::RESOLUTION);
+    let upto = now + node.config.delete_grace.saturating_sub(SHORT_GRACE);
     if !node.is_full() || from > upto {
         cursors.early_deletions = LogTime::MIN;
         return Ok(DeletionBatch { entries, upto: now });
     }
-    let entries = due(from, upto)?;
+    let entries = due_between(from, upto)?;
     cursors.early_deletions = entries.first().map_or(upto, |first| first.key.due);
     Ok(DeletionBatch { entries, upto })
 }
@@ -119,37 +120,15 @@ async fn delete_batch(
         let blob = deletion.chunks.first().map(|(_, chunk)| &chunk.blob);
         protects_readers && blob.is_some_and(|blob| node.downloads.delays_deletion(blob))
     });
-    let verdicts =
-        judge_chunks(&*leader.partition.local_view(), &map, &due).map_err(internal_error)?;
-    let mut remaining = keep_last_copies(leader, &verdicts).await?;
-    // A recovery may have adopted a chunk that was queued.
-    let is_deletable = |chunk: &&(VolumeId, ChunkName)| {
-        !remaining.contains_key(chunk) && verdicts.get(chunk) != Some(&ChunkVerdict::Referenced)
-    };
-    let mut by_volume: BTreeMap<VolumeId, Vec<ChunkName>> = BTreeMap::new();
-    for (volume, chunk) in due.iter().flat_map(|deletion| &deletion.chunks).filter(is_deletable) {
-        by_volume.entry(*volume).or_default().push(*chunk);
-    }
-    // Call all volumes concurrently, so that a slow one delays no other.
-    let mut volumes: JoinSet<RemainingChunks> = by_volume
-        .into_iter()
-        .map(|(volume, chunks)| {
-            let (node, map) = (node.clone(), map.clone());
-            async move { delete_on_volume(&node, &map, volume, &chunks).await }
-        })
-        .collect();
-    while let Some(result) = volumes.join_next().await {
-        remaining.append(&mut result.map_err(|e| Error::internal(e.to_string()))?);
-    }
-    for ((volume, chunk), reason) in &remaining {
-        tracing::debug!(%volume, %chunk, reason, "a chunk could not be deleted yet");
-    }
+    let remaining = delete_unneeded_chunks(leader, &map, &due).await?;
+
     let now = node.time();
     // A full cluster deletes early, and needs a volume's space as soon as the volume is back.
     let is_early = upto > leader.log_time();
     let wait =
         |volume: &VolumeId| if is_early { RETRY_DELAY } else { retry_delay(&map, *volume, now) };
-    let (mut done, mut postponed) = (Vec::new(), Vec::new());
+    let mut done = Vec::new();
+    let mut postponed = Vec::new();
     let grace = node.config.delete_grace.max(SHORT_GRACE);
     for DueDeletion { key, chunks } in being_read {
         let volumes: BTreeSet<VolumeId> = chunks.iter().map(|(volume, _)| *volume).collect();
@@ -176,18 +155,54 @@ async fn delete_batch(
     Ok(())
 }
 
-/// The replaced chunks whose replacements cannot be verified now. Repair may need them.
+/// Deletes the chunks of `due`, except those that the metadata or a repair needs. Returns the chunks to retry later.
+async fn delete_unneeded_chunks(
+    leader: &PartitionLeader,
+    map: &Arc<ClusterMap>,
+    due: &[DueDeletion],
+) -> Result<RemainingChunks, Error> {
+    let verdicts =
+        judge_chunks(&*leader.partition.local_view(), map, due).map_err(internal_error)?;
+    let mut remaining = keep_last_copies(leader, &verdicts).await?;
+    let mut by_volume: BTreeMap<VolumeId, Vec<ChunkName>> = BTreeMap::new();
+    for &(volume, chunk) in due.iter().flat_map(|deletion| &deletion.chunks) {
+        let may_be_last_copy = remaining.contains_key(&(volume, chunk));
+        // A recovery may have adopted a chunk that was queued.
+        let is_referenced = verdicts.get(&(volume, chunk)) == Some(&ChunkVerdict::Referenced);
+        if !may_be_last_copy && !is_referenced {
+            by_volume.entry(volume).or_default().push(chunk);
+        }
+    }
+    // Call all volumes concurrently, so that a slow one delays no other.
+    let mut calls = JoinSet::new();
+    for (volume, chunks) in by_volume {
+        let node = leader.node.clone();
+        let map = map.clone();
+        calls.spawn(async move { delete_on_volume(&node, &map, volume, &chunks).await });
+    }
+    while let Some(result) = calls.join_next().await {
+        remaining.append(&mut result.map_err(|e| Error::internal(e.to_string()))?);
+    }
+    for ((volume, chunk), reason) in &remaining {
+        tracing::debug!(%volume, %chunk, reason, "a chunk could not be deleted yet");
+    }
+    Ok(remaining)
+}
+
+/// Returns the chunks that may be the last copies of their positions, and offers them to repairs as sources. They
+/// include the replaced chunks whose replacements cannot be verified now.
 async fn keep_last_copies(
     leader: &PartitionLeader,
     verdicts: &BTreeMap<(VolumeId, ChunkName), ChunkVerdict>,
 ) -> Result<RemainingChunks, Error> {
-    let (reported, copies) = (leader.node.registry.map()?, &leader.node.repairs.last_copies);
-    let (mut kept, mut replaced) = (Vec::new(), Vec::new());
+    let reported_map = leader.node.registry.map()?;
+    let mut kept = Vec::new();
+    let mut replaced = Vec::new();
     for (&old, &verdict) in verdicts {
         match verdict {
             ChunkVerdict::LastCopy => kept.push(old),
             ChunkVerdict::Replaced(replacement, replacement_volume)
-                if is_up(&reported, replacement_volume) =>
+                if is_up(&reported_map, replacement_volume) =>
             {
                 replaced.push((old, (replacement, replacement_volume)))
             }
@@ -197,27 +212,30 @@ async fn keep_last_copies(
     }
     let replacements: Vec<_> = replaced.iter().map(|(_, replacement)| *replacement).collect();
     let verified = leader.confirm_damage(&replacements).await?;
-    kept.extend(
-        replaced
-            .into_iter()
-            .filter(|(_, replacement)| verified.is_lost_or_unknown(replacement))
-            .map(|(old, _)| old),
-    );
-    kept.iter().for_each(|(volume, chunk)| copies.add(*chunk, *volume));
+    for (old, replacement) in replaced {
+        if verified.is_lost_or_unknown(&replacement) {
+            kept.push(old);
+        }
+    }
+    for &(volume, chunk) in &kept {
+        leader.node.repairs.last_copies.add(chunk, volume);
+    }
     Ok(kept.into_iter().map(|old| (old, "it may be the last copy".to_owned())).collect())
 }
 
-/// Judges the chunks that could be deleted now, and whose blobs still exist.
+/// Asks the metadata whether chunks are still needed. Skips the chunks of blobs that no longer exist, and those on
+/// volumes that are down.
 fn judge_chunks(
     view: &dyn kvstore::Read,
     map: &ClusterMap,
     due: &[DueDeletion],
 ) -> Result<BTreeMap<(VolumeId, ChunkName), ChunkVerdict>, state::Failure> {
     let mut verdicts = BTreeMap::new();
-    for chunks in
-        due.iter().flat_map(|deletion| deletion.chunks.chunk_by(|a, b| a.1.blob == b.1.blob))
-    {
-        if read::blob_owner(view, &chunks[0].1.blob)?.is_none() {
+    let same_blob =
+        |(_, a): &(VolumeId, ChunkName), (_, b): &(VolumeId, ChunkName)| a.blob == b.blob;
+    for chunks in due.iter().flat_map(|deletion| deletion.chunks.chunk_by(same_blob)) {
+        let (_, first_chunk) = chunks[0];
+        if read::blob_owner(view, &first_chunk.blob)?.is_none() {
             continue;
         }
         for &(volume, chunk) in chunks.iter().filter(|(volume, _)| is_up(map, *volume)) {

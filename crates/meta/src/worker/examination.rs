@@ -5,7 +5,7 @@
 
 use super::{IDLE, PartitionLeader, reconcile::listing::VolumeArea};
 use crate::node::{chunk_rpc::find_volume, worker_state::suspects::VolumeLosses};
-use model::{BlobId, ChunkName, Error, Liveness, VolumeId};
+use model::{Backoff, BlobId, ChunkName, Error, Liveness, VolumeId};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 use work::{BackgroundTask, NextStep, WorkMeter};
@@ -16,15 +16,21 @@ const CLEAN_READ_TIME: Duration = Duration::from_secs(2);
 /// Chunks that one step reads.
 const STEP_CHUNKS: usize = 8;
 
-/// The first and the maximum delay after a failed examination.
-const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10 * 60));
+/// The delays after failed examinations.
+const RETRY_DELAYS: Backoff =
+    Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(10 * 60) };
 
 /// The examination worker. A new leader restarts an unfinished examination.
 pub(super) struct ExaminationWorker {
     leader: PartitionLeader,
     current: Option<ExaminationProgress>,
-    /// For each volume whose examination failed: the last delay, and when it ends.
-    backoffs: BTreeMap<VolumeId, (Duration, Instant)>,
+    /// The volumes whose last examination failed.
+    retries: BTreeMap<VolumeId, Retry>,
+}
+
+struct Retry {
+    delay: Duration,
+    not_before: Instant,
 }
 
 struct ExaminationProgress {
@@ -35,6 +41,7 @@ struct ExaminationProgress {
     cursor: Option<BlobId>,
     /// Listed chunks that are not read yet.
     unread: Vec<(ChunkName, VolumeId)>,
+    /// How much longer chunks are read, unless more damage is found.
     reading_left: Duration,
 }
 
@@ -49,15 +56,16 @@ impl BackgroundTask for ExaminationWorker {
             Ok(false) => self.current = Some(progress),
             Ok(true) => {
                 self.leader.mark_examined(volume, progress.losses).await?;
-                self.backoffs.remove(&volume);
+                self.retries.remove(&volume);
             }
             Err(error) => {
-                let (first, longest) = RETRY_DELAYS;
-                let pause =
-                    self.backoffs.get(&volume).map_or(first, |last| (2 * last.0).min(longest));
+                let last_delay =
+                    self.retries.get(&volume).map_or(Duration::ZERO, |retry| retry.delay);
+                let pause = RETRY_DELAYS.after(last_delay);
                 let partition = self.leader.partition.id();
                 tracing::info!(%partition, %volume, %error, ?pause, "cannot examine a volume");
-                self.backoffs.insert(volume, (pause, Instant::now() + pause));
+                self.retries
+                    .insert(volume, Retry { delay: pause, not_before: Instant::now() + pause });
             }
         }
         Ok(NextStep::More)
@@ -66,7 +74,7 @@ impl BackgroundTask for ExaminationWorker {
 
 impl ExaminationWorker {
     pub(super) fn new(leader: PartitionLeader) -> Self {
-        Self { leader, current: None, backoffs: BTreeMap::new() }
+        Self { leader, current: None, retries: BTreeMap::new() }
     }
 
     /// Picks the suspect volume that has gone longest without a new loss, so that a volume that keeps losing chunks
@@ -77,29 +85,32 @@ impl ExaminationWorker {
             return Ok(None);
         }
         let map = self.leader.node.registry.map()?;
-        let ready = suspects.into_iter().filter_map(|(id, losses)| {
-            let is_due = self.backoffs.get(&id).is_none_or(|(_, end)| *end <= Instant::now());
-            Some((
-                map.volume(id).filter(|volume| is_due && volume.liveness == Liveness::Up)?,
-                losses,
-            ))
-        });
-        Ok(ready.min_by_key(|(_, losses)| losses.last_loss_at).map(|(volume, losses)| {
-            ExaminationProgress {
-                volume: volume.id,
-                losses,
-                has_checked_files: false,
-                cursor: Some(BlobId::NONE),
-                unread: Vec::new(),
-                // Chunks on a remote volume are not read, because the provider bills every byte.
-                reading_left: if volume.is_remote() { Duration::ZERO } else { CLEAN_READ_TIME },
+        let mut ready = Vec::new();
+        for (id, losses) in suspects {
+            let is_due =
+                self.retries.get(&id).is_none_or(|retry| retry.not_before <= Instant::now());
+            let Some(volume) = map.volume(id) else { continue };
+            if is_due && volume.liveness == Liveness::Up {
+                ready.push((volume, losses));
             }
+        }
+        let next = ready.into_iter().min_by_key(|(_, losses)| losses.last_loss_at);
+        let Some((volume, losses)) = next else { return Ok(None) };
+        Ok(Some(ExaminationProgress {
+            volume: volume.id,
+            losses,
+            has_checked_files: false,
+            cursor: Some(BlobId::NONE),
+            unread: Vec::new(),
+            // Chunks on a remote volume are not read, because the provider bills every byte.
+            reading_left: if volume.is_remote() { Duration::ZERO } else { CLEAN_READ_TIME },
         }))
     }
 }
 
 impl ExaminationProgress {
-    /// Runs one step, and returns whether the examination is complete.
+    /// Runs one step, and returns whether the examination is complete. The volume first checks its files. The steps
+    /// then alternate between listing a page of chunks and reading the chunks of that page.
     async fn advance(&mut self, leader: &PartitionLeader) -> Result<bool, Error> {
         // One step at a time on a node: all partitions examine the same disk.
         let _guard = leader.node.workers.examination_lock.lock().await;
@@ -124,6 +135,7 @@ impl ExaminationProgress {
             }
             self.unread = listing.chunks.iter().copied().collect();
             let reconciled = leader.reconcile_listing(listing).await?;
+            // The chunks from `reconciled.next` on are listed again with the next page.
             self.unread.retain(|(chunk, _)| reconciled.next.is_none_or(|next| chunk.blob < next));
             queue_lost(leader, &reconciled.unlisted).await?;
             self.cursor = reconciled.next;

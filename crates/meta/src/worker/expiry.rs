@@ -3,7 +3,7 @@
 //! The worker scans an index by expiry time, in passes. Each step continues where the last one stopped, so versions
 //! that must wait, such as those in frozen containers, do not block later ones. The command checks each version again.
 
-use super::{FRUITLESS_SCAN_SHARE, IDLE, PartitionLeader};
+use super::{FRUITLESS_SCAN_FACTOR, IDLE, PartitionLeader};
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,
@@ -32,7 +32,7 @@ impl ExpiryPass {
     }
 
     fn is_due_again(&self) -> bool {
-        self.began.elapsed() >= PASS_INTERVAL.max(self.fruitless_time * FRUITLESS_SCAN_SHARE)
+        self.began.elapsed() >= PASS_INTERVAL.max(self.fruitless_time * FRUITLESS_SCAN_FACTOR)
     }
 }
 
@@ -49,15 +49,19 @@ impl ExpiryWorker {
 
 impl BackgroundTask for ExpiryWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
-        let more =
-            expire_next_page(&self.leader.node, &self.leader.partition, &mut self.pass).await;
-        if matches!(more, Ok(true)) {
-            return Ok(NextStep::More);
+        match expire_next_page(&self.leader.node, &self.leader.partition, &mut self.pass).await {
+            Ok(true) => Ok(NextStep::More),
+            Ok(false) => {
+                if self.pass.is_due_again() {
+                    self.pass = ExpiryPass::new();
+                }
+                Ok(IDLE)
+            }
+            Err(error) => {
+                self.pass = ExpiryPass::new();
+                Err(error.into())
+            }
         }
-        if more.is_err() || self.pass.is_due_again() {
-            self.pass = ExpiryPass::new();
-        }
-        Ok(more.map(|_| IDLE)?)
     }
 }
 
@@ -71,8 +75,11 @@ async fn expire_next_page(
     let page = {
         let view = partition.local_view();
         let clock = node.date();
-        let jump = partition.clock_jump(clock.as_micros()).map(Date::from_micros);
-        pass.cursor = pass.cursor.take().max(jump.map(ExpiryCursor::before));
+        // The versions that a doubtful jump of the clock has made due must wait, so the scan skips to the jump's end.
+        if let Some(jumped_to) = partition.clock_jump(clock.as_micros()) {
+            let after_jump = ExpiryCursor::before(Date::from_micros(jumped_to));
+            pass.cursor = pass.cursor.take().max(Some(after_jump));
+        }
         let log_time = partition.time(clock.as_micros());
         state::read::expired(&*view, pass.cursor.as_ref(), clock, log_time, MAX_EXPIRED)
             .map_err(|e| Error::internal(e.to_string()))?
@@ -85,8 +92,8 @@ async fn expire_next_page(
         due.entry(container).or_default().push((object, version));
     }
     let commands = due.into_iter().map(|(id, versions)| expire(node, partition, id, versions));
-    let complete = futures::future::try_join_all(commands).await?;
-    if !complete.into_iter().all(|complete| complete) {
+    let has_fit = futures::future::try_join_all(commands).await?;
+    if has_fit.contains(&false) {
         // The versions that did not fit into a command are still in the index.
         return Ok(true);
     }
@@ -103,12 +110,15 @@ async fn expire(
 ) -> Result<bool, RequestError> {
     let count = versions.len();
     let delete_grace = node.config.delete_grace.as_micros() as u64;
-    let names = state::read::find_container(&*partition.local_view(), &container).ok().flatten();
+    let audited_container =
+        state::read::find_container(&*partition.local_view(), &container).ok().flatten();
     let command = Command::Expire(Expire { container, versions: versions.clone(), delete_grace });
     match partition.propose(node.now(), None, command).await {
         Ok(CommandResponse::Expired { versions: expired, looked_at }) => {
             metrics::counter!("cairn_expired_versions_total").increment(expired.into());
-            if let Some(container) = names.filter(|_| expired > 0) {
+            if expired > 0
+                && let Some(container) = audited_container
+            {
                 audit_expired(node, partition, &container, &versions[..looked_at as usize]);
             }
             Ok(looked_at as usize == count)
@@ -135,10 +145,12 @@ fn audit_expired(
         let is_gone = |version: Option<Version>| {
             state::read::show_object(&*view, &container.id, object, version).is_err()
         };
-        let action = match is_gone(Some(*version)) {
-            true => Action::DeleteObjectVersion,
-            false if is_gone(None) => Action::DeleteObject,
-            false => continue,
+        let action = if is_gone(Some(*version)) {
+            Action::DeleteObjectVersion
+        } else if is_gone(None) {
+            Action::DeleteObject
+        } else {
+            continue;
         };
         node.config.audit.record(&audit::Event {
             kind: audit::Kind::Deletion,

@@ -5,9 +5,9 @@
 
 use super::status::known_problems;
 use crate::node::Node;
-use diagnosis::{Kind, WaitingStatus};
+use diagnosis::{Kind, NodeStatus, WaitingStatus};
 use metrics::gauge;
-use model::{Administrative, Error, Liveness};
+use model::{Administrative, ClusterMap, Error, Liveness};
 use std::time::Duration;
 
 /// How often the gauges are set.
@@ -24,11 +24,20 @@ pub async fn run(node: Node) {
 
 async fn publish(node: &Node) -> Result<(), Error> {
     let status = node.status_with_queued_chunks().await?;
+    publish_node(&status);
+    let map = node.registry.map()?;
+    publish_volumes(&status, &map);
+    publish_problems(node, &status, &map);
+    Ok(())
+}
+
+fn publish_node(status: &NodeStatus) {
     if let Some(disk) = status.disk {
         gauge!("cairn_meta_free_bytes").set(disk.free as f64);
     }
     let leaderless = status.replicas.iter().filter(|r| r.leader.is_none()).count();
     gauge!("cairn_partitions_leaderless").set(leaderless as f64);
+    // Only a leader's replica has a status of repairs.
     let led_replicas = || status.replicas.iter().filter_map(|r| Some((r, r.repairs.as_ref()?)));
     let waiting: u64 = led_replicas().map(|(replica, _)| replica.repairs_queued).sum();
     gauge!("cairn_repairs_waiting").set(waiting as f64);
@@ -38,8 +47,9 @@ async fn publish(node: &Node) -> Result<(), Error> {
     gauge!("cairn_small_waiting").set(small.contents as f64);
     gauge!("cairn_small_waiting_bytes").set(small.bytes as f64);
     gauge!("cairn_small_oldest_seconds").set(small.oldest_seconds as f64);
+}
 
-    let map = node.registry.map()?;
+fn publish_volumes(status: &NodeStatus, map: &ClusterMap) {
     let state = |volume: &model::Volume| match (volume.administrative, volume.liveness) {
         (Administrative::Out, _) => "out",
         (_, Liveness::Down) => "down",
@@ -53,8 +63,11 @@ async fn publish(node: &Node) -> Result<(), Error> {
     let volumes_in_use = || map.volumes.iter().filter(|v| v.administrative != Administrative::Out);
     gauge!("cairn_free_bytes").set(volumes_in_use().map(|v| v.free as f64).sum::<f64>());
     gauge!("cairn_capacity_bytes").set(volumes_in_use().map(|v| v.capacity as f64).sum::<f64>());
+}
 
-    let problems = known_problems(&status, &map);
+/// Also keeps the problems that only a scan of the repair queue shows, for [`Node::problems`].
+fn publish_problems(node: &Node, status: &NodeStatus, map: &ClusterMap) {
+    let problems = known_problems(status, map);
     for kind in Kind::ALL {
         let count = problems.iter().filter(|problem| problem.kind == *kind).count();
         gauge!("cairn_problems", "kind" => kind.name()).set(count as f64);
@@ -63,10 +76,9 @@ async fn publish(node: &Node) -> Result<(), Error> {
         .set(u32::from(node.overdue_bucket().is_some()));
     let not_empty = problems.into_iter().filter(|problem| problem.kind == Kind::VolumeNotEmpty);
     *node.workers.volumes_not_empty.lock() = not_empty.collect();
-    let links = diagnosis::link_warnings(&map, &[node.id()], &node.reports.links.broken());
+    let links = diagnosis::link_warnings(map, &[node.id()], &node.reports.links.broken());
     let broken = links.iter().filter(|warning| warning.is_broken_link()).count();
     gauge!("cairn_problems", "kind" => "link_broken").set(broken as f64);
     let stalled = node.reports.gateways.recent().iter().filter(|gateway| gateway.stalled).count();
     gauge!("cairn_problems", "kind" => "gateway_stalled").set(stalled as f64);
-    Ok(())
 }

@@ -16,7 +16,8 @@ use tokio::time::Instant;
 /// Interval between surveys of the other nodes.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The same outside set 0. A survey asks every node, so the cost of all surveys grows with the square of their number.
+/// Interval between surveys on a node outside replica set 0. It is longer because every node's survey asks every other
+/// node, so the total cost grows with the square of the number of nodes.
 const FURTHER_SET_SURVEY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Interval between checks of the local repair queues. A change there triggers a survey immediately.
@@ -30,7 +31,8 @@ pub async fn run(node: Node) {
     let mut set_warnings = BTreeMap::new();
     let interval =
         if node.set == SetId::FIRST { SURVEY_INTERVAL } else { FURTHER_SET_SURVEY_INTERVAL };
-    let (mut surveyed, mut queues) = (Instant::now(), queue_tolerances(&node));
+    let mut surveyed = Instant::now();
+    let mut queues = queue_tolerances(&node);
     loop {
         node.pause(CHECK_INTERVAL).await;
         let previous_queues = std::mem::replace(&mut queues, queue_tolerances(&node));
@@ -38,13 +40,16 @@ pub async fn run(node: Node) {
             continue;
         }
         surveyed = Instant::now();
-        let assessed = assess(&node)
-            .await
-            .inspect_err(|error| tracing::debug!(%error, "cannot update the health metrics"));
-        publish_policies(assessed.as_ref().ok().map(|(health, _)| health), &mut policies);
-        assessed
-            .iter()
-            .for_each(|(health, warnings)| publish_workers_and_findings(health, warnings));
+        match assess(&node).await {
+            Ok((health, warnings)) => {
+                publish_policies(Some(&health), &mut policies);
+                publish_workers_and_findings(&health, &warnings);
+            }
+            Err(error) => {
+                tracing::debug!(%error, "cannot update the health metrics");
+                publish_policies(None, &mut policies);
+            }
+        }
         publish_set_warnings(&node, &mut set_warnings).await;
     }
 }
@@ -126,6 +131,7 @@ async fn add_replication_warnings(
         let page = read::replications(&*partition.view, after, partition.time, false, SOURCES_PAGE)
             .map_err(internal_error)?;
         warnings.extend(page.iter().flat_map(replication_warnings));
+        // A page that is not full is the last.
         let Some(last) = page.get(SOURCES_PAGE - 1) else { return Ok(()) };
         after = Some(ContainerId::of(&last.account, &last.container));
         tokio::task::yield_now().await;
@@ -152,10 +158,11 @@ fn publish_policies(health: Option<&Health>, policies: &mut BTreeMap<PolicyName,
     }
 }
 
-/// `worker.proof` is the time of a worker's last complete pass. `cairn_findings` counts warnings too.
+/// Publishes the age of each worker's last complete pass (its `proof`), and the findings and warnings by kind.
 fn publish_workers_and_findings(health: &Health, warnings: &[Warning]) {
     for worker in &health.workers {
-        let (Some(period), name) = (worker.period_seconds, worker.worker.name()) else { continue };
+        let Some(period) = worker.period_seconds else { continue };
+        let name = worker.worker.name();
         if worker.worker.can_run() {
             let age = worker
                 .proof

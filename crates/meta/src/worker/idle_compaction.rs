@@ -15,8 +15,8 @@ use std::{collections::BTreeMap, io, time::Duration};
 /// A partition is idle if it has applied nothing between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The checks keep their pace this often after a store's size has changed by a megabyte, even on an idle node. The
-/// last sweep of a deletion may have to wait for the rest after the one before.
+/// An idle node normally checks less often. After the stores' size has changed by a megabyte, this many checks keep to
+/// [`CHECK_INTERVAL`]: a store rests between two sweeps, so the last sweep of a deletion may come late.
 const CHECKS_AFTER_RESIZING: u32 = 30;
 
 /// Above this many inline bytes, a pack is due within seconds, so the snapshot waits for it.
@@ -36,7 +36,8 @@ const MIN_RENEWAL_GAIN_BYTES: u64 = 16 << 20;
 /// The sizes of a partition's state at earlier checks.
 struct ShrinkTracker {
     last_bytes: u64,
-    /// The largest size since the snapshots were last measured. Unknown after a start.
+    /// The largest size since the snapshots were last measured. It is `u64::MAX` after a start, so that the state
+    /// counts as shrunk and the snapshots are measured once.
     peak_bytes: u64,
 }
 
@@ -51,7 +52,8 @@ impl ShrinkTracker {
     fn has_shrunk(&mut self, bytes: u64) -> bool {
         self.peak_bytes = self.peak_bytes.max(bytes);
         let before = std::mem::replace(&mut self.last_bytes, bytes);
-        bytes >= before && bytes < self.peak_bytes - self.peak_bytes / 8
+        let is_still_shrinking = bytes < before;
+        !is_still_shrinking && bytes < self.peak_bytes - self.peak_bytes / 8
     }
 
     /// The bytes that the state is known to have lost since its peak.
@@ -113,17 +115,18 @@ pub async fn run(node: Node) {
         pace.wait(&node).await;
         let partitions = || node.partitions.values();
         // Partitions share log segments, so once the shared log is long, every partition with enough entries purges
-        // its own. The two divisors give hysteresis.
+        // its own. The log then counts as long until it is below a much lower limit.
         let total_log_bytes: u64 = partitions().map(|partition| log_bytes(&node, partition)).sum();
-        is_log_long =
-            total_log_bytes > node.config.snapshot_log_bytes / if is_log_long { 16 } else { 2 };
+        let limit_divisor = if is_log_long { 16 } else { 2 };
+        is_log_long = total_log_bytes > node.config.snapshot_log_bytes / limit_divisor;
         for partition in partitions() {
             let id = partition.id();
             let (tracker, sizes) = trackers.entry(id).or_default();
             if sizes.has_shrunk(partition.store().size()) {
                 tracker.has_stale_log |= sizes.lost_bytes() > MIN_RENEWAL_GAIN_BYTES;
                 let renewed = renew_oversized_snapshots(&node, partition).await;
-                if !matches!(renewed, Ok(false)) {
+                let is_postponed = matches!(renewed, Ok(false));
+                if !is_postponed {
                     sizes.peak_bytes = sizes.last_bytes;
                 }
                 if let Err(error) = renewed
@@ -132,8 +135,9 @@ pub async fn run(node: Node) {
                     tracing::warn!(partition = %id, %error, "cannot renew the snapshots of a partition that has shrunk");
                 }
             }
-            if !(tracker.is_idle(partition) && is_log_long && is_worth_compacting(&node, partition))
-            {
+            let is_due =
+                tracker.is_idle(partition) && is_log_long && is_worth_compacting(&node, partition);
+            if !is_due {
                 continue;
             }
             tracker.last_attempt = tracker.applied;
@@ -144,8 +148,8 @@ pub async fn run(node: Node) {
     }
 }
 
-/// Tells the stores how much space their sweeps may fill. This loop never waits for a snapshot, so that no sweep goes on
-/// with space that has been used since.
+/// Tells the stores how much space their sweeps may fill. This is a separate loop, because a wait for a snapshot would
+/// leave the sweeps with an outdated figure.
 pub async fn offer_sweeps(node: Node) {
     let mut pace = CheckPace::default();
     loop {
@@ -201,9 +205,11 @@ fn log_bytes(node: &Node, partition: &Partition) -> u64 {
 
 /// Whether the log is large compared with the state that must be rewritten.
 fn is_worth_compacting(node: &Node, partition: &Partition) -> bool {
-    let (state, snapshot_threshold) = (partition.store().size(), node.config.snapshot_log_bytes);
-    log_bytes(node, partition)
-        > snapshot_threshold.clamp(state, 2 * state).max(snapshot_threshold / 64)
+    let state_bytes = partition.store().size();
+    let snapshot_threshold = node.config.snapshot_log_bytes;
+    let min_log_bytes =
+        snapshot_threshold.clamp(state_bytes, 2 * state_bytes).max(snapshot_threshold / 64);
+    log_bytes(node, partition) > min_log_bytes
 }
 
 /// Compacts the state store, and purges the log up to a new snapshot, of which two copies are kept.
@@ -230,8 +236,10 @@ async fn replace_snapshots(node: &Node, partition: &Partition) -> io::Result<()>
         }
         Some(partition.metrics().snapshot)
     };
+    let newest_snapshot = tokio::time::timeout(SNAPSHOT_DEADLINE, snapshot_taken).await?;
     // A partition that is busy again is left to regular maintenance.
-    if tokio::time::timeout(SNAPSHOT_DEADLINE, snapshot_taken).await? == Some(applied) {
+    let has_stayed_idle = newest_snapshot == Some(applied);
+    if has_stayed_idle {
         disk::offload(&*node.seams.disk, move || snapshots.copy_newest()).await?;
         purge_log(node, partition).await;
     }

@@ -22,9 +22,13 @@ pub async fn run(node: Node) {
 }
 
 async fn publish(node: &Node) -> Result<(), Failure> {
-    let (mut waiting, mut dropped, mut failed, mut overdue) = (0.0, 0.0, 0.0, Duration::ZERO);
+    let mut waiting = 0.0;
+    let mut dropped = 0.0;
+    let mut failed = 0.0;
+    let mut longest_overdue = Duration::ZERO;
     for partition in node.partitions.values().filter(|partition| partition.is_leader()) {
-        let (now, mut after) = (partition.time(node.now()), None);
+        let now = partition.time(node.now());
+        let mut after = None;
         loop {
             let jobs = read::jobs(&*partition.local_view(), after, PAGE)?;
             let Some(last) = jobs.last() else { break };
@@ -34,7 +38,8 @@ async fn publish(node: &Node) -> Result<(), Failure> {
                 dropped += job.dropped as f64;
                 if job.kind == JobKind::Lifecycle {
                     failed += job.last.map_or(0, |pass| pass.counts.failed) as f64;
-                    overdue = now.since(job.due.map_or(now, LogTime::from_micros)).max(overdue);
+                    let due = job.due.map_or(now, LogTime::from_micros);
+                    longest_overdue = longest_overdue.max(now.since(due));
                 }
             }
             tokio::task::yield_now().await;
@@ -43,7 +48,7 @@ async fn publish(node: &Node) -> Result<(), Failure> {
     gauge!("cairn_events_waiting").set(waiting);
     gauge!("cairn_events_dropped").set(dropped);
     gauge!("cairn_lifecycle_failed").set(failed);
-    gauge!("cairn_lifecycle_overdue_seconds").set(overdue);
+    gauge!("cairn_lifecycle_overdue_seconds").set(longest_overdue);
     publish_replication(node).await
 }
 
@@ -53,10 +58,12 @@ pub(super) async fn for_each_source(
     partition: &Partition,
     mut visit: impl FnMut(&ReplicationStatus),
 ) -> Result<(), Failure> {
-    let (now, mut after) = (partition.time(node.now()), None);
+    let now = partition.time(node.now());
+    let mut after = None;
     loop {
         let page = read::replications(&*partition.local_view(), after, now, false, PAGE)?;
         page.iter().for_each(&mut visit);
+        // A page that is not full is the last.
         let Some(last) = page.get(PAGE - 1) else { return Ok(()) };
         after = Some(ContainerId::of(&last.account, &last.container));
         tokio::task::yield_now().await;
@@ -64,20 +71,24 @@ pub(super) async fn for_each_source(
 }
 
 async fn publish_replication(node: &Node) -> Result<(), Failure> {
-    let (mut lag, mut queued, mut failed, mut age) = (0, 0, 0, 0);
+    let mut longest_lag = 0;
+    let mut queued = 0;
+    let mut failed = 0;
+    let mut longest_unverified = 0;
     for partition in node.partitions.values().filter(|partition| partition.is_leader()) {
         let add = |status: &ReplicationStatus| {
             let compared = status.compared.as_ref().and_then(|comparison| comparison.ended);
-            age = status.time.saturating_sub(compared.unwrap_or(status.started)).max(age);
-            lag = status.lag().max(lag);
+            let unverified_for = status.time.saturating_sub(compared.unwrap_or(status.started));
+            longest_unverified = unverified_for.max(longest_unverified);
+            longest_lag = status.lag().max(longest_lag);
             queued += status.queued;
             failed += status.failed;
         };
         for_each_source(node, partition, add).await?;
     }
-    gauge!("cairn_replication_lag_seconds").set(Duration::from_micros(lag));
+    gauge!("cairn_replication_lag_seconds").set(Duration::from_micros(longest_lag));
     gauge!("cairn_replication_queued").set(queued as f64);
     gauge!("cairn_replication_failed").set(failed as f64);
-    gauge!("cairn_replication_verified_age_seconds").set(Duration::from_micros(age));
+    gauge!("cairn_replication_verified_age_seconds").set(Duration::from_micros(longest_unverified));
     Ok(())
 }

@@ -12,8 +12,8 @@ use std::{collections::BTreeMap, time::Duration};
 /// Interval between measurements of free space.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// State stores are synced, and snapshots considered, once in this many of [`crate::Config::step_interval`]. After a
-/// crash, the log of that period is replayed.
+/// A *round* syncs the state stores and considers snapshots. Rounds are this multiple of
+/// [`crate::Config::step_interval`] apart. After a crash, the log since the last round is replayed.
 const STEPS_PER_ROUND: u32 = 10;
 
 /// How long a round waits for one partition before it also begins with the next.
@@ -22,6 +22,7 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Lets partitions use the disk one after another, without letting a slow one hold up the rest.
 #[derive(Default)]
 struct PartitionTurns {
+    /// The work that has exceeded [`TURN_TIMEOUT`], and continues in its own task.
     overdue: BTreeMap<PartitionId, BoxFuture<'static, ()>>,
 }
 
@@ -41,14 +42,15 @@ impl PartitionTurns {
 
 pub async fn run(node: Node) {
     let mut turns = PartitionTurns::default();
-    let mut synced = 0;
+    let mut synced_index_sum = 0;
     let is_new = node.is_bootstrapping();
     let round = node.config.step_interval * STEPS_PER_ROUND;
     let checks_per_round = (round.as_millis() / CHECK_INTERVAL.as_millis()).max(1) as u32;
     for check in 0u32.. {
         node.pause(CHECK_INTERVAL).await;
         let log_index_sum = node.log_index_sum();
-        node.space.maintain_ballast(log_index_sum != synced).await;
+        let has_unsynced_changes = log_index_sum != synced_index_sum;
+        node.space.maintain_ballast(has_unsynced_changes).await;
         if let Err(error) = node.space.measure().await {
             tracing::warn!(%error, "cannot measure the free space of the metadata disk");
         }
@@ -65,7 +67,7 @@ pub async fn run(node: Node) {
         // The first round comes soon after the start. So a process that crashes repeatedly still purges its log, and
         // replays less at each start.
         if check.is_multiple_of(checks_per_round) {
-            synced = log_index_sum;
+            synced_index_sum = log_index_sum;
             // The first sync creates the stores' files, which would compete with the first start for the disk.
             let is_starting = is_new && check == 0;
             for partition in node.partitions.values() {
@@ -188,11 +190,14 @@ async fn has_intact_snapshots(node: &Node, partition: &Partition) -> bool {
 /// than the interval between incremental snapshots, and the follower would then need the next one, forever.
 fn follower_needs_log(node: &Node, partition: &Partition, index: u64) -> bool {
     let state_bytes = partition.store().size();
-    let mut matched = partition.metrics().replication.unwrap_or_default().into_values();
-    state_bytes > node.config.large_partition_bytes
+    let matched_by_node = partition.metrics().replication.unwrap_or_default();
+    let is_any_behind =
+        matched_by_node.into_values().any(|last| last.is_none_or(|last| last.index < index));
+    let is_large = state_bytes > node.config.large_partition_bytes;
+    is_large
         && !node.space.is_low()
         && node.wal.bytes_after(partition.id().0, 0) < 2 * state_bytes
-        && matched.any(|last| last.is_none_or(|last| last.index < index))
+        && is_any_behind
 }
 
 /// The free bytes that a snapshot of a partition requires. A snapshot may use the reserve if the reserve can hold

@@ -49,8 +49,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The result of a step that found no work.
 const IDLE: NextStep = NextStep::Wait(IDLE_INTERVAL);
 
-/// A scan that finds nothing to do is repeated so rarely that it takes one part in this many of the time.
-const FRUITLESS_SCAN_SHARE: u32 = 20;
+/// A scan that finds nothing to do is repeated only after this multiple of its duration.
+const FRUITLESS_SCAN_FACTOR: u32 = 20;
 
 /// A partition, together with the node that leads it.
 #[derive(Clone)]
@@ -177,7 +177,8 @@ impl Node {
 struct PacedTask<W> {
     task: W,
     node: Node,
-    /// Whether the previous step found work. The runner must then first record that the worker is no longer busy.
+    /// Whether the previous step found work. The first wait after work is left to the runner, which then records that
+    /// the worker is no longer busy.
     had_work: bool,
 }
 
@@ -200,6 +201,7 @@ fn waits_for_recovery(worker: Worker, partition: &Partition) -> bool {
     use Worker::{Comparison, Deletions, Expiry, Moves, Removal, Repair};
     match worker {
         Comparison | Deletions | Expiry | Moves | Removal => partition.recovery().is_some(),
+        // Repairs wait only for the recovery's first pass over the volumes.
         Repair => partition.recovery().is_some_and(|recovery| recovery.pass.is_none()),
         _ => false,
     }
@@ -227,10 +229,8 @@ impl WorkerTasks {
         partition: &Partition,
         new: fn(PartitionLeader) -> W,
     ) {
-        let (leader, partition) = (
-            PartitionLeader { node: self.node.clone(), partition: partition.clone() },
-            partition.clone(),
-        );
+        let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
+        let partition = partition.clone();
         let is_active = move || partition.is_leader() && !waits_for_recovery(worker, &partition);
         let work = self.node.clone().run_worker(worker, is_active, move || new(leader.clone()));
         // These two react to failures, and must not wait behind a scan.
@@ -241,11 +241,12 @@ impl WorkerTasks {
         }
     }
 
+    /// Spawns work that may scan a state store, on the threads for such scans.
     fn spawn_scanning(&mut self, work: impl Future<Output = ()> + Send + 'static) {
         scan_pool::WORKERS.spawn(&mut self.tasks, Box::pin(work));
     }
 
-    /// The mover starts with the second replica set.
+    /// The worker that moves partitions between replica sets. It starts once the cluster has a second set.
     fn spawn_partition_mover(&mut self) {
         let node = self.node.clone();
         let directory = node.directory().clone();
@@ -258,7 +259,7 @@ impl WorkerTasks {
         });
     }
 
-    /// The marker starts with the second replica set.
+    /// The worker that marks the accounts with quotas in the directory. It starts once the cluster has a second set.
     fn spawn_quota_marker(&mut self, partition: &Partition) {
         let node = self.node.clone();
         let partition = partition.clone();
@@ -273,10 +274,8 @@ impl WorkerTasks {
 
     /// Examinations are part of reconciliation. They delete nothing, so they continue during a recovery, as repairs do.
     fn spawn_examination(&mut self, partition: &Partition) {
-        let (leader, partition) = (
-            PartitionLeader { node: self.node.clone(), partition: partition.clone() },
-            partition.clone(),
-        );
+        let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
+        let partition = partition.clone();
         let is_active =
             move || partition.is_leader() && !waits_for_recovery(Worker::Repair, &partition);
         let new = move || examination::ExaminationWorker::new(leader.clone());
@@ -285,10 +284,8 @@ impl WorkerTasks {
 
     /// The check of restarted volumes pauses with the scrub, as it does on the chunk servers.
     fn spawn_restart_check(&mut self, partition: &Partition) {
-        let (leader, partition) = (
-            PartitionLeader { node: self.node.clone(), partition: partition.clone() },
-            partition.clone(),
-        );
+        let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
+        let partition = partition.clone();
         let is_active =
             move || partition.is_leader() && !waits_for_recovery(Worker::Comparison, &partition);
         let new = move || restarts::RestartWorker::new(leader.clone());
@@ -301,7 +298,7 @@ impl WorkerTasks {
         self.spawn_scanning(self.node.clone().run_worker(Worker::Keeper, || true, new));
     }
 
-    /// For a loop that scans no state store.
+    /// Spawns a maintenance loop that scans no state store.
     fn spawn_loop<F: Future<Output = ()> + Send + 'static>(&mut self, run: fn(Node) -> F) {
         let node = self.node.clone();
         let new = move || MaintenanceLoop { node: node.clone(), run };

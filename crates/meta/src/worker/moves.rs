@@ -8,14 +8,13 @@
 //! sample. A planned move is dropped if its metachunk or target has changed since.
 
 use super::{
-    FRUITLESS_SCAN_SHARE, IDLE, PartitionLeader, internal_error,
+    FRUITLESS_SCAN_FACTOR, IDLE, PartitionLeader, internal_error,
     repair::{RebuildOutcome, RebuildTask},
 };
 use crate::node::worker_state::{locks::MetachunkKey, scheduler::RepairPriority};
-
 use model::{
-    Administrative, ClusterMap, Error, Liveness, Metachunk, PassCounts, Stage, VolumeId, Worker,
-    WorkerPass,
+    Administrative, Backoff, ClusterMap, Error, Liveness, Metachunk, PassCounts, Stage, VolumeId,
+    Worker, WorkerPass,
 };
 use placement::{GoalRules, MoveDecision, VolumeBalance};
 use state::read::{self, ChunkMapCursor};
@@ -26,8 +25,9 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 /// Records and chunk locations scanned per step.
 const STEP_RECORDS: usize = 1024;
 
-/// The first and the maximum delay after a pass that moved nothing.
-const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10 * 60));
+/// The delays after passes that moved nothing.
+const RETRY_DELAYS: Backoff =
+    Backoff { first: Duration::from_secs(2), longest: Duration::from_secs(10 * 60) };
 
 /// Maximum scans per rebalance. Under writes, every scan may find something to move.
 const MAX_SCANS: u32 = 5;
@@ -35,10 +35,31 @@ const MAX_SCANS: u32 = 5;
 pub(super) struct MoveWorker {
     leader: PartitionLeader,
     scan: Option<MoveScan>,
-    /// The finished scans of the current rebalance, and the chunks that they moved.
-    earlier_scans: (u32, u64),
-    /// After a pass that moved nothing: the delay, its end, and the map's epoch at that time.
-    backoff: Option<(Duration, Instant, u64)>,
+    rebalance: RebalanceProgress,
+    /// Set after a pass that moved nothing.
+    retry: Option<Retry>,
+}
+
+/// The finished scans of the current rebalance.
+#[derive(Default)]
+struct RebalanceProgress {
+    scans: u32,
+    moved_chunks: u64,
+}
+
+/// The wait for the next pass.
+#[derive(Clone, Copy)]
+struct Retry {
+    delay: Duration,
+    not_before: Instant,
+    /// The map's epoch in the last pass. A change of the map ends the wait.
+    epoch: u64,
+}
+
+/// The chunks of a plan that were moved, and those that a failure has left in place.
+struct MoveCounts {
+    moved: u64,
+    stuck: u64,
 }
 
 /// A pass in progress.
@@ -55,7 +76,7 @@ struct MoveScan {
     /// Whether the scan has planned any move.
     has_planned: bool,
     ready: VecDeque<MovePlan>,
-    tasks: JoinSet<(u64, u64)>,
+    tasks: JoinSet<MoveCounts>,
 }
 
 /// The moves of one metachunk, in their order.
@@ -63,6 +84,7 @@ struct MovePlan {
     key: MetachunkKey,
     /// The metachunk's volumes when the moves were planned.
     old_volumes: Vec<Option<VolumeId>>,
+    /// The position of each chunk to move, and its target.
     moves: Vec<(u8, VolumeId)>,
 }
 
@@ -90,7 +112,8 @@ impl BackgroundTask for MoveWorker {
             scan.plan(&self.leader, page.await?)?;
             scan.scan_time += began.elapsed();
         } else if let Some(result) = scan.tasks.join_next().await {
-            let (moved, stuck) = result.map_err(|error| Error::internal(error.to_string()))?;
+            let MoveCounts { moved, stuck } =
+                result.map_err(|error| Error::internal(error.to_string()))?;
             scan.pass.counts.moved += moved;
             scan.pass.counts.stuck += stuck;
         } else {
@@ -102,45 +125,54 @@ impl BackgroundTask for MoveWorker {
 
 impl MoveWorker {
     pub(super) fn new(leader: PartitionLeader) -> Self {
-        Self { leader, scan: None, earlier_scans: (0, 0), backoff: None }
+        Self { leader, scan: None, rebalance: RebalanceProgress::default(), retry: None }
     }
 
     /// Starts a pass if a draining volume has chunks, metachunks are badly spread, or a rebalance was requested.
     fn begin(&self) -> Result<Option<MoveScan>, Error> {
         let PartitionLeader { node, partition } = &self.leader;
         let map = node.registry.map()?;
-        let requested = node.registry.settings().of(Worker::Moves).requested;
-        let last =
+        let requested_epoch = node.registry.settings().of(Worker::Moves).requested;
+        let last_pass =
             read::passes(&*partition.local_view(), Worker::Moves).map_err(internal_error)?.last;
-        // A rebalance would skip a volume that has just started, and then report that it is done.
+        let satisfied_epoch = last_pass.map_or(0, |pass| pass.epoch);
+        // Without all heartbeats, a rebalance would skip a volume that has just started, and then report success.
         let may_spread = self.leader.records_passes() && node.registry.has_all_heartbeats()?;
-        let rebalances = may_spread && last.map_or(0, |last| last.epoch) < requested;
-        let census_result = node.workers.census.last(partition.id());
-        let spreads = may_spread
-            && census_result.is_some_and(|census| has_crowded_metachunks(&census.census));
-        let mut draining = map.volumes.iter().filter(|volume| {
+        let must_rebalance = may_spread && satisfied_epoch < requested_epoch;
+        let last_census = node.workers.census.last(partition.id());
+        let must_spread =
+            may_spread && last_census.is_some_and(|last| has_crowded_metachunks(&last.census));
+        let is_draining = |volume: &model::Volume| {
             volume.administrative == Administrative::Draining && volume.liveness == Liveness::Up
-        });
-        let is_backing_off =
-            self.backoff.is_some_and(|(_, end, epoch)| epoch == map.epoch && Instant::now() < end);
-        if !rebalances && (is_backing_off || (!spreads && draining.clone().next().is_none())) {
+        };
+        let may_have_work = must_spread || map.volumes.iter().any(is_draining);
+        let is_backing_off = self
+            .retry
+            .is_some_and(|retry| retry.epoch == map.epoch && Instant::now() < retry.not_before);
+        let is_due = must_rebalance || (may_have_work && !is_backing_off);
+        if !is_due {
             return Ok(None);
         }
+
         let Some(census_result) = self.leader.current_census()? else { return Ok(None) };
         let loads = &census_result.census.volumes;
-        if !rebalances && !spreads && !draining.any(|volume| loads.contains_key(&volume.id)) {
+        let has_chunks_to_drain =
+            |volume: &model::Volume| is_draining(volume) && loads.contains_key(&volume.id);
+        let balance = if must_rebalance {
+            let sampling = VolumeBalance::new(&map.volumes, loads);
+            let is_first_scan = self.rebalance.scans == 0;
+            Some(if is_first_scan { sampling } else { sampling.offering_all() })
+        } else if must_spread {
+            Some(VolumeBalance::new(&map.volumes, loads).offering_none())
+        } else if map.volumes.iter().any(has_chunks_to_drain) {
+            None
+        } else {
             return Ok(None);
-        }
-        let balance = (rebalances || spreads).then(|| VolumeBalance::new(&map.volumes, loads));
-        let balance = match (rebalances, self.earlier_scans.0) {
-            (false, _) => balance.map(VolumeBalance::offering_none),
-            (true, 0) => balance,
-            (true, _) => balance.map(VolumeBalance::offering_all),
         };
         Ok(Some(MoveScan {
             pass: WorkerPass::new(map.epoch, self.leader.log_time().as_micros(), Stage::Walk),
             scan_time: Duration::ZERO,
-            is_rebalance: rebalances,
+            is_rebalance: must_rebalance,
             balance,
             cursor: Some(ChunkMapCursor::default()),
             has_planned: false,
@@ -154,21 +186,24 @@ impl MoveWorker {
             return Ok(());
         };
         let PartitionLeader { node, partition } = &self.leader;
-        let (scans, moved) = (self.earlier_scans.0 + 1, self.earlier_scans.1 + pass.counts.moved);
+        let scans = self.rebalance.scans + 1;
+        let moved_chunks = self.rebalance.moved_chunks + pass.counts.moved;
+        let was_only_sample = scans == 1;
+        let may_have_more_moves = *has_planned || was_only_sample;
         if !is_rebalance {
             // This pass was not a rebalance, so it satisfies no rebalance request.
             self.record(pass.clone(), None).await?;
-        } else if (*has_planned || scans == 1) && scans < MAX_SCANS {
-            self.earlier_scans = (scans, moved);
+        } else if may_have_more_moves && scans < MAX_SCANS {
+            self.rebalance = RebalanceProgress { scans, moved_chunks };
         } else {
-            let counts = PassCounts { moved, ..pass.counts };
+            let counts = PassCounts { moved: moved_chunks, ..pass.counts };
             self.record(WorkerPass { counts, ..pass.clone() }, Some(pass.epoch)).await?;
-            self.earlier_scans = (0, 0);
+            self.rebalance = RebalanceProgress::default();
         }
-        let (first, longest) = RETRY_DELAYS;
-        let pause = self.backoff.map_or(first, |(last, ..)| (2 * last).min(longest));
-        let end = Instant::now() + pause.max(*scan_time * FRUITLESS_SCAN_SHARE);
-        self.backoff = (pass.counts.moved == 0).then_some((pause, end, pass.epoch));
+        let delay = self.retry.map_or(RETRY_DELAYS.first, |last| RETRY_DELAYS.after(last.delay));
+        let not_before = Instant::now() + delay.max(*scan_time * FRUITLESS_SCAN_FACTOR);
+        let was_fruitless = pass.counts.moved == 0;
+        self.retry = was_fruitless.then_some(Retry { delay, not_before, epoch: pass.epoch });
         node.workers.census.note_change(partition.id());
         self.scan = None;
         Ok(())
@@ -202,8 +237,8 @@ impl MoveScan {
                 self.pass.counts.chunks += locations.volumes.len() as u64;
                 while plan.moves.len() < locations.volumes.len() {
                     seed = seed.wrapping_add(1);
-                    let (candidates, balance) =
-                        ((&map.volumes[..], rules.domains()), self.balance.as_mut());
+                    let candidates = (&map.volumes[..], rules.domains());
+                    let balance = self.balance.as_mut();
                     match placement::plan_move(candidates, spread, &locations, balance, seed) {
                         MoveDecision::Move(position, target) => {
                             locations.volumes[usize::from(position)] = Some(target);
@@ -216,8 +251,10 @@ impl MoveScan {
                         MoveDecision::Stay => break,
                     }
                 }
-                self.has_planned |= !plan.moves.is_empty();
-                self.ready.extend(Some(plan).filter(|plan| !plan.moves.is_empty()));
+                if !plan.moves.is_empty() {
+                    self.has_planned = true;
+                    self.ready.push_back(plan);
+                }
             }
         }
         self.cursor = page.next;
@@ -230,8 +267,8 @@ fn has_crowded_metachunks(census: &model::Census) -> bool {
     census.policies.iter().any(|count| count.crowded > 0)
 }
 
-/// Executes the moves of a metachunk. Returns how many succeeded, and how many failed.
-async fn execute(leader: PartitionLeader, plan: MovePlan, meter: WorkMeter) -> (u64, u64) {
+/// Executes the moves of a metachunk. Stops at the first move that fails or is stale.
+async fn execute(leader: PartitionLeader, plan: MovePlan, meter: WorkMeter) -> MoveCounts {
     let MovePlan { key, mut old_volumes, moves } = plan;
     for (moved, &(position, target)) in (0..).zip(&moves) {
         match move_chunk(&leader, key, &old_volumes, (position, target)).await {
@@ -240,15 +277,15 @@ async fn execute(leader: PartitionLeader, plan: MovePlan, meter: WorkMeter) -> (
                 meter.count(bytes);
                 old_volumes[usize::from(position)] = Some(target);
             }
-            Ok(RebuildOutcome::Stale) => return (moved, 0),
+            Ok(RebuildOutcome::Stale) => return MoveCounts { moved, stuck: 0 },
             Err(error) => {
                 let MetachunkKey { blob, metachunk } = key;
                 tracing::info!(%blob, metachunk, position, %error, "cannot move a chunk");
-                return (moved, moves.len() as u64 - moved);
+                return MoveCounts { moved, stuck: moves.len() as u64 - moved };
             }
         }
     }
-    (moves.len() as u64, 0)
+    MoveCounts { moved: moves.len() as u64, stuck: 0 }
 }
 
 async fn move_chunk(
@@ -273,15 +310,15 @@ async fn move_chunk(
     let _slot = node.repairs.scheduler.acquire(RepairPriority::Move).await;
     let guard = node.repairs.locks.lock(key).await;
     let map = node.registry.map_for_repairs()?;
-    let metachunk_info = read_metachunk(&*leader.partition.linearizable_view().await?, key)?;
-    let Some((entry, metachunk_info)) = metachunk_info.filter(|(_, metachunk_info)| {
-        matches_plan(&map, &metachunk_info.locations, old_volumes, target)
-    }) else {
+    let current = read_metachunk(&*leader.partition.linearizable_view().await?, key)?;
+    let Some((entry, metachunk_info)) = current else { return Ok(RebuildOutcome::Stale) };
+    if !matches_plan(&map, &metachunk_info.locations, old_volumes, target) {
         return Ok(RebuildOutcome::Stale);
-    };
+    }
     let task =
         RebuildTask { leader, map: &map, entry: &entry, metachunk: &metachunk_info, gate: None };
     let mut sources = task.sources(&[]);
+    // The chunk that moves comes first, because a copy needs no decoding.
     sources.sort_by_key(|(chunk, _)| chunk.position != position);
     task.run(&guard, &sources, (position, target)).await
 }

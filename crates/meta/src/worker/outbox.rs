@@ -1,4 +1,7 @@
 //! Delivers the counters of containers to their accounts, which may be in other partitions.
+//!
+//! A change of a container leaves the container's new *state* (its counters) in the partition's *outbox*. The leader
+//! sends these states to the partitions of their accounts, and then removes them from the outbox.
 
 use super::{IDLE, PartitionLeader};
 use crate::{
@@ -34,7 +37,7 @@ const SYNC_WAIT: Duration = Duration::from_secs(1);
 enum Delivery {
     Empty,
     Sent,
-    /// All states are for absent replica sets.
+    /// Nothing was sent, because all destinations are in replica sets that are absent.
     AwaitsSet,
 }
 
@@ -82,12 +85,14 @@ impl Node {
         let _ = tokio::time::timeout(SYNC_WAIT, deliver_all).await;
     }
 
-    /// Delivers the pending states. An unreachable destination does not block the others. An absent set is no failure,
-    /// because the worker's backoff would delay the others by minutes.
+    /// Delivers the pending states. An unreachable destination does not block the others. A destination in an
+    /// absent replica set is no failure, because the worker's backoff would delay the other destinations by minutes.
     async fn deliver(&self, partition: &Partition) -> Result<Delivery, RequestError> {
         let mut cursors = partition.lock_cursors().await;
         let slots = self.registry.logged_map()?.slots.clone();
-        let (mut after, mut any_delivered, mut failure) = (cursors.outbox, false, None);
+        let mut after = cursors.outbox;
+        let mut any_delivered = false;
+        let mut failure = None;
         // An account must receive states in order, so a destination that missed some gets no later ones.
         let mut missed = BTreeSet::new();
         loop {
@@ -168,7 +173,8 @@ impl Node {
         let sent = tokio::time::timeout(DELIVERY_TIMEOUT, self.at_leader(destination, &send)).await;
         let late =
             |_| Error::unavailable(format!("partition {destination} did not respond in time"));
-        Ok(sent.map_err(late)??)
+        let response = sent.map_err(late)?;
+        Ok(response?)
     }
 }
 

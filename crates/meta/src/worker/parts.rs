@@ -1,5 +1,7 @@
 //! Removes orphan parts: those of aborted multipart uploads and deleted versions, and those that a completion omitted.
-//! Their chunks enter the deletion queue.
+//!
+//! Uploads with orphan parts wait in a queue, ordered by the time at which the parts are due for removal. The chunks of
+//! removed parts enter the deletion queue.
 
 use super::{IDLE, PartitionLeader, deletion::SHORT_GRACE, internal_error};
 use model::{BlobId, Error};
@@ -12,65 +14,73 @@ const BATCH: usize = 250;
 pub(super) struct PartsWorker {
     leader: PartitionLeader,
     /// No entry is due before this log time, so a scan need not step over the tombstones of removed entries.
-    from: LogTime,
+    scan_from: LogTime,
 }
 
 impl PartsWorker {
     pub(super) fn new(leader: PartitionLeader) -> Self {
-        Self { leader, from: LogTime::MIN }
+        Self { leader, scan_from: LogTime::MIN }
     }
 }
 
 impl BackgroundTask for PartsWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         let PartitionLeader { node, partition } = &self.leader;
-        let (log_time, first) = {
-            let view = partition.local_view();
-            let log_time = read::status(&*view).map_err(internal_error)?.log_time;
-            (log_time, read::earliest_orphan_due(&*view, self.from).map_err(internal_error)?)
-        };
-        // Later entries are due at log time or after it.
-        self.from = first.unwrap_or(log_time).min(log_time);
-        let Some(first) = first else { return Ok(IDLE) };
+        let view = partition.local_view();
+        let log_time = read::status(&*view).map_err(internal_error)?.log_time;
+        let first_due =
+            read::earliest_orphan_due(&*view, self.scan_from).map_err(internal_error)?;
+        drop(view);
+        // The next scan must also find the entries that are queued from now on, which are due at `log_time` or later.
+        self.scan_from = first_due.unwrap_or(log_time).min(log_time);
+        let Some(first_due) = first_due else { return Ok(IDLE) };
+
         let mut upto = self.leader.log_time().max(log_time);
-        let is_full = node.is_full();
-        if is_full {
+        // While storage is full, free space matters more than reads in progress. Parts are then removed before they
+        // are due, so that their grace period shrinks to `SHORT_GRACE`, and no download delays them.
+        let is_storage_full = node.is_full();
+        if is_storage_full {
             upto = upto + node.config.delete_grace.saturating_sub(SHORT_GRACE);
         }
-        let is_being_read = |id: &BlobId| !is_full && node.downloads.delays_deletion(id);
-        let Some(command) =
-            next_removable_span(&*partition.local_view(), first, upto, is_being_read)?
-        else {
-            return Ok(IDLE);
-        };
+        let waits_for_reader = |id: &BlobId| !is_storage_full && node.downloads.delays_deletion(id);
+        let span =
+            next_removable_span(&*partition.local_view(), first_due, upto, waits_for_reader)?;
+        let Some(command) = span else { return Ok(IDLE) };
         self.leader.propose(Command::RemoveParts(command)).await?;
         Ok(NextStep::More)
     }
 }
 
-/// The first span of the queue between `from` and `upto` in which no upload is being read. A command selects entries by
-/// time, so uploads with the same due time wait together.
+/// The command for the first span of due times between `from` and `upto` in which no upload waits for a reader.
+///
+/// A command selects entries by their due time, so uploads with the same due time are removed together or not at all.
 fn next_removable_span(
     view: &dyn kvstore::Read,
     from: LogTime,
     upto: LogTime,
-    is_being_read: impl Fn(&BlobId) -> bool,
+    waits_for_reader: impl Fn(&BlobId) -> bool,
 ) -> Result<Option<RemoveParts>, Error> {
-    let (mut times, mut last_read) = (Vec::new(), None);
+    // The due time of each upload in the span.
+    let mut span = Vec::new();
+    // The due time of the last upload that waits for a reader.
+    let mut blocked_time = None;
     for entry in read::orphan_parts(view, from) {
         let (due, upload) = entry.map_err(internal_error)?;
-        if due > upto || (times.len() >= BATCH && times.last() != Some(&due)) {
+        let begins_next_batch = span.len() >= BATCH && span.last() != Some(&due);
+        if due > upto || begins_next_batch {
             break;
         }
-        if is_being_read(&BlobId(upload.0)) {
-            last_read = Some(due);
-            times.retain(|time| *time != due);
-            if !times.is_empty() {
+        if waits_for_reader(&BlobId(upload.0)) {
+            blocked_time = Some(due);
+            span.retain(|time| *time != due);
+            // A span has no gaps, so it either ends before the blocked time or begins after it.
+            if !span.is_empty() {
                 break;
             }
-        } else if last_read != Some(due) {
-            times.push(due);
+        } else if blocked_time != Some(due) {
+            span.push(due);
         }
     }
-    Ok(times.first().zip(times.last()).map(|(&from, &upto)| RemoveParts { from, upto }))
+    let (Some(&first), Some(&last)) = (span.first(), span.last()) else { return Ok(None) };
+    Ok(Some(RemoveParts { from: first, upto: last }))
 }

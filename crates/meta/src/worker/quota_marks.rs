@@ -1,5 +1,7 @@
-//! Compares the quotas of a partition's accounts with their marks in the directory, once under each leader. That also
-//! creates the marks after an upgrade, after a restore, and when the second replica set forms.
+//! Brings the directory's quota marks up to date for the accounts of one partition, once under each leader.
+//!
+//! With several replica sets, no node has the record of every account, so the directory marks the accounts that have a
+//! quota. This worker also creates the marks after an upgrade, after a restore, and when the second set forms.
 
 use super::{IDLE, PartitionLeader};
 use model::Error;

@@ -9,15 +9,15 @@ use super::{
 };
 use crate::node::registry::VolumeStart;
 use futures::future::join_all;
-use model::{Administrative, BlobId, ClusterMap, Error, Liveness, VolumeId, Worker};
+use model::{Administrative, Backoff, BlobId, ClusterMap, Error, Liveness, VolumeId, Worker};
 use state::read;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// The first and the maximum delay before a failed volume is checked again.
-const RETRY_DELAYS: (Duration, Duration) =
-    (Duration::from_millis(500), Duration::from_secs(10 * 60));
+/// The delays before a failed volume is checked again.
+const RETRY_DELAYS: Backoff =
+    Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(10 * 60) };
 
 /// How long `cairn cluster health` waits after a volume starts. A pass over a large partition takes hours.
 const HEALTH_WAIT: Duration = Duration::from_secs(5 * 60);
@@ -29,11 +29,11 @@ pub(super) struct RestartWorker {
     /// For each volume, the start number for which a pass last began.
     tried: BTreeMap<VolumeId, u64>,
     idle_since: Instant,
-    pause: Duration,
+    retry_delay: Duration,
 }
 
-/// A scan of the partition's blobs for the volumes that have restarted. It goes round until each volume has had a full
-/// circle.
+/// A scan of the partition's blobs for the volumes that have restarted. A volume may join at any position, so the scan
+/// wraps around after the last blob, until it has covered all blobs for each volume.
 struct RestartPass {
     /// The volumes to check. One that fails is dropped from this pass, and waits for the next.
     volumes: BTreeMap<VolumeId, VolumeCheck>,
@@ -42,7 +42,7 @@ struct RestartPass {
     position: BlobId,
 }
 
-/// The part that one volume has in a pass.
+/// The progress of one volume in a pass.
 struct VolumeCheck {
     start: VolumeStart,
     /// The position of the pass when the volume joined it.
@@ -75,8 +75,13 @@ impl BackgroundTask for RestartWorker {
 
 impl RestartWorker {
     pub(super) fn new(leader: PartitionLeader) -> Self {
-        let (tried, idle_since) = (BTreeMap::new(), Instant::now());
-        Self { leader, current: None, tried, idle_since, pause: RETRY_DELAYS.0 }
+        Self {
+            leader,
+            current: None,
+            tried: BTreeMap::new(),
+            idle_since: Instant::now(),
+            retry_delay: RETRY_DELAYS.first,
+        }
     }
 
     /// Starts a pass if one is due. After another restart, the unchecked volumes join the current pass, which may last
@@ -89,13 +94,20 @@ impl RestartWorker {
         let map = self.leader.node.registry.map()?;
         volumes
             .retain(|id, _| map.volume(*id).is_some_and(|volume| volume.liveness == Liveness::Up));
-        let is_new = volumes.iter().any(|(id, start)| self.tried.get(id) != Some(&start.number));
-        let may_retry = self.current.is_none() && self.idle_since.elapsed() >= self.pause;
-        if is_new || (may_retry && !volumes.is_empty()) {
-            self.pause = if is_new { RETRY_DELAYS.0 } else { (2 * self.pause).min(RETRY_DELAYS.1) };
-            self.tried.extend(volumes.iter().map(|(id, start)| (*id, start.number)));
-            let pass = self.current.get_or_insert_with(RestartPass::new);
-            volumes.into_iter().for_each(|(id, start)| pass.join(id, start));
+        let has_new_start =
+            volumes.iter().any(|(id, start)| self.tried.get(id) != Some(&start.number));
+        let may_retry = self.current.is_none() && self.idle_since.elapsed() >= self.retry_delay;
+        if has_new_start {
+            self.retry_delay = RETRY_DELAYS.first;
+        } else if may_retry && !volumes.is_empty() {
+            self.retry_delay = RETRY_DELAYS.after(self.retry_delay);
+        } else {
+            return Ok(());
+        }
+        let pass = self.current.get_or_insert_with(RestartPass::new);
+        for (id, start) in volumes {
+            self.tried.insert(id, start.number);
+            pass.join(id, start);
         }
         Ok(())
     }
@@ -156,12 +168,13 @@ impl RestartPass {
     /// returns their start numbers.
     fn move_to(&mut self, next: Option<BlobId>) -> Vec<(VolumeId, u64)> {
         self.position = next.unwrap_or(BlobId::NONE);
+        let wraps = next.is_none();
         let mut checked = Vec::new();
         self.volumes.retain(|id, check| {
-            let has_second_wrap = check.has_wrapped && next.is_none();
-            check.has_wrapped |= next.is_none();
-            let is_complete =
-                has_second_wrap || check.has_wrapped && self.position >= check.joined_at;
+            let wraps_again = check.has_wrapped && wraps;
+            check.has_wrapped |= wraps;
+            let is_back_at_join = check.has_wrapped && self.position >= check.joined_at;
+            let is_complete = wraps_again || is_back_at_join;
             if is_complete {
                 checked.push((*id, check.start.number));
             }

@@ -29,43 +29,24 @@ pub async fn step(
     partition: &Partition,
     outlook: &RepairOutlook,
 ) -> Result<bool, RequestError> {
-    let (recorded_lost, scans, gc_watermark) = {
-        let view = partition.local_view();
-        let recorded_lost = read::lost_volumes(&*view).map_err(internal_error)?;
-        let gc_watermark = read::status(&*view).map_err(internal_error)?.gc_watermark;
-        (recorded_lost, read::volume_scans(&*view).map_err(internal_error)?, gc_watermark)
-    };
-    // Keep a removed volume in the lost set until the GC watermark has passed its removal. Until then an upload that
-    // references it may still commit, and must be queued for repair.
-    let is_forgotten = |id: &VolumeId| {
-        let removed = outlook.map.volume(*id).and_then(|volume| volume.standing.removed);
-        removed
-            .is_some_and(|at| (Date::from_micros(at) + REMOVAL_MARGIN).as_millis() < gc_watermark)
-            && scans.iter().all(|scan| scan.volume != *id || scan.finished.is_some())
-    };
-    let mut lost: Vec<VolumeId> =
-        outlook.lost.iter().copied().filter(|id| !is_forgotten(id)).collect();
-    if lost.len() > MAX_LOST {
-        // Keep the newest volumes: the chunks of the older ones were probably rebuilt long ago.
-        let (count, left) = (lost.len(), lost.len() - MAX_LOST);
-        tracing::error!(
-            count,
-            left,
-            "too many volumes are lost: the chunks of the oldest ones are not searched for"
-        );
-        lost.drain(..left);
-    }
+    let view = partition.local_view();
+    let recorded_lost = read::lost_volumes(&*view).map_err(internal_error)?;
+    let gc_watermark = read::status(&*view).map_err(internal_error)?.gc_watermark;
+    let scans = read::volume_scans(&*view).map_err(internal_error)?;
+    drop(view);
+    let lost = volumes_to_search(outlook, &scans, gc_watermark);
     if recorded_lost != lost {
         tracing::info!(partition = %partition.id(), lost = model::text::listed(&lost), "the set of lost volumes changed");
         let command = Command::SetLost { volumes: lost.clone() };
         partition.propose(node.now(), None, command).await?;
     }
-    // New commits queue their own repairs, so a search need not cover them.
-    let new: Vec<_> =
-        lost.iter().filter(|id| scans.iter().all(|scan| scan.volume != **id)).collect();
-    let starts = new.iter().map(|volume| record_step(node, partition, **volume, ScanStep::Start));
+    // From here on, a commit queues its own chunks on the lost volumes, so a search need not cover later commits.
+    let has_search = |id: &VolumeId| scans.iter().any(|scan| scan.volume == *id);
+    let newly_lost: Vec<_> = lost.iter().copied().filter(|id| !has_search(id)).collect();
+    let starts =
+        newly_lost.iter().map(|volume| record_step(node, partition, *volume, ScanStep::Start));
     try_join_all(Vec::from_iter(starts)).await?;
-    let mut more = !new.is_empty();
+    let mut more = !newly_lost.is_empty();
     let running =
         scans.iter().filter(|scan| scan.finished.is_none() && lost.contains(&scan.volume));
     for group in group_by_position(running.collect()) {
@@ -78,14 +59,48 @@ pub async fn step(
     Ok(more)
 }
 
+/// The lost volumes that the partition is to record, at most [`MAX_LOST`].
+fn volumes_to_search(
+    outlook: &RepairOutlook,
+    scans: &[VolumeScan],
+    gc_watermark: u64,
+) -> Vec<VolumeId> {
+    // Keep a removed volume in the lost set until the GC watermark has passed its removal. Until then an upload that
+    // references it may still commit, and must be queued for repair.
+    let is_forgotten = |id: &VolumeId| {
+        let removed = outlook.map.volume(*id).and_then(|volume| volume.standing.removed);
+        let Some(removed) = removed else { return false };
+        let has_watermark_passed =
+            (Date::from_micros(removed) + REMOVAL_MARGIN).as_millis() < gc_watermark;
+        let is_being_searched =
+            scans.iter().any(|scan| scan.volume == *id && scan.finished.is_none());
+        has_watermark_passed && !is_being_searched
+    };
+    let mut lost: Vec<VolumeId> =
+        outlook.lost.iter().copied().filter(|id| !is_forgotten(id)).collect();
+    if lost.len() > MAX_LOST {
+        // Keep the newest volumes: the chunks of the older ones were probably rebuilt long ago.
+        let count = lost.len();
+        let left = count - MAX_LOST;
+        tracing::error!(
+            count,
+            left,
+            "too many volumes are lost: the chunks of the oldest ones are not searched for"
+        );
+        lost.drain(..left);
+    }
+    lost
+}
+
 fn group_by_position(scans: Vec<&VolumeScan>) -> Vec<Vec<&VolumeScan>> {
     let mut groups = Vec::<Vec<&VolumeScan>>::new();
     for scan in scans {
         let can_join = |group: &&mut Vec<&VolumeScan>| {
             let first = group[0];
-            group.len() < MAX_SHARING
-                && (&first.cursor, first.parts, first.packs)
-                    == (&scan.cursor, scan.parts, scan.packs)
+            let is_at_same_position = first.cursor == scan.cursor
+                && first.parts == scan.parts
+                && first.packs == scan.packs;
+            group.len() < MAX_SHARING && is_at_same_position
         };
         match groups.iter_mut().find(can_join) {
             Some(group) => group.push(scan),
@@ -119,8 +134,8 @@ async fn advance(
     Ok(more)
 }
 
-/// The step of each volume from the position `at`: the next versions, then the parts of multipart uploads, and then
-/// the packs.
+/// Scans one page from the position of `at`, and returns a step for each of `volumes`, in their order. A search visits
+/// the versions, then the parts of multipart uploads, and then the packs.
 fn next_steps(
     view: &dyn kvstore::Read,
     at: &VolumeScan,

@@ -24,21 +24,25 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_SCANNED: usize = 256;
 
 impl Node {
-    /// The status without the chunks that each search has left in the repair queue.
+    /// The status, without counting how many chunks of each lost volume remain in the repair queue.
     pub(crate) fn status(&self) -> Result<NodeStatus, Error> {
         self.status_scanning(0)
     }
 
-    /// The status with those chunks. Finished repairs leave tombstones at the head of the queue, so this can take long.
+    /// The status, with the number of chunks of each lost volume that remain in the repair queue. Finished repairs
+    /// leave tombstones at the head of the queue, so counting can take long.
     pub(crate) async fn status_with_queued_chunks(&self) -> Result<NodeStatus, Error> {
         let status = self.status()?;
-        if !status.replicas.iter().flat_map(|replica| &replica.searches).any(|search| search.more) {
+        let has_uncounted_chunks =
+            status.replicas.iter().flat_map(|replica| &replica.searches).any(|search| search.more);
+        if !has_uncounted_chunks {
             return Ok(status);
         }
         let node = self.clone();
         disk::offload(&*self.seams.disk, move || node.status_scanning(MAX_SCANNED)).await
     }
 
+    /// The status, for which at most `max_repairs` entries of each repair queue are read.
     fn status_scanning(&self, max_repairs: usize) -> Result<NodeStatus, Error> {
         let reserve = self.config.reserve_bytes;
         let disk = self.space.last_measurement();
@@ -178,23 +182,21 @@ impl Node {
         }
         let leader = PartitionLeader { node: self.clone(), partition: partition.clone() };
         for volume in leader.suspects()?.into_keys() {
-            if self
+            let is_up = self
                 .registry
                 .map()?
                 .volume(volume)
-                .is_some_and(|volume| volume.liveness == Liveness::Up)
-                && searches.iter().all(|search| search.volume != volume)
-            {
-                let (permille, versions, chunks, left) = (0, 0, 0, 0);
-                let (done, more) = (false, false);
+                .is_some_and(|volume| volume.liveness == Liveness::Up);
+            let has_search = searches.iter().any(|search| search.volume == volume);
+            if is_up && !has_search {
                 searches.push(SearchStatus {
                     volume,
-                    done,
-                    permille,
-                    versions,
-                    chunks,
-                    left,
-                    more,
+                    done: false,
+                    permille: 0,
+                    versions: 0,
+                    chunks: 0,
+                    left: 0,
+                    more: false,
                 });
             }
         }
@@ -256,8 +258,12 @@ fn permille(scan: &VolumeScan, slots: &PartitionTable, partition: PartitionId) -
     let Some(at) = scan.cursor.as_ref().map(|cursor| cursor.container.slot()) else { return 0 };
     let ranges = slots.ranges();
     let ends = ranges.iter().skip(1).map(|(first, _)| u32::from(first.0)).chain([65_536]);
-    let (mut scanned_slots, mut total_slots) = (0, 0);
-    for ((first, _), end) in ranges.iter().zip(ends).filter(|((_, id), _)| *id == partition) {
+    let mut scanned_slots = 0;
+    let mut total_slots = 0;
+    for ((first, owner), end) in ranges.iter().zip(ends) {
+        if *owner != partition {
+            continue;
+        }
         let first = u32::from(first.0);
         total_slots += end - first;
         scanned_slots += u32::from(at.0).clamp(first, end) - first;

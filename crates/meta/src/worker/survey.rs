@@ -45,7 +45,8 @@ impl Node {
         };
         let others = map.nodes.iter().filter(|node| node.id != self.id());
         let responses = join_all(others.map(|node| fetch(&node.address))).await;
-        let reports = [self.worker_report()?].into_iter().chain(responses.into_iter().flatten());
-        Ok(Survey::new(map, reports.collect()))
+        let mut reports = vec![self.worker_report()?];
+        reports.extend(responses.into_iter().flatten());
+        Ok(Survey::new(map, reports))
     }
 }

@@ -1,12 +1,12 @@
 //! Volumes that have lost a chunk are suspects: they may have lost more.
 //!
-//! Each partition counts the losses that it has confirmed on each volume. With one set, every node has every partition,
-//! so all nodes see the sum. A volume is a suspect in a partition until that partition has
+//! Each partition counts the losses that it has confirmed on each volume. With one replica set, every node has every
+//! partition, so all nodes see the sum of these counts. A volume is a suspect in a partition until that partition has
 //! [examined](super::examination) it since the sum last changed. The partition's record of the `repair` worker stores
 //! the counts as `alarms`, and the sums at the last examinations as `settled`.
 //!
-//! With several sets no node sees that sum. Losses are then counted in the directory's record too, which every node has.
-//! Once a volume has a count there, that count replaces the sum.
+//! With several replica sets no node sees that sum. Losses are then also counted in the record of the directory, which
+//! every node has. Once a volume has a count there, that count replaces the sum.
 
 use super::{PartitionLeader, internal_error};
 use crate::{
@@ -52,8 +52,8 @@ impl Node {
         Ok(())
     }
 
-    /// Tells the directory of the volumes whose losses only local partitions have counted. A move would otherwise hide
-    /// those losses from the partitions on one side of it.
+    /// Tells the directory of the volumes whose losses only local partitions have counted. Once a partition has
+    /// moved to another set, that partition and the remaining ones would otherwise not see each other's losses.
     #[boxed]
     pub(crate) async fn share_losses(&self) -> Result<(), RequestError> {
         let shared = loss_counts(self.directory())?;
@@ -75,6 +75,8 @@ impl Node {
         self.config.hooks.is_planted(PlantedFault::LocalLosses)
     }
 
+    /// Whether the directory must count the losses: the cluster has several sets, or the directory already has a count
+    /// for one of the volumes.
     fn must_report_losses(&self, volumes: &BTreeSet<VolumeId>) -> Result<bool, Error> {
         let has_sets = self.has_sets() || self.registry.layout()?.has_sets();
         let is_shared = loss_counts(self.directory())?.keys().any(|id| volumes.contains(id));
@@ -93,7 +95,8 @@ impl Node {
         }
     }
 
-    /// Returns once the local replica of the directory has the losses. A loss that is counted twice does no harm.
+    /// Reports losses to the directory's leader, and returns once the local replica of the directory has them. A retry
+    /// may count a loss twice, which does no harm.
     #[boxed]
     async fn report_losses(&self, volumes: &BTreeSet<VolumeId>) -> Result<(), Error> {
         let send = |address: String| {
@@ -124,17 +127,16 @@ impl PartitionLeader {
         for partition in self.node.partitions.values() {
             let id = partition.id();
             let applied = *partition.watch_applied().borrow();
-            if cache.records.get(&id).is_some_and(|(at, _)| *at == applied) {
+            let is_cached = cache.records.get(&id).is_some_and(|(read_at, _)| *read_at == applied);
+            if is_cached {
                 continue;
             }
             let record =
                 read::passes(&*partition.local_view(), Worker::Repair).map_err(internal_error)?;
             let alarms = record.alarms.clone();
-            if cache
-                .records
-                .insert(id, (applied, record))
-                .is_none_or(|previous| previous.1.alarms != alarms)
-            {
+            let previous = cache.records.insert(id, (applied, record));
+            let has_new_counts = previous.is_none_or(|(_, previous)| previous.alarms != alarms);
+            if has_new_counts {
                 cache.update_sums();
             }
         }

@@ -1,5 +1,7 @@
-//! One range of a census. The ranges of versions and parts are scanned concurrently. The packs follow, because their
-//! locked data is known only from the versions.
+//! Counts the metachunks in one range of a partition's records, for the census.
+//!
+//! The ranges of versions and parts are scanned concurrently, and then merged. The packs are scanned last, because only
+//! the versions show how much of a pack is under object lock.
 
 use crate::storage::goal_watch::GoalCheck;
 use diagnosis::CensusBuilder;
@@ -18,15 +20,20 @@ const STEP_RECORDS: usize = if cfg!(test) { 2 } else { 8192 };
 #[derive(Clone)]
 pub(super) struct RangeScan {
     pub(super) builder: CensusBuilder,
+    /// The bytes that redundancy goals must rewrite, by [`placement::GoalRules::margin`].
     pub(super) outdated: BTreeMap<i32, u64>,
+    /// Whether any extent misses its goal or needs rewriting.
     pub(super) has_goal_work: bool,
+    /// When the census began, in microseconds of cluster time.
     pub(super) began: u64,
+    /// The time spent on scanning pages.
     pub(super) took: Duration,
     check: Arc<GoalCheck>,
     /// The locked data of the extents and packs that the scan has not reached yet.
     locked: BTreeMap<BlobId, LockedData>,
     cursor: ChunkMapCursor,
-    last: ChunkMapCursor,
+    /// The cursor at which the range is finished.
+    end: ChunkMapCursor,
     /// The end of each full page so far.
     page_ends: Vec<ChunkMapCursor>,
 }
@@ -43,7 +50,7 @@ impl RangeScan {
             check,
             locked: BTreeMap::new(),
             cursor: ChunkMapCursor::default(),
-            last: ChunkMapCursor::before_packs(),
+            end: ChunkMapCursor::before_packs(),
             page_ends: Vec::new(),
         }
     }
@@ -52,7 +59,7 @@ impl RangeScan {
     pub(super) fn split(mut self, cuts: &[ChunkMapCursor]) -> Vec<Self> {
         let mut ranges = Vec::new();
         for cut in cuts {
-            ranges.push(Self { last: cut.clone(), ..self.clone() });
+            ranges.push(Self { end: cut.clone(), ..self.clone() });
             self.cursor = cut.clone();
         }
         ranges.push(self);
@@ -71,7 +78,7 @@ impl RangeScan {
         self.has_goal_work |= next.has_goal_work;
         self.took += next.took;
         self.page_ends.extend(next.page_ends);
-        Self { cursor: next.cursor, last: next.last, ..self }
+        Self { cursor: next.cursor, end: next.end, ..self }
     }
 
     /// The positions that divide the scanned records into at most `count` ranges of similar size.
@@ -81,22 +88,22 @@ impl RangeScan {
     }
 
     pub(super) fn is_finished(&self) -> bool {
-        self.cursor == self.last
+        self.cursor == self.end
     }
 
     pub(super) fn includes_packs(&self) -> bool {
-        self.last == ChunkMapCursor::end()
+        self.end == ChunkMapCursor::end()
     }
 
     pub(super) fn include_packs(&mut self) {
-        self.last = ChunkMapCursor::end();
+        self.end = ChunkMapCursor::end();
     }
 
     /// Scans the next page, and returns its number of chunks.
     pub(super) fn scan_page(&mut self, view: &dyn kvstore::Read) -> Result<u64, state::Failure> {
         let start = Instant::now();
         let mut chunks = 0;
-        let page = read::chunk_maps_between(view, &self.cursor, &self.last, STEP_RECORDS)?;
+        let page = read::chunk_maps_between(view, &self.cursor, &self.end, STEP_RECORDS)?;
         let has_queue = read::status(view)?.repairs > 0;
         let now = LockClock::without_jumps(Date::from_micros(self.began));
         for (policy, bytes, lock) in page.inline {
@@ -109,21 +116,20 @@ impl RangeScan {
         }
         let rules = &self.check.rules;
         for (extent, usage) in page.extents.iter().zip(page.uses) {
-            let queued =
-                has_queue.then(|| read::queued_positions(view, &extent.blob)).transpose()?;
+            let queued = if has_queue {
+                read::queued_positions(view, &extent.blob)?
+            } else {
+                BTreeMap::new()
+            };
             let mut locked = self.locked.remove(&extent.blob).unwrap_or_default();
             // Objects may have left a pack since the scan saw them.
             locked.objects = locked.objects.min(usage.objects);
             locked.bytes = locked.bytes.min(usage.bytes);
-            self.builder.add_extent(
-                extent,
-                usage,
-                locked,
-                rules.spread(extent),
-                &queued.unwrap_or_default(),
-            );
+            self.builder.add_extent(extent, usage, locked, rules.spread(extent), &queued);
             chunks += (extent.metachunks.len() * extent.method.width()) as u64;
-            if locked.bytes == usage.bytes && rules.weakens(extent) {
+            // Locked data is never re-encoded with less redundancy, so the goal has no work here.
+            let is_all_locked = locked.bytes == usage.bytes;
+            if is_all_locked && rules.weakens(extent) {
                 continue;
             }
             self.has_goal_work = self.has_goal_work || self.check.finds_work(extent, usage);
@@ -132,7 +138,7 @@ impl RangeScan {
             }
         }
         self.page_ends.extend(page.next.clone());
-        self.cursor = page.next.unwrap_or_else(|| self.last.clone());
+        self.cursor = page.next.unwrap_or_else(|| self.end.clone());
         self.took += start.elapsed();
         Ok(chunks)
     }

@@ -1,6 +1,8 @@
 //! Searches for retentions, lifecycle rules and expiries that have waited too long for a confirmation of the clock.
 //!
-//! A downtime alone is no problem: a store may have no locks and no rules, or none that would have ended yet.
+//! When the clock jumps ahead, retentions, rules and expiries ignore that *step* until it is confirmed. On a single
+//! node only an operator can confirm a step, and a downtime looks like one. A step alone is no problem: a store may
+//! have no locks and no rules, or none that would have ended yet. So status reports only what this search finds.
 
 use crate::{consensus::partition::Partition, node::Node, worker::internal_error};
 use kvstore::Read;
@@ -16,7 +18,7 @@ use state::{Date, Failure, LockClock, read};
 use std::time::Duration;
 use tokio::{task::yield_now, time::Instant};
 
-/// The delay from which on status reports a problem, in microseconds.
+/// Status reports a problem once something has waited for this many microseconds.
 const MAX_DELAY: u64 = 24 * 3600 * 1_000_000;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -104,7 +106,7 @@ struct PartitionSearch<'a> {
 }
 
 impl PartitionSearch<'_> {
-    /// Whatever was due at this time, and still waits, is overdue.
+    /// A day ago. A retention, rule or expiry that was due by then, and still waits, is overdue.
     fn deadline(&self) -> u64 {
         self.now.saturating_sub(MAX_DELAY)
     }
@@ -141,8 +143,8 @@ impl PartitionSearch<'_> {
 
     async fn is_overdue(&self, container: &Container) -> Result<bool, Failure> {
         let rules = self.read(|view| active_rules(view, &container.id))?;
-        let has_ends = container.lock.is_some() || rules.is_some();
-        if has_ends && self.has_overdue_version(&container.id, rules.as_ref()).await? {
+        let has_locks_or_rules = container.lock.is_some() || rules.is_some();
+        if has_locks_or_rules && self.has_overdue_version(&container.id, rules.as_ref()).await? {
             return Ok(true);
         }
         match &rules {
@@ -178,7 +180,8 @@ impl PartitionSearch<'_> {
         let deadline = LockClock::without_jumps(Date::from_micros(self.deadline()));
         let skipped = Duration::from_micros(self.lock_steps.delay(entry.created));
         let now = LockClock::new(Date::from_micros(self.now), skipped);
-        entry.lock.retention.is_some() && !deadline.binds(entry.lock) && now.binds(entry.lock)
+        let should_have_ended = entry.lock.retention.is_some() && !deadline.binds(entry.lock);
+        should_have_ended && now.binds(entry.lock)
     }
 
     async fn has_overdue_upload(
@@ -221,7 +224,9 @@ fn active_rules(view: &dyn Read, id: &ContainerId) -> Result<Option<LifecycleCon
 /// Compares what the rules should have done a day ago with what a gateway does now.
 struct RuleScans<'a> {
     search: &'a PartitionSearch<'a>,
+    /// Applies the rules at the deadline, as if every step of the clock were confirmed.
     by_clock: LifecycleScan<'a>,
+    /// Applies the rules now, delayed by the unconfirmed steps.
     as_gateway: LifecycleScan<'a>,
 }
 
@@ -257,7 +262,8 @@ impl<'a> RuleScans<'a> {
         let deletes_nothing = done.expired.is_empty() || self.search.are_rules_deferred;
         // A transition stays due after it has happened, so only a difference shows a delay.
         let does_nothing = done.expired.is_empty() && done.transitions.is_empty();
-        (!due.expired.is_empty() && deletes_nothing)
-            || (!due.transitions.is_empty() && does_nothing)
+        let is_expiry_delayed = !due.expired.is_empty() && deletes_nothing;
+        let is_transition_delayed = !due.transitions.is_empty() && does_nothing;
+        is_expiry_delayed || is_transition_delayed
     }
 }
