@@ -1,9 +1,11 @@
 //! Reads of partitions, whether this node or another replica set holds them.
 //!
-//! A holder runs the named reads (`reads`) and returns the records that they touched. The caller then runs the same
-//! functions of `state::read` on that [excerpt](kvstore::Excerpt) as on a local replica. `holders` finds the nodes to
-//! call, and `groups` polls the other sets for the figures that need not be current.
+//! A *holder* is a node that has a replica of the partition. The caller names the reads that it needs (`reads`), and a
+//! holder runs them and returns the records that they touched. The caller then runs the same functions of `state::read`
+//! on that [excerpt](kvstore::Excerpt) as on a local replica. `holders` finds the nodes to call, `fetch` calls them,
+//! and `groups` polls the other sets for the figures that need not be current.
 
+mod fetch;
 pub(crate) mod groups;
 mod holders;
 mod reads;
@@ -16,28 +18,13 @@ use crate::{
     consensus::{partition::Partition, raft::applied_sequence},
 };
 use boxed::boxed;
-use futures::{
-    StreamExt,
-    future::{join, join_all},
-    stream::FuturesUnordered,
-};
+use futures::future::{join, join_all};
 use kvstore::{Excerpt, Read};
 use model::{Error, PartitionId, SetId, Slot, error_condition::set_stays_down};
 use parking_lot::Mutex;
 use proto::v1;
 use state::LogTime;
-use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
-    time::Duration,
-};
-use tokio::time::timeout;
-
-/// How long a holder may take for a look-up, and for a scan.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
-const SCAN_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The next holder is asked too after this fraction of the timeout.
-const HEDGE_DIVISOR: u32 = 10;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What this node has learned from the other sets.
 #[derive(Default)]
@@ -167,26 +154,31 @@ impl Node {
         reads: &[PartitionRead],
         freshness: Freshness,
     ) -> Vec<Result<PartitionView, Error>> {
+        // Without sets every replica is local, and a view that may lag is ready at once.
         let needs_no_wait = freshness == Freshness::Local && !self.has_sets();
         let clock = self.now();
         let mut outcomes = Outcomes::new();
-        let mut local = Vec::new();
-        let mut by_set: BTreeMap<SetId, BTreeSet<PartitionId>> = BTreeMap::new();
+        let mut local_reads = Vec::new();
+        let mut foreign_by_set: BTreeMap<SetId, BTreeSet<PartitionId>> = BTreeMap::new();
         for id in self.data_partition_ids() {
             match self.readable(id) {
                 Some(partition) if needs_no_wait => {
                     outcomes.insert(id, Ok(PartitionView::of_replica(partition, clock)));
                 }
                 Some(_) => {
-                    local
+                    local_reads
                         .push(async move { (id, self.read_partition(id, reads, freshness).await) });
                 }
-                None => _ = by_set.entry(self.home_of(id)).or_default().insert(id),
+                None => {
+                    foreign_by_set.entry(self.home_of(id)).or_default().insert(id);
+                }
             }
         }
-        let fetches: Vec<_> =
-            by_set.into_values().map(|ids| self.fetch_views(ids, reads, freshness)).collect();
-        let (local, fetched) = join(join_all(local), join_all(fetches)).await;
+        let fetches: Vec<_> = foreign_by_set
+            .into_values()
+            .map(|ids| self.fetch_views(ids, reads, freshness))
+            .collect();
+        let (local, fetched) = join(join_all(local_reads), join_all(fetches)).await;
         outcomes.extend(local);
         outcomes.extend(fetched.into_iter().flatten());
         outcomes.into_values().collect()
@@ -205,82 +197,13 @@ impl Node {
         outcomes.into_iter().collect()
     }
 
-    /// Asks other nodes for partitions that have most of their holders in common.
-    #[boxed]
-    pub(crate) async fn fetch_views(
-        &self,
-        mut missing: BTreeSet<PartitionId>,
-        reads: &[PartitionRead],
-        freshness: Freshness,
-    ) -> Outcomes {
-        let mut failure = "none of its nodes has a replica with a leader".to_owned();
-        let mut candidates = self.other_holders(&missing).unwrap_or_else(|error| {
-            failure = error.message;
-            VecDeque::new()
-        });
-        let mut outcomes = Outcomes::new();
-        let mut calls = FuturesUnordered::new();
-        while !missing.is_empty() {
-            if let Some(address) = candidates.pop_front() {
-                let partitions: Vec<u32> = missing.iter().map(|id| id.0).collect();
-                calls.push(async move {
-                    let response = self.ask_holder(&address, partitions, reads, freshness).await;
-                    (address, response)
-                });
-            }
-            let Ok(next) = timeout(timeout_of(reads) / HEDGE_DIVISOR, calls.next()).await else {
-                continue;
-            };
-            let Some((address, response)) = next else { break };
-            let mut views = match response {
-                Ok(views) => views,
-                Err(error) => {
-                    failure = format!("{address}: {}", error.message);
-                    continue;
-                }
-            };
-            views.retain(|view| missing.remove(&view.id));
-            if !views.is_empty() {
-                // The response may have had no room for the other partitions.
-                candidates.push_back(address.clone());
-            }
-            for view in views {
-                self.foreign.responders.lock().insert(view.id, address.clone());
-                outcomes.insert(view.id, Ok(view));
-            }
-        }
-        for id in missing {
-            outcomes.insert(id, Err(self.unreadable(id, &failure)));
-        }
-        outcomes
-    }
-
-    async fn ask_holder(
-        &self,
-        address: &str,
-        partitions: Vec<u32>,
-        reads: &[PartitionRead],
-        freshness: Freshness,
-    ) -> Result<Vec<PartitionView>, Error> {
-        let request = v1::ReadPartitionsRequest {
-            partitions,
-            reads: postcard::to_allocvec(reads)
-                .map_err(|error| Error::internal(error.to_string()))?,
-            confirmed: freshness == Freshness::Confirmed,
-        };
-        let mut holder = self.peers.get(address)?;
-        let response = timeout(timeout_of(reads), holder.read_partitions(request))
-            .await
-            .map_err(|_| Error::unavailable("no response in time"))?
-            .map_err(|status| proto::from_status(&status))?;
-        response.into_inner().views.into_iter().map(PartitionView::decode).collect()
-    }
-
-    /// Only groups calls and labels errors, so an unreadable layout does no harm.
+    /// The replica set that holds a partition, or set 0 if the layout cannot be read. A wrong answer does no harm: it
+    /// only decides which partitions share a call, and which set an error names.
     fn home_of(&self, id: PartitionId) -> SetId {
         self.registry.layout().map_or(SetId::FIRST, |layout| layout.assignment(id).home.set)
     }
 
+    /// The error for a partition that no holder has served.
     fn unreadable(&self, id: PartitionId, why: &str) -> Error {
         if let Some(set) = self.absent_set(id) {
             return set_stays_down(&format!("partition {id} cannot be read"), set);
@@ -290,8 +213,4 @@ impl Node {
             "partition {id} on set {set} cannot be read ({why}): try again, or see `cairn member list`"
         ))
     }
-}
-
-fn timeout_of(reads: &[PartitionRead]) -> Duration {
-    if reads::is_long(reads) { SCAN_TIMEOUT } else { LOOKUP_TIMEOUT }
 }

@@ -10,14 +10,14 @@ use tokio::time::timeout;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A set is absent once this many polls have found no leader of a partition. An election spoils only one.
+/// A set is absent once this many polls have found no leader of a partition. A normal election fails only one poll.
 const ABSENT_AFTER_POLLS: u32 = 2;
 
-/// The last reports. Those of a silent set stay, as the state of a replica that is cut off does.
+/// The last reports of the other sets. The reports of a set that has fallen silent are kept.
 #[derive(Default)]
 pub(super) struct ForeignReports {
     groups: BTreeMap<PartitionId, ForeignGroup>,
-    /// In microseconds, as the partition's leader reported for its node.
+    /// By how many microseconds log time is ahead of the cluster's time, on the node that leads the partition.
     log_time_ahead: BTreeMap<PartitionId, u64>,
     /// The polls that have begun since the last report, the running one included.
     unanswered_polls: BTreeMap<PartitionId, u32>,
@@ -49,13 +49,15 @@ impl Node {
         self.foreign.reports.lock().groups.get(&id).copied()
     }
 
-    /// The partition's replica set, if that is another one and has had no leader of the partition for about ten seconds.
+    /// The replica set that holds a partition, if that set is absent: it is not this node's set, and none of its nodes
+    /// has reported itself as the partition's leader for about ten seconds.
     pub(crate) fn absent_set(&self, id: PartitionId) -> Option<SetId> {
         let polls = self.foreign.reports.lock().unanswered_polls.get(&id).copied()?;
         if polls <= ABSENT_AFTER_POLLS || self.readable(id).is_some() {
             return None;
         }
-        Some(self.home_of(id)).filter(|set| *set != self.set)
+        let home = self.home_of(id);
+        (home != self.set).then_some(home)
     }
 
     /// As [`Self::log_time_ahead`], for the partitions of the other sets.
@@ -71,12 +73,7 @@ impl Node {
         }
         let layout = self.registry.layout()?;
         let map = self.registry.logged_map()?;
-        for id in self.data_partition_ids() {
-            let is_foreign = self.readable(id).is_none();
-            let mut reports = self.foreign.reports.lock();
-            let polls = reports.unanswered_polls.entry(id).or_default();
-            *polls = if is_foreign { polls.saturating_add(1) } else { 0 };
-        }
+        self.count_poll();
         let mut polls = Vec::new();
         for node in &map.nodes {
             if layout.set_of(node.id) != Some(self.set) {
@@ -87,6 +84,17 @@ impl Node {
         Ok(())
     }
 
+    /// Counts a new poll as unanswered for each partition of another set, until a leader's report resets the count.
+    fn count_poll(&self) {
+        for id in self.data_partition_ids() {
+            let is_foreign = self.readable(id).is_none();
+            let mut reports = self.foreign.reports.lock();
+            let polls = reports.unanswered_polls.entry(id).or_default();
+            *polls = if is_foreign { polls.saturating_add(1) } else { 0 };
+        }
+    }
+
+    /// Records a node's reports on the data partitions that it leads.
     async fn poll_node(&self, address: String) {
         let Ok(mut peer) = self.peers.get(&address) else { return };
         let Ok(Ok(response)) = timeout(REPORT_TIMEOUT, peer.get_groups(v1::Empty {})).await else {

@@ -12,7 +12,8 @@ use tokio::time::timeout;
 /// Timeout for a call to a presumed leader.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Both sets of a move, and some outdated hints.
+/// The most nodes that one search tries: enough for both replica sets of a moving partition, and for some outdated
+/// redirects.
 const MAX_ATTEMPTS: usize = 12;
 
 /// Sends a request to the node at an address.
@@ -31,10 +32,11 @@ impl Node {
         let mut addresses: Vec<String> =
             nodes.map(|node| self.admission.address(node.id.0, &node.address)).collect();
         let responders = self.foreign.responders.lock();
-        let last = addresses.iter().position(|address| Some(address) == responders.get(&id));
-        // Otherwise all callers would begin with the same holder.
-        let own_choice = (self.id.0 % addresses.len().max(1) as u64) as usize;
-        addresses.rotate_left(last.unwrap_or(own_choice));
+        let last_responder =
+            addresses.iter().position(|address| Some(address) == responders.get(&id));
+        // The default depends on this node's id, so that not all nodes begin with the same holder.
+        let default_first = (self.id.0 % addresses.len().max(1) as u64) as usize;
+        addresses.rotate_left(last_responder.unwrap_or(default_first));
         Ok(addresses)
     }
 
@@ -78,6 +80,8 @@ impl Node {
         Err(search.failure)
     }
 
+    /// Begins a search with the likeliest leaders: the one that the local replica knows, the last known one, and then
+    /// all holders.
     fn search_leader(&self, id: PartitionId) -> Result<LeaderSearch, Error> {
         let replica = self.readable(id);
         let mut candidates = VecDeque::from_iter(replica.and_then(Partition::leader_address));
@@ -111,7 +115,10 @@ impl LeaderSearch {
         None
     }
 
-    /// Fails if the status is the leader's rejection of the request.
+    /// Records a failed attempt, and puts the leader that the response names first in line.
+    ///
+    /// # Errors
+    /// The status is the leader's own rejection of the request, which ends the search.
     fn note_failure(&mut self, status: &tonic::Status) -> Result<(), Error> {
         let error = proto::from_status(status);
         let kind = match (error.kind, error.subject) {
@@ -124,7 +131,7 @@ impl LeaderSearch {
         if let Some(leader) = proto::leader_of(status) {
             self.candidates.push_front(leader.to_owned());
         }
-        // An earlier attempt may still take effect.
+        // Once an attempt has had an unknown outcome, the result stays *indeterminate*: it may still take effect.
         if self.failure.kind != ErrorKind::Indeterminate {
             let message =
                 format!("cannot reach the leader of partition {}: {}", self.id, error.message);

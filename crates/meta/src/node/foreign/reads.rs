@@ -31,7 +31,8 @@ const MAX_LOOKUPS: usize = 32;
 /// Shorter than the caller's timeout, so that one partition without a quorum does not fail the others.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Calls of functions in `state::read`. The caller must repeat them with the same arguments.
+/// A read that a holder runs for another node. Each variant stands for the functions of `state::read` that it names.
+/// The requesting node then calls those functions on the returned excerpt, and must use the same arguments.
 ///
 /// Nodes exchange this type in postcard's encoding: add variants only at the end.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -50,33 +51,27 @@ pub(crate) enum PartitionRead {
     Upload(ContainerId, ObjectName, UploadId),
     /// `list_objects`.
     Objects(ContainerId, ListQuery),
+    /// `recovery`.
     Recovery,
     /// `list_containers`.
     Listed(AccountName, ListQuery),
     /// `find_containers`.
     Containers(AccountName, Option<ContainerId>),
-    /// A partition that `from` lacks starts at 0.
-    DueJobs {
-        from: BTreeMap<PartitionId, u64>,
-        limit: usize,
-    },
-    Jobs {
-        after: Option<(ContainerId, JobKind)>,
-        limit: usize,
-    },
-    /// With `due_only` and no other read, the excerpt lacks the idle sources.
-    Replications {
-        after: Option<ContainerId>,
-        due_only: bool,
-        limit: usize,
-    },
-    Replicas {
-        after: Option<ContainerId>,
-        limit: usize,
-    },
+    /// `due_jobs`, from the log time that `from` has for the partition, or else from 0.
+    DueJobs { from: BTreeMap<PartitionId, u64>, limit: usize },
+    /// `jobs`.
+    Jobs { after: Option<(ContainerId, JobKind)>, limit: usize },
+    /// `replications`. With `due_only` and no other read, the excerpt omits the source buckets that are not due.
+    Replications { after: Option<ContainerId>, due_only: bool, limit: usize },
+    /// `replicas`.
+    Replicas { after: Option<ContainerId>, limit: usize },
+    /// `bucket_usage`.
     BucketUsage(ContainerId),
+    /// `bucket_usages`.
     BucketUsages(Option<ContainerId>),
+    /// `chunk_maps`.
     ChunkMaps(ChunkMapCursor, usize),
+    /// `deleted_blobs`.
     DeletedBlobs(Option<DeletionKey>, usize),
     /// `referenced_bytes`.
     Referenced(ChunkName, VolumeId),
@@ -162,7 +157,7 @@ impl PartitionRead {
     }
 }
 
-/// The caller gets the result or the rejection by repeating the read.
+/// Discards a read's result or rejection. The requesting node gets either by repeating the read on the excerpt.
 fn only_fatal<T>(result: Result<T, Failure>) -> Result<(), Fatal> {
     match result {
         Ok(_) | Err(Failure::Rejected(_)) => Ok(()),
@@ -175,6 +170,7 @@ pub(super) fn is_long(reads: &[PartitionRead]) -> bool {
     reads.len() > MAX_LOOKUPS || reads.iter().any(PartitionRead::is_scan)
 }
 
+/// Runs the reads, and returns the records that they touched.
 fn record(partition: &PartitionView, reads: &[PartitionRead]) -> Result<View, Error> {
     if let [PartitionRead::Replications { due_only: true, .. }] = reads {
         let due = read::without_idle_sources(&*partition.view, partition.time)
@@ -193,7 +189,7 @@ fn record_from(
     for read in reads {
         read.run(&recorder, partition.id, partition.time).map_err(|fatal| match fatal {
             Fatal::Store(error @ kvstore::Error::Excerpt { .. }) => {
-                // The lists of due work skip a partition that fails.
+                // Logged here, because the callers that list due work skip a partition that fails.
                 tracing::warn!(partition = %partition.id, %error, "cannot serve a read for another replica set");
                 Error::internal(error.to_string())
             }
@@ -216,7 +212,8 @@ impl Node {
         &self,
         request: v1::ReadPartitionsRequest,
     ) -> Result<v1::ReadPartitionsResponse, Error> {
-        // The disk of a node that is not admitted may be rolled back, and a skewed clock would make jobs due.
+        // A node that is not admitted may have outdated data, and a node with a skewed clock would report jobs as due
+        // at the wrong time.
         if let Some(why) = self.unavailable_reason() {
             return Err(Error::unavailable(why));
         }
@@ -238,20 +235,7 @@ impl Node {
         let mut failure = None;
         for partition in join_all(pending).await {
             let Some(partition) = partition else { continue };
-            let recorded = if is_long(&reads) {
-                let _permit = self.long_reads.acquire().await;
-                let reads = reads.clone();
-                disk::offload(&*self.seams.disk, move || record(&partition, &reads)).await
-            } else if reads.iter().any(PartitionRead::is_listing) {
-                let reads = reads.clone();
-                let listing = Box::pin(async move { record(&partition, &reads) });
-                scan_pool::run_listing(Tenant::account(AccountTag::default()), listing)
-                    .await
-                    .flatten()
-            } else {
-                record(&partition, &reads)
-            };
-            match recorded {
+            match self.record_on_suitable_thread(partition, &reads).await {
                 Ok(view) => {
                     bytes += view.excerpt.len();
                     if bytes > MAX_EXCERPT_BYTES && !views.is_empty() {
@@ -268,13 +252,35 @@ impl Node {
         }
     }
 
+    /// Calls [`record`]: for a scan on a blocking thread, for a listing on the listings' threads, and otherwise here.
+    async fn record_on_suitable_thread(
+        &self,
+        partition: PartitionView,
+        reads: &Arc<Vec<PartitionRead>>,
+    ) -> Result<View, Error> {
+        if is_long(reads) {
+            let _permit = self.long_reads.acquire().await;
+            let reads = reads.clone();
+            disk::offload(&*self.seams.disk, move || record(&partition, &reads)).await
+        } else if reads.iter().any(PartitionRead::is_listing) {
+            let reads = reads.clone();
+            let listing = Box::pin(async move { record(&partition, &reads) });
+            scan_pool::run_listing(Tenant::account(AccountTag::default()), listing).await.flatten()
+        } else {
+            record(&partition, reads)
+        }
+    }
+
+    /// `None` if this node has no working replica of the partition, or that replica cannot catch up in time.
     async fn view_to_serve(&self, id: PartitionId, must_catch_up: bool) -> Option<PartitionView> {
         let partition = self.partitions.get(&id)?;
         if !partition.is_serving() || !partition.has_leader() {
             return None;
         }
         if must_catch_up {
-            timeout(CATCH_UP_TIMEOUT, self.catch_up(partition)).await.ok()?.ok()?;
+            let Ok(Ok(())) = timeout(CATCH_UP_TIMEOUT, self.catch_up(partition)).await else {
+                return None;
+            };
         }
         let view = PartitionView::of_replica(partition, self.now());
         view.has_state().then_some(view)
