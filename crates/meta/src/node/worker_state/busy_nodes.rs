@@ -1,6 +1,7 @@
 //! Divides the slots and the rates of repairs and moves among the metadata nodes that have such work.
 //!
-//! Each node counts them in its own replicas, and in the last reports of the other sets.
+//! A *slot* is the right to run one repair or move. Each node counts the busy nodes by itself, from its own replicas
+//! and from the last reports of the other sets.
 
 use crate::node::Node;
 use model::Worker;
@@ -9,7 +10,7 @@ use state::read;
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
-/// The cluster has one slot for this many volumes. A rebuild keeps about as many busy.
+/// The cluster has one slot for this many volumes. One rebuild keeps about that many volumes busy.
 const VOLUMES_PER_SLOT: usize = 4;
 
 /// The most slots of one node.
@@ -31,7 +32,8 @@ struct NodeCounts {
 }
 
 impl Node {
-    /// This node's part of the rate for each volume, of [`Worker::Repair`] or [`Worker::Moves`]. 0 means no limit.
+    /// This node's share of the rate limit that [`Worker::Repair`] or [`Worker::Moves`] has for each volume. 0 means no
+    /// limit.
     pub(crate) fn volume_rate(&self, worker: Worker) -> u64 {
         let counts = self.busy_nodes();
         let nodes = if worker == Worker::Repair { counts.repairing } else { counts.moving };
@@ -60,7 +62,10 @@ impl Node {
         {
             return counts;
         }
-        last.insert((Instant::now(), self.count_busy_nodes())).1
+        let counted_at = Instant::now();
+        let counts = self.count_busy_nodes();
+        *last = Some((counted_at, counts));
+        counts
     }
 
     fn count_busy_nodes(&self) -> NodeCounts {

@@ -1,4 +1,6 @@
 //! The latest census of each partition that this node leads, and pending requests for a new one.
+//!
+//! A *census* is a scan of a partition's metadata that finds how many losses each metachunk survives.
 
 use model::{BlobId, Census, PartitionId, VolumeId};
 use parking_lot::Mutex;
@@ -32,11 +34,13 @@ pub(crate) struct CensusResult {
     pub(crate) outdated: BTreeMap<i32, u64>,
     /// Whether any extent misses its goal or needs rewriting.
     pub(crate) has_goal_work: bool,
-    /// The alarms of the partition's goal watch when this census began.
+    /// The number of alarms that [`crate::storage::goal_watch`] had raised when this census began. A later alarm means
+    /// that new data misses its goal.
     pub(crate) alarms: u64,
     pub(crate) inputs: CensusInputs,
     /// The value of [`PartitionCensus::requests`] when this census began.
     pub(crate) requests: u64,
+    /// The replica's applied index when this census began.
     pub(crate) applied: u64,
     pub(crate) ended: Instant,
 }
@@ -52,7 +56,9 @@ pub(crate) struct CensusState {
 #[derive(Default, Clone)]
 pub(crate) struct PartitionCensus {
     pub(crate) last: Option<Arc<CensusResult>>,
+    /// Counts the requests that need a new census.
     pub(crate) requests: u64,
+    /// Counts the calls of [`CensusState::note_change`].
     pub(crate) changes: u64,
 }
 
@@ -76,13 +82,15 @@ impl CensusState {
             last.applied != applied || Duration::from_micros(last.census.took) <= CHEAP_DURATION
         };
         self.edit(partition, |state| {
-            state.requests += u64::from(state.last.as_ref().is_none_or(is_worth_repeating))
+            if state.last.as_ref().is_none_or(is_worth_repeating) {
+                state.requests += 1;
+            }
         });
         *self.requested_at.lock() = Some(Instant::now());
         self.requested.notify_waiters();
     }
 
-    /// Whether a command may still be waiting for a proof.
+    /// Whether a census was requested so recently that an operator's command may still be waiting for it.
     pub(crate) fn was_requested_within(&self, time: Duration) -> bool {
         self.requested_at.lock().is_some_and(|at| at.elapsed() < time)
     }

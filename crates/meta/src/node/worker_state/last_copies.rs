@@ -1,4 +1,5 @@
-//! Unreferenced chunks that reconciliation kept, because each may be the last copy of its position.
+//! Unreferenced chunks that reconciliation kept, because each may be the last copy of its position in a
+//! metachunk. A repair can fall back on them.
 
 use super::locks::MetachunkKey;
 use model::{ChunkName, VolumeId};
@@ -45,11 +46,9 @@ impl LastCopies {
 
     /// Removes a copy that turned out to be missing or damaged.
     pub fn remove(&self, key: MetachunkKey, copy: LastCopy) {
-        self.state
-            .lock()
-            .by_metachunk
-            .entry(key)
-            .and_modify(|copies| copies.retain(|other| *other != copy));
+        if let Some(copies) = self.state.lock().by_metachunk.get_mut(&key) {
+            copies.retain(|other| *other != copy);
+        }
     }
 
     /// The number of copies ever found. It only grows.

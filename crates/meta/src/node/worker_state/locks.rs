@@ -40,6 +40,7 @@ impl RepairLocks {
     /// Locks a metachunk, waiting for its current holder.
     pub async fn lock(&self, key: MetachunkKey) -> RepairGuard<'_> {
         loop {
+            // Created before the check, so that a release right after the check is not missed.
             let released = self.released.notified();
             if let Entry::Vacant(free) = self.held.lock().entry(key) {
                 free.insert(None);

@@ -41,14 +41,16 @@ impl LossTracker {
         let is_down = |id| logged.volume(id).is_some_and(|v| v.liveness == Liveness::Down);
         let mut since = self.since.lock();
         since.retain(|id, _| is_down(*id));
-        let (grace, now) = (node.config.volume_grace, node.time());
+        let now = node.time();
         let mut lost = BTreeSet::new();
         for volume in &logged.volumes {
             let id = volume.id;
-            let is_overdue = is_down(id) && !volume.is_remote() && {
-                let at = *since.entry(id).or_insert_with(Instant::now);
-                (at.elapsed() >= grace && !volume.is_paused(now)) || already_lost.contains(&id)
-            };
+            let mut is_overdue = false;
+            if is_down(id) && !volume.is_remote() {
+                let down_for = since.entry(id).or_insert_with(Instant::now).elapsed();
+                let has_used_grace = down_for >= node.config.volume_grace && !volume.is_paused(now);
+                is_overdue = has_used_grace || already_lost.contains(&id);
+            }
             if is_overdue || volume.administrative == Administrative::Out {
                 lost.insert(id);
             }
@@ -66,15 +68,17 @@ fn pause_reason(map: &ClusterMap) -> Option<String> {
         || map.volumes.iter().filter(|v| v.administrative != Administrative::Out && !v.is_remote());
     let first_host = counted().next()?.location.host();
     let has_several_hosts = counted().any(|volume| volume.location.host() != first_host);
-    let mut domains = BTreeMap::<&str, usize>::new();
+    let mut down_by_domain = BTreeMap::<&str, usize>::new();
     for volume in counted().filter(|v| v.liveness == Liveness::Down) {
         let location = &volume.location;
         let domain = if has_several_hosts { location.host() } else { location.as_str() };
-        *domains.entry(domain).or_default() += 1;
+        *down_by_domain.entry(domain).or_default() += 1;
     }
-    let (down, total) = (domains.values().sum::<usize>(), counted().count());
-    let worst = domains.values().max()?;
-    ((down - worst) * 100 >= total * MAX_DOWN_PERCENT).then(|| {
+    let down: usize = down_by_domain.values().sum();
+    let total = counted().count();
+    let down_in_worst_domain = down_by_domain.values().max()?;
+    let must_pause = (down - down_in_worst_domain) * 100 >= total * MAX_DOWN_PERCENT;
+    must_pause.then(|| {
         format!(
             "repair is paused because {down} of {total} volumes are down, which suggests a \
              network or power failure. Bring them back, or mark the lost ones out with `cairn \

@@ -55,7 +55,8 @@ pub(crate) struct WorkerState {
     pub(crate) membership_lock: tokio::sync::Mutex<()>,
     /// The problems of volumes that are out and not empty, as of the last update of the gauges.
     pub(crate) volumes_not_empty: parking_lot::Mutex<Vec<diagnosis::Problem>>,
-    /// The result of the last search for what waits too long for a confirmation of the clock.
+    /// A bucket in which a retention, a lifecycle rule or an expiry has waited too long for a confirmation of the
+    /// clock, if the last search has found one.
     pub(crate) overdue_bucket: Mutex<Option<String>>,
     /// The share of its recent time that this node has spent applying commands.
     pub(crate) apply_permille: AtomicU32,
@@ -90,7 +91,7 @@ impl WorkerState {
         self.rate_limiters.lock().entry((worker.into(), volume)).or_default().clone()
     }
 
-    /// One report per [`model::Worker`].
+    /// One report per [`model::Worker`]. The workers that only [`WorkerId`] has are omitted.
     pub(crate) fn reports(&self) -> Vec<WorkerReport> {
         let report = |(worker, meters): (&WorkerId, &Vec<Weak<WorkMeter>>)| {
             let MeterReading { busy, per_second, error } = sum_readings(meters);
@@ -144,8 +145,8 @@ pub struct RepairState {
     /// Tracks which volumes are down, and which count as lost.
     pub losses: LossTracker,
     pub(crate) busy_nodes: BusyNodes,
-    /// Orders the repairs of all partitions, lowest tolerance first. A partition schedules only enough repairs to fill
-    /// the slots for each tolerance (the number of further chunk losses that a metachunk survives).
+    /// Orders the repairs of all partitions by *tolerance*, the number of further chunk losses that a metachunk
+    /// survives, lowest first. For each tolerance, a partition schedules only enough repairs to fill the slots.
     pub(crate) scheduler: RepairScheduler,
     /// The metachunks that are being repaired or moved.
     pub(crate) locks: RepairLocks,
@@ -156,17 +157,16 @@ pub struct RepairState {
 }
 
 impl RepairState {
-    /// Creates the state with `max_concurrent` slots.
+    /// Creates the state with `max_concurrent` slots. If they `are_shared`, several small repairs can run in one slot.
     pub fn new(max_concurrent: usize, are_shared: bool) -> Self {
-        let (losses, busy_nodes, locks, last_copies, target_load, progress) = Default::default();
         Self {
-            losses,
-            busy_nodes,
+            losses: LossTracker::default(),
+            busy_nodes: BusyNodes::default(),
             scheduler: RepairScheduler::new(max_concurrent.max(1), are_shared),
-            locks,
-            last_copies,
-            target_load,
-            progress,
+            locks: RepairLocks::default(),
+            last_copies: LastCopies::default(),
+            target_load: TargetLoad::default(),
+            progress: Mutex::default(),
         }
     }
 

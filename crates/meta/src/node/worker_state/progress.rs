@@ -42,6 +42,7 @@ pub struct RepairCounters {
 #[derive(Debug, Default)]
 pub struct RepairProgress {
     counts: Mutex<RepairCounters>,
+    /// The time and the bytes of each recent repair, oldest first.
     recent: Mutex<VecDeque<(Instant, u64)>>,
     /// Metachunks that cannot be repaired at present, with the reason.
     stuck: Mutex<BTreeMap<MetachunkKey, StuckReason>>,
@@ -68,16 +69,13 @@ impl RepairProgress {
             RepairVerdict::Done | RepairVerdict::WaitsForVolume | RepairVerdict::Failed => None,
         };
         let mut stuck_metachunks = self.stuck.lock();
-        match stuck {
-            Some(why)
-                if stuck_metachunks.len() < MAX_STUCK || stuck_metachunks.contains_key(&key) =>
-            {
-                stuck_metachunks.insert(key, why);
-            }
-            Some(_) => {}
-            None => {
-                stuck_metachunks.remove(&key);
-            }
+        let Some(why) = stuck else {
+            stuck_metachunks.remove(&key);
+            return;
+        };
+        let has_room = stuck_metachunks.len() < MAX_STUCK || stuck_metachunks.contains_key(&key);
+        if has_room {
+            stuck_metachunks.insert(key, why);
         }
     }
 
@@ -107,7 +105,7 @@ impl RepairProgress {
         let stuck_metachunks = self.stuck.lock();
         let unreadable = stuck_metachunks
             .range((from, Bound::Unbounded))
-            .filter(|(_, w)| **w == StuckReason::TooFewLeft);
+            .filter(|(_, why)| **why == StuckReason::TooFewLeft);
         unreadable.take(limit).map(|(key, _)| (key.blob, key.metachunk)).collect()
     }
 
@@ -143,7 +141,8 @@ impl RepairProgress {
     }
 }
 
-/// The outcome of a repair attempt, which decides when to retry. Of two verdicts, the greater one applies.
+/// The outcome of a repair attempt, which decides when to retry. The variants are ordered from best to worst, and of
+/// two verdicts the worse one (their `max`) applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RepairVerdict {
     /// The metachunk is intact, or can be scheduled again immediately.

@@ -1,4 +1,4 @@
-//! Recounts of containers that wait for their client's next call.
+//! A recount of a large container's usage takes several calls. This module keeps its state between those calls.
 
 use kvstore::Read;
 use model::{ContainerId, RequestId};
@@ -7,7 +7,8 @@ use state::read::ContainerRecount;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
-/// How long a recount waits. Its view keeps replaced tables on the disk.
+/// How long a recount waits for its next call. The wait is short, because the recount's view keeps the store from
+/// deleting replaced files.
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 
 type RecountKey = (ContainerId, RequestId);
@@ -18,7 +19,8 @@ pub(crate) struct OpenRecount {
     pub(crate) counted: ContainerRecount,
 }
 
-/// Each entry has cost a whole call's scan within [`MAX_PAUSE`], which bounds their number.
+/// The recounts that wait, each with the start of its pause. The map needs no limit: an entry is added only after a
+/// long scan, and is dropped after [`MAX_PAUSE`].
 #[derive(Default)]
 pub(crate) struct PausedRecounts(Mutex<BTreeMap<RecountKey, (Instant, OpenRecount)>>);
 

@@ -1,4 +1,7 @@
 //! A priority queue for the repairs and moves of all partitions that a node leads.
+//!
+//! A running task holds a *slot*. A slot can be divided into *shares*, so that several repairs of small chunks take the
+//! place of one large repair.
 
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc};
@@ -7,7 +10,8 @@ use tokio::sync::Notify;
 /// The most repairs of small chunks that share a slot.
 const MAX_SHARES_PER_SLOT: usize = 8;
 
-/// The priority of a task. The lowest value runs first.
+/// The priority of a task. The lowest value runs first, and the order is derived: every repair precedes every move,
+/// and repairs compare by their fields from top to bottom.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RepairPriority {
     /// A repair, ordered by the losses that its metachunk can still survive, then by age.
@@ -33,7 +37,12 @@ struct SchedulerState {
     max_shares: usize,
     used_shares: usize,
     arrivals: u64,
-    waiting: BTreeMap<QueueTicket, (usize, Arc<Notify>)>,
+    waiting: BTreeMap<QueueTicket, WaitingTask>,
+}
+
+struct WaitingTask {
+    shares: usize,
+    wakeup: Arc<Notify>,
 }
 
 /// A task's slot, or its place in the queue. Released on drop.
@@ -92,7 +101,7 @@ impl RepairScheduler {
             let mut state = self.state.lock();
             state.arrivals += 1;
             let ticket = (priority, state.arrivals);
-            state.waiting.insert(ticket, (shares, wakeup.clone()));
+            state.waiting.insert(ticket, WaitingTask { shares, wakeup: wakeup.clone() });
             state.wake_next();
             RepairSlot { scheduler: self, ticket, shares }
         };
@@ -102,11 +111,12 @@ impl RepairScheduler {
 }
 
 impl SchedulerState {
+    /// Starts waiting tasks in the order of their tickets, until one does not fit.
     fn wake_next(&mut self) {
         while let Some(next) = self.waiting.first_entry()
-            && self.used_shares + next.get().0 <= self.max_shares
+            && self.used_shares + next.get().shares <= self.max_shares
         {
-            let (shares, wakeup) = next.remove();
+            let WaitingTask { shares, wakeup } = next.remove();
             self.used_shares += shares;
             wakeup.notify_one();
         }
@@ -116,7 +126,8 @@ impl SchedulerState {
 impl Drop for RepairSlot<'_> {
     fn drop(&mut self) {
         let mut state = self.scheduler.state.lock();
-        if state.waiting.remove(&self.ticket).is_none() {
+        let was_running = state.waiting.remove(&self.ticket).is_none();
+        if was_running {
             state.used_shares -= self.shares;
         }
         state.wake_next();

@@ -15,16 +15,17 @@ const PROBE_LIFETIME: Duration = Duration::from_secs(2);
 
 const MAX_SERVERS: usize = 10_000;
 
-/// The members, and the chunk servers that have called without being in order, by address.
+/// The servers to probe, by address: the members, and the chunk servers that [`Self::note_call`] has noted.
 #[derive(Default)]
 pub(crate) struct KnownServers(Mutex<BTreeMap<String, KnownServer>>);
 
 #[derive(Default)]
 struct KnownServer {
+    /// When [`KnownServers::note_call`] last noted the server.
     heard_at: Option<Instant>,
     probed_at: Option<Instant>,
     responds: bool,
-    /// Its last answer.
+    /// The volumes that the server has listed in its last response to a probe.
     volumes: Option<Vec<ListedVolume>>,
 }
 
@@ -71,7 +72,9 @@ impl KnownServers {
         if let Some(server) = self.0.lock().get_mut(address) {
             server.probed_at = Some(Instant::now());
             server.responds = volumes.is_some();
-            server.volumes = volumes.or(server.volumes.take());
+            if volumes.is_some() {
+                server.volumes = volumes;
+            }
         }
     }
 
@@ -83,30 +86,34 @@ impl KnownServers {
 }
 
 impl KnownServer {
+    /// `None` if the recovery need not wait for this server to register volumes.
     fn unregistered(&self, address: &str, map: &ClusterMap) -> Option<UnregisteredServer> {
+        // A server that does not respond is reported without counts.
         let silent = UnregisteredServer { address: address.to_owned(), volumes: 0, unopened: 0 };
-        let here = || map.volumes.iter().filter(|volume| volume.address == address);
+        let registered_here = || map.volumes.iter().filter(|volume| volume.address == address);
         let Some(listed) = &self.volumes else {
-            // The recovery waits for a server with known volumes anyway, until an operator marks them out.
-            return here().next().is_none().then_some(silent);
+            // The recovery waits for a server with registered volumes anyway, until an operator marks them out.
+            let has_registered_volumes = registered_here().next().is_some();
+            return if has_registered_volumes { None } else { Some(silent) };
         };
         let is_unknown = |volume: &&ListedVolume| {
             volume.cluster == map.cluster.0
                 && map.volumes.iter().all(|known| known.identity != volume.identity)
         };
-        // A volume that is not open has no identity. The known volumes that the server lacks explain as many.
-        let nameless = listed.iter().filter(|volume| volume.identity.is_empty()).count();
-        let absent = here().filter(|known| listed.iter().all(|it| it.identity != known.identity));
-        let unopened = nameless.saturating_sub(absent.count()) as u32;
+        // The server lists a volume that it cannot open without an identity. Each registered volume that is missing
+        // from the list may be one of those, so only the rest count as unregistered.
+        let is_listed = |identity: &str| listed.iter().any(|volume| volume.identity == identity);
+        let without_identity = listed.iter().filter(|volume| volume.identity.is_empty()).count();
+        let missing = registered_here().filter(|volume| !is_listed(&volume.identity)).count();
+        let unopened = without_identity.saturating_sub(missing) as u32;
         let volumes = listed.iter().filter(is_unknown).count() as u32 + unopened;
         if volumes == 0 {
-            return None;
-        }
-        Some(if self.responds {
-            UnregisteredServer { volumes, unopened, ..silent }
+            None
+        } else if self.responds {
+            Some(UnregisteredServer { volumes, unopened, ..silent })
         } else {
-            silent
-        })
+            Some(silent)
+        }
     }
 }
 

@@ -1,11 +1,16 @@
-//! The confirmed chunk losses of each volume, summed over all partitions.
+//! The confirmed chunk losses of each volume, summed over all partitions. A volume is examined again whenever its sum
+//! changes (see `worker::suspects`).
+//!
+//! Each partition counts its losses in the field `alarms` of a record. With several replica sets no node sees all those
+//! records, so the directory counts the losses too, and its count replaces the local sum.
 
 use model::{PartitionId, Passes, VolumeId};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc};
 use tokio::time::Instant;
 
-/// Added to the directory's counts, so that none equals a local sum at which a volume was examined earlier.
+/// Added to each count of the directory. Otherwise that count could equal the local sum at which the volume was last
+/// examined, and a new loss would look like no change.
 const SHARED_OFFSET: u64 = 1 << 32;
 
 /// A cache of the loss records of the local replicas.
@@ -18,7 +23,7 @@ pub(crate) struct SuspectVolumes {
 
 #[derive(Default)]
 pub(crate) struct LossCache {
-    /// Each record, with the applied index at which it was read.
+    /// For each partition, the applied index at which its record was read, and that record.
     pub(crate) records: BTreeMap<PartitionId, (u64, Passes)>,
     pub(crate) sums: BTreeMap<VolumeId, VolumeLosses>,
 }
@@ -32,7 +37,20 @@ pub(crate) struct VolumeLosses {
 }
 
 impl LossCache {
+    /// Recomputes `sums` from `records`.
     pub(crate) fn update_sums(&mut self) {
+        for (volume, losses) in self.count_losses() {
+            let known = self.sums.get(&volume).map(|known| known.losses);
+            // A count of the directory never falls. It only seems to while the directory's replica installs a snapshot.
+            let is_outdated = known.is_some_and(|known| known >= SHARED_OFFSET && known > losses);
+            if known != Some(losses) && !is_outdated {
+                self.sums.insert(volume, VolumeLosses { losses, last_loss_at: Instant::now() });
+            }
+        }
+    }
+
+    /// For each volume, the directory's count if there is one, or else the sum over the partitions.
+    fn count_losses(&self) -> BTreeMap<VolumeId, u64> {
         let mut sums = BTreeMap::<VolumeId, u64>::new();
         for (volume, losses) in self.records.values().flat_map(|(_, record)| &record.alarms) {
             *sums.entry(*volume).or_default() += losses;
@@ -42,14 +60,7 @@ impl LossCache {
                 sums.insert(*volume, SHARED_OFFSET + losses);
             }
         }
-        for (volume, losses) in sums {
-            let known = self.sums.get(&volume).map(|known| known.losses);
-            // The directory's replica is empty while it installs a snapshot.
-            let is_outdated = known.is_some_and(|known| known >= SHARED_OFFSET && known > losses);
-            if known != Some(losses) && !is_outdated {
-                self.sums.insert(volume, VolumeLosses { losses, last_loss_at: Instant::now() });
-            }
-        }
+        sums
     }
 }
 

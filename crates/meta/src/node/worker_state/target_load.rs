@@ -20,20 +20,21 @@ pub struct TargetLoad {
 }
 
 impl TargetLoad {
-    /// The candidate that has received the fewest bytes relative to its weight.
+    /// The candidate that has received the fewest bytes relative to its weight. A candidate is the position of a chunk
+    /// in its metachunk, and a target volume for that chunk.
     pub fn least_loaded(
         &self,
         map: &ClusterMap,
         candidates: &[(u8, VolumeId)],
     ) -> Option<(u8, VolumeId)> {
         let written = self.bytes.lock();
-        let share = |id: VolumeId| {
+        let load = |id: VolumeId| {
             let weight = map
                 .volume(id)
                 .map_or(0.0, |volume| volume.capacity as f64 * f64::from(volume.score));
             written.get(&id).map_or(0.0, |bytes| *bytes as f64 / weight.max(1.0))
         };
-        candidates.iter().copied().min_by(|a, b| share(a.1).total_cmp(&share(b.1)))
+        candidates.iter().copied().min_by(|(_, a), (_, b)| load(*a).total_cmp(&load(*b)))
     }
 
     /// Adds a chunk's bytes to its target.
