@@ -1,4 +1,5 @@
-//! This node's part of the cluster's activity: its native calls, and the requests of the gateways that report to it.
+//! This node's part of the cluster's request statistics and traces. It covers the *native calls*, which clients make to
+//! this node directly, and the requests of the gateways that report to this node.
 //!
 //! Everything is in memory and is pruned on access, so an idle node runs no timer.
 
@@ -26,7 +27,7 @@ use window::Window;
 #[derive(Default)]
 pub(super) struct NodeActivity {
     recorder: Arc<Recorder>,
-    /// Locked before the recorder.
+    /// Lock order: first this mutex, then the recorder's.
     state: Mutex<ActivityState>,
     /// The task that collects the native calls. The first call starts it.
     collector: OnceLock<JoinHandle<()>>,
@@ -103,6 +104,7 @@ impl Node {
             missing_nodes: Vec::new(),
             lost_reports: span.lost_reports(),
         };
+        // An account's view does not name the cluster's servers.
         if !account.is_empty() {
             activity.gateways.clear();
             for record in activity.in_flight.iter_mut().chain(&mut activity.tables.slowest) {
@@ -112,11 +114,13 @@ impl Node {
         activity
     }
 
-    /// Takes the requests of a watch, and renews it. Returns `None` if the watch had to be created.
+    /// Takes the requests that a watch (a running trace) has queued, and renews the watch. Returns `None` if the watch
+    /// had to be created.
     pub(crate) fn poll_watch(&self, watch: Watch) -> Result<Option<TraceBatch>, Error> {
         let mut state = self.collect_native_calls();
         let batch = state.watches.poll(watch)?;
-        if batch.is_none() {
+        let is_new_watch = batch.is_none();
+        if is_new_watch {
             self.activity.recorder.set_watches(state.watches.active());
         }
         Ok(batch)

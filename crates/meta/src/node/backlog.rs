@@ -24,6 +24,7 @@ const CACHE_LIFETIME: Duration = Duration::from_millis(100);
 #[derive(Default)]
 pub(crate) struct InlineBacklog {
     unlogged: AtomicU64,
+    /// When the unpacked bytes were last counted, and the result.
     unpacked: Mutex<Option<(Instant, u64)>>,
 }
 
@@ -38,6 +39,7 @@ impl InlineBacklog {
     pub(crate) fn try_reserve(&self, size: u64) -> Option<BacklogGuard<'_>> {
         let bytes = size.max(MIN_OBJECT_BYTES);
         let before = self.unlogged.fetch_add(bytes, Ordering::Relaxed);
+        // If the object does not fit, the dropped guard subtracts its bytes again.
         let guard = BacklogGuard { backlog: self, bytes };
         (before + bytes <= MAX_UNLOGGED_BYTES).then_some(guard)
     }
@@ -48,10 +50,15 @@ impl InlineBacklog {
         count: impl FnOnce() -> Result<u64, Error>,
     ) -> Result<u64, Error> {
         let mut cached = self.unpacked.lock();
-        match *cached {
-            Some((at, bytes)) if at.elapsed() < CACHE_LIFETIME => Ok(bytes),
-            _ => Ok(cached.insert((Instant::now(), count()?)).1),
+        if let Some((counted_at, bytes)) = *cached
+            && counted_at.elapsed() < CACHE_LIFETIME
+        {
+            return Ok(bytes);
         }
+        let counted_at = Instant::now();
+        let bytes = count()?;
+        *cached = Some((counted_at, bytes));
+        Ok(bytes)
     }
 }
 

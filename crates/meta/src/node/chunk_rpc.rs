@@ -94,7 +94,7 @@ impl Node {
         {
             return response.suspects.iter().filter_map(|name| name.parse().ok()).collect();
         }
-        // A chunk server of an older release only has the call for one chunk.
+        // The chunks are checked one by one, which also works with a chunk server of an older release.
         let check = |chunk| async move { self.looks_lost(volume, chunk).await.then_some(chunk) };
         join_all(chunks.into_iter().map(check)).await.into_iter().flatten().collect()
     }
@@ -105,12 +105,13 @@ impl Node {
             chunk: chunk.to_string(),
             origin: vec![],
         };
-        self.call_volume(volume, |mut server| async move { server.describe_chunk(request).await })
-            .await
-            .map_or_else(
-                |error| error.kind == ErrorKind::NotFound,
-                |chunk| chunk.written_for.is_none(),
-            )
+        let description = self
+            .call_volume(volume, |mut server| async move { server.describe_chunk(request).await });
+        match description.await {
+            // `written_for` is absent if the footer is damaged.
+            Ok(chunk) => chunk.written_for.is_none(),
+            Err(error) => error.kind == ErrorKind::NotFound,
+        }
     }
 
     /// Makes a volume's listings reflect its files as of `since` or later. Returns false while the check is running.
@@ -144,9 +145,8 @@ impl Node {
     pub(crate) async fn probe_volumes(&self) -> Result<(), Error> {
         let map = self.registry.map()?;
         let mut servers = BTreeMap::<&str, Vec<&Volume>>::new();
-        for volume in
-            map.volumes.iter().filter(|volume| volume.exists() && volume.liveness == Liveness::Up)
-        {
+        let is_up = |volume: &&Volume| volume.exists() && volume.liveness == Liveness::Up;
+        for volume in map.volumes.iter().filter(is_up) {
             servers.entry(&volume.address).or_default().push(volume);
         }
         join_all(servers.values().map(|volumes| self.probe_server(volumes))).await;
@@ -159,8 +159,9 @@ impl Node {
         let call = self.call_volume(first, |mut server| async move {
             server.list_volumes(v1::ListVolumesRequest {}).await
         });
-        // A server that is too busy to respond may have sent a heartbeat meanwhile.
-        let (listed, at) = match timeout(PROBE_TIMEOUT, call).await {
+        // A timeout is dated to the start of the probe: a server that is too busy to respond may have sent a heartbeat
+        // meanwhile, and that heartbeat confirms its volumes.
+        let (listed, probed_at) = match timeout(PROBE_TIMEOUT, call).await {
             Ok(response) => (response.unwrap_or_default().volumes, Instant::now()),
             Err(_) => (Vec::new(), started),
         };
@@ -168,7 +169,8 @@ impl Node {
             let is_working = listed
                 .iter()
                 .any(|reported| reported.identity == volume.identity && reported.failed.is_empty());
-            self.registry.note_probe(volume.id, (!is_working).then_some(at));
+            let failed_at = if is_working { None } else { Some(probed_at) };
+            self.registry.note_probe(volume.id, failed_at);
         }
     }
 

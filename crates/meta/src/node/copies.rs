@@ -1,4 +1,5 @@
-//! Starts the copies of the node's directory, and gives them the node's files.
+//! A node without peers keeps copies of its data directory on its server's volumes ([`crate::storage::copies`]). This
+//! module starts the task that writes those copies, and gives that task access to the node's files.
 
 use super::Node;
 use crate::{
@@ -13,10 +14,10 @@ use model::{Administrative, ClusterId};
 use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 use tokio::{sync::oneshot, task::JoinHandle};
 
-/// How long a stop waits for the last round.
+/// How long a stop waits for the last round of copying.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The small files are written with every head.
+/// The size limit of `node.json` and of the server's own files. They are written in full with every update of a copy.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The task that keeps the copies. It also ends when this value is dropped.
@@ -66,13 +67,13 @@ impl CopySource for Node {
     }
 
     fn has_peers(&self) -> bool {
-        let members = |layout: Arc<model::SetLayout>| -> usize {
+        let member_count = |layout: Arc<model::SetLayout>| -> usize {
             layout.sets.values().map(|set| set.members.nodes.len()).sum()
         };
         let is_joining = self.identity.lock().joining;
         is_joining
             || self.peer_set().nodes.into_keys().any(|id| id != self.id.0)
-            || self.registry.layout().map_or(0, members) > 1
+            || self.registry.layout().map_or(0, member_count) > 1
     }
 
     fn given_up(&self) -> BTreeSet<String> {
@@ -88,7 +89,9 @@ impl CopySource for Node {
         let mut files = SourceFiles { identity, ..SourceFiles::default() };
         for name in server_files {
             match disk::read_file(disk, &dir.with_file_name(name), MAX_FILE_BYTES) {
-                Ok(bytes) => drop(files.server_files.insert((*name).to_owned(), bytes)),
+                Ok(bytes) => {
+                    files.server_files.insert((*name).to_owned(), bytes);
+                }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }

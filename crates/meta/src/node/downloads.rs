@@ -49,7 +49,8 @@ impl ActiveDownloads {
     pub(crate) fn pin(&self, account: &AccountName, ids: &[BlobId], renewal: Duration) {
         self.drop_finished(renewal);
         let tenant = Tenant::account(AccountTag::of(account.as_str()));
-        let (until, mut pinned) = (Instant::now() + 3 * renewal, self.pinned.lock());
+        let until = Instant::now() + 3 * renewal;
+        let mut pinned = self.pinned.lock();
         for id in ids {
             if let Some(known) = pinned.get_mut(id) {
                 known.until = until;
@@ -62,16 +63,21 @@ impl ActiveDownloads {
     /// Whether the deletion of a blob or an upload, which is due, must wait for a reader.
     pub(crate) fn delays_deletion(&self, id: &BlobId) -> bool {
         let now = Instant::now();
-        self.pinned.lock().get_mut(id).is_some_and(|pinned| {
-            now < pinned.until && now < *pinned.delays_since.get_or_insert(now) + MAX_DELAY
-        })
+        let mut pinned = self.pinned.lock();
+        let Some(blob) = pinned.get_mut(id) else { return false };
+        if now >= blob.until {
+            return false;
+        }
+        let delays_since = *blob.delays_since.get_or_insert(now);
+        now < delays_since + MAX_DELAY
     }
 
     /// Drops the finished downloads, at most once per `period`.
     fn drop_finished(&self, period: Duration) {
-        let (now, mut last) = (Instant::now(), self.last_sweep.lock());
-        if now >= *last + period {
-            *last = now;
+        let now = Instant::now();
+        let mut last_sweep = self.last_sweep.lock();
+        if now >= *last_sweep + period {
+            *last_sweep = now;
             self.pinned.lock().retain(|_, pinned| now < pinned.until);
         }
     }

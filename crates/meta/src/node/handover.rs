@@ -6,17 +6,17 @@ use super::{
 };
 use crate::consensus::partition::Partition;
 use futures::future::join_all;
-use model::level;
+use model::{PartitionId, level};
 use openraft::{Instant, async_runtime::WatchReceiver};
 use proto::v1::{GetStatusRequest, LinkReport, NodeStatus, link_report::Fault};
-use std::{ops::Range, time::Duration};
+use std::{cmp::Reverse, ops::Range, time::Duration};
 use tokio::time::timeout;
 
 /// A successor must have responded to the leader within this time.
 const MAX_SILENCE: Duration = Duration::from_secs(1);
 
-/// The silence of a follower, and of a chunk server, during which a leader compares its links with its successor's.
-/// After that, the reports of the daemons have arrived.
+/// How long a follower, or a chunk server, has been silent while that silence counts as new. During this time a leader
+/// probes its own links and those of its successors. Later the daemons' reports of faulty links have arrived.
 const NEW_FOLLOWER_SILENCE: Range<Duration> = MAX_SILENCE..Duration::from_secs(10);
 const NEW_CHUNK_SERVER_SILENCE: Range<Duration> = Duration::from_secs(2)..Duration::from_secs(10);
 
@@ -29,11 +29,18 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_millis(1500);
 /// A node that has failed to take over is not asked again for this long, because each failure costs an election.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// Longer than any shutdown.
+/// How long a node that resigns yields leadership: longer than any shutdown.
 const UNTIL_EXIT: Duration = Duration::from_secs(24 * 3600);
 
 /// With fewer voters, no majority is left when this node stops.
 const MIN_VOTERS: usize = 3;
+
+/// A handover that has timed out.
+#[derive(Clone, Copy)]
+pub(super) struct FailedHandover {
+    partition: PartitionId,
+    at: tokio::time::Instant,
+}
 
 impl Node {
     /// Hands over every partition that this node leads, and leads none from now on. Call it before a planned stop.
@@ -68,27 +75,37 @@ impl Node {
         if !has_new_silence {
             return;
         }
+        let Some(successor) = self.better_connected_successor(&led).await else { return };
+        let movable =
+            led.into_iter().filter(|partition| self.successors(partition).contains(&successor));
+        let handovers = movable.map(|partition| self.hand_over_to(partition, successor));
+        join_all(Vec::from_iter(handovers)).await;
+    }
+
+    /// The first successor for any of the `led` partitions whose probes reach more servers than this node's.
+    async fn better_connected_successor(&self, led: &[&Partition]) -> Option<u64> {
         let mut candidates = Vec::new();
-        for id in led.iter().flat_map(|partition| self.successors(partition)) {
-            if !candidates.contains(&id) {
-                candidates.push(id);
+        for partition in led {
+            for id in self.successors(partition) {
+                if !candidates.contains(&id) {
+                    candidates.push(id);
+                }
             }
         }
-        // The reports would make a node with a higher penalty hand the partitions back.
+        // A node with a higher penalty would soon hand the partitions back.
         candidates.retain(|id| self.penalty(*id).total() <= self.penalty(self.id.0).total());
         if candidates.is_empty() {
-            return;
+            return None;
         }
         let probes = join_all(Vec::from_iter(candidates.iter().map(|id| self.probe_from(*id))));
-        let (Ok(own), others) = tokio::join!(self.probe_links(), probes) else { return };
-        let is_better = |other: &Option<LinkReport>| {
-            other.as_ref().is_some_and(|other| reaches_more(other, &own))
-        };
-        let Some(successor) = others.iter().position(is_better).map(|at| candidates[at]) else {
-            return;
-        };
-        let moving = led.into_iter().filter(|p| self.successors(p).contains(&successor));
-        join_all(Vec::from_iter(moving.map(|p| self.hand_over_to(p, successor)))).await;
+        let (own_report, their_reports) = tokio::join!(self.probe_links(), probes);
+        let own_report = own_report.ok()?;
+        for (id, report) in candidates.iter().zip(their_reports) {
+            if report.is_some_and(|report| reaches_more(&report, &own_report)) {
+                return Some(*id);
+            }
+        }
+        None
     }
 
     /// The links that fail when another node probes them.
@@ -96,10 +113,14 @@ impl Node {
         self.probed_status(id).await?.probed_links
     }
 
+    /// Asks another node to probe its links, and returns its status with the result.
     async fn probed_status(&self, id: u64) -> Option<NodeStatus> {
         let mut peer = self.peers.directory(self.peer_set().nodes.get(&id)?).ok()?;
         let status = peer.get_status(GetStatusRequest { probe_links: true });
-        Some(timeout(PROBE_TIMEOUT + RESPONSE_MARGIN, status).await.ok()?.ok()?.into_inner())
+        let Ok(Ok(response)) = timeout(PROBE_TIMEOUT + RESPONSE_MARGIN, status).await else {
+            return None;
+        };
+        Some(response.into_inner())
     }
 
     /// Whether another node offers to lead, and reaches every server that this node reaches.
@@ -142,10 +163,12 @@ impl Node {
         // This node learns of its successor only once it has synced its vote.
         let own_syncs = 2 * Duration::from_millis(loads.own().sync_millis.into());
         let limit = HANDOVER_TIMEOUT + transport::load::lag() + loads.lag_of_peers() + own_syncs;
-        if timeout(limit, handover).await.is_err() && !self.admission.hang_detector().is_hung() {
-            self.failed_handovers
-                .lock()
-                .insert(successor, (partition.id(), tokio::time::Instant::now()));
+        let has_timed_out = timeout(limit, handover).await.is_err();
+        // While this node's own disk hangs, the timeout says nothing about the successor.
+        if has_timed_out && !self.admission.hang_detector().is_hung() {
+            let failure =
+                FailedHandover { partition: partition.id(), at: tokio::time::Instant::now() };
+            self.failed_handovers.lock().insert(successor, failure);
         }
     }
 
@@ -171,18 +194,20 @@ impl Node {
         let mut successors: Vec<u64> =
             others.filter(|id| !self.has_failed_to_take_over(*id)).filter(responds).collect();
         successors.sort_by_cached_key(|id| {
-            (
-                self.lacks_space(*id),
-                self.penalty(*id).total(),
-                std::cmp::Reverse(matched.get(id).copied()),
-            )
+            // `false` sorts before `true`.
+            let lacks_space = self.lacks_space(*id);
+            let penalty = self.penalty(*id).total();
+            let longest_log_first = Reverse(matched.get(id).copied());
+            (lacks_space, penalty, longest_log_first)
         });
         successors
     }
 
-    /// Whether a recent handover to another node has failed. With a slow disk, this node learns late of a success.
+    /// Whether a recent handover to another node has failed. A handover that timed out has not failed if that node
+    /// now leads the partition: with a slow disk, this node learns late of a success.
     pub(crate) fn has_failed_to_take_over(&self, id: u64) -> bool {
-        let Some((partition, at)) = self.failed_handovers.lock().get(&id).copied() else {
+        let Some(FailedHandover { partition, at }) = self.failed_handovers.lock().get(&id).copied()
+        else {
             return false;
         };
         let was_only_late =
@@ -229,8 +254,8 @@ fn has_newly_silent_follower(partition: &Partition) -> bool {
     followers.any(|(_, at)| at.is_some_and(|at| NEW_FOLLOWER_SILENCE.contains(&at.elapsed())))
 }
 
-/// Whether `other` reaches a server that is silent for `own`, and every server that `own` reaches. A link that only loses
-/// large probes may be full of chunks, so it waits for the daemons' reports.
+/// Whether `other` reaches a server that is silent for `own`, and every server that `own` reaches. A link that loses
+/// only large probes does not count as silent: it may just be busy with chunks, so the daemons' reports decide.
 fn reaches_more(other: &LinkReport, own: &LinkReport) -> bool {
     let mut silent = own.links.iter().filter(|link| link.fault() == Fault::Silent);
     silent.any(|link| !has_failed(other, &link.address)) && reaches_as_much(other, own)
@@ -241,6 +266,7 @@ fn reaches_as_much(other: &LinkReport, own: &LinkReport) -> bool {
     other.links.iter().all(|link| has_failed(own, &link.address))
 }
 
+/// Whether the probe of `address` has failed. A report lists only the links that failed.
 fn has_failed(report: &LinkReport, address: &str) -> bool {
     report.links.iter().any(|link| link.address == address)
 }

@@ -22,7 +22,8 @@ const STRETCHED: u8 = 2;
 /// OWASP's first choice for Argon2id.
 const COST: ArgonCost = ArgonCost { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
 
-/// glibc keeps freed blocks of up to 32 MiB, and unmaps larger ones. Pages that are never touched cost no memory.
+/// The size of the allocation for Argon2, so that its memory returns to the system afterwards: glibc keeps freed blocks
+/// of up to 32 MiB, and unmaps larger ones. The excess pages are never touched, and so cost no memory.
 const UNMAPPED_BYTES: usize = 33 << 20;
 
 /// Maximum number of pending attempts in a queue.
@@ -130,7 +131,7 @@ impl KeyChecker {
         };
         let hash = queue.stretch(user.to_owned(), key, salt, cost).await?;
         let is_valid = expected.is_some_and(|expected| expected == hash);
-        if let Some(cache_key) = cache_key.filter(|_| is_valid) {
+        if is_valid && let Some(cache_key) = cache_key {
             self.cache.insert(cache_key, AccountTag::of(account_of(user)));
         }
         Ok(is_valid)
@@ -149,7 +150,8 @@ impl KeyChecker {
     }
 }
 
-/// Whether a hash from another cluster costs a login no more than one of this cluster.
+/// Whether a hash from another cluster has a form and a cost that this cluster would produce too. Any other hash could
+/// make a login expensive.
 pub(crate) fn is_usual_hash(hash: &KeyHash) -> bool {
     match StoredHash::parse(hash) {
         Some(StoredHash::Generated { .. }) => true,
@@ -214,8 +216,9 @@ impl<'a> LoginAttempt<'a> {
         let user_attempts = counts.get(&user).copied().unwrap_or(0);
         let of_account = counts.iter().filter(|(other, _)| account_of(other) == account_of(&user));
         let account_attempts: usize = of_account.map(|(_, count)| count).sum();
-        // An account may hold as many places as remain free.
-        if total + account_attempts >= MAX_PENDING || user_attempts >= MAX_PENDING_PER_USER {
+        // An account may hold only as many places as remain free, so it cannot fill the queue alone.
+        let free_places = MAX_PENDING.saturating_sub(total);
+        if account_attempts >= free_places || user_attempts >= MAX_PENDING_PER_USER {
             let why = "too many users are logging in; try again in a moment";
             return Err(Error::new(ErrorKind::Unavailable, Subject::User, why));
         }
@@ -248,10 +251,15 @@ impl StoredHash {
         let (form, rest) = stored.as_bytes().split_first()?;
         let (rest, hash) = rest.split_last_chunk::<HASH_BYTES>()?;
         let (rest, salt) = rest.split_last_chunk::<SALT_BYTES>()?;
-        let (salt, hash) = (*salt, blake3::Hash::from_bytes(*hash));
-        match (*form, rest.as_chunks::<4>()) {
-            (GENERATED, ([], [])) => Some(Self::Generated { salt, hash }),
-            (STRETCHED, ([memory_kib, passes, lanes], [])) => {
+        let salt = *salt;
+        let hash = blake3::Hash::from_bytes(*hash);
+        let (cost_fields, leftover) = rest.as_chunks::<4>();
+        if !leftover.is_empty() {
+            return None;
+        }
+        match (*form, cost_fields) {
+            (GENERATED, []) => Some(Self::Generated { salt, hash }),
+            (STRETCHED, [memory_kib, passes, lanes]) => {
                 let number = |bytes: &[u8; 4]| u32::from_be_bytes(*bytes);
                 let cost = ArgonCost {
                     memory_kib: number(memory_kib),

@@ -3,9 +3,9 @@
 //! Attempts count for each pair of user name and client address. Many different wrong passwords block that pair. A
 //! repeated wrong password blocks only itself, so that a client with an outdated password locks nobody out.
 //!
-//! A pair that has logged in is *known*, and keeps its count apart from those of strangers. So attempts with other names
-//! or from other addresses never delay it. Attempts with its name from its address must: nothing distinguishes them
-//! from the user's own.
+//! A pair that has logged in is *known*, and has a count of its own. All other pairs are *strangers*, which may have to
+//! share a count. So attempts with other names or from other addresses never delay a known pair. Wrong passwords with
+//! the same name and from the same address do delay it: nothing distinguishes them from the user's own attempts.
 
 use super::key_checker::{ClientKind, account_of};
 use model::Backoff;
@@ -40,14 +40,15 @@ const KNOWN_LIFETIME: Duration = Duration::from_secs(30 * 24 * 3600);
 /// The number of counts for the strangers beyond [`MAX_CLIENTS`].
 const OVERFLOW_COUNTS: u16 = 1024;
 
-/// The strangers that count together.
+/// Identifies a count of strangers. The later variants are shared by more clients.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum EntryKey {
     /// A network and the hash of a user name.
     Name(Option<IpAddr>, [u8; 32]),
     /// The names of a network beyond [`MAX_NAMES`].
     Network(Option<IpAddr>),
-    /// Some of the networks that found the table full. An eviction would give its client new guesses.
+    /// Some of the networks that found the table full. No entry is evicted instead, because its client would get new
+    /// guesses.
     Overflow(u16),
 }
 
@@ -71,31 +72,34 @@ struct Guesses(Vec<Guess>);
 struct Guess {
     /// A hash of the name and the password.
     id: blake3::Hash,
-    first: Instant,
-    last: Instant,
+    first_tried: Instant,
+    /// When the password last failed, or else `first_tried`.
+    last_tried: Instant,
     failures: usize,
 }
 
 impl Guess {
     fn is_recent(&self, now: Instant) -> bool {
-        now < self.last + MEMORY
+        now < self.last_tried + MEMORY
     }
 }
 
 impl Guesses {
+    /// Admits a guess, or returns the time to wait. The delay of a repeated password grows with its own failures, and
+    /// that of a new password with the number of different wrong passwords.
     fn begin(&mut self, id: blake3::Hash) -> Result<(), Duration> {
         let now = Instant::now();
         self.0.retain(|guess| guess.is_recent(now));
         if let Some(repeated) = self.0.iter().find(|guess| guess.id == id) {
-            return check_delay(repeated.failures, repeated.last);
+            return check_delay(repeated.failures, repeated.last_tried);
         }
         if let Some(newest) = self.0.last() {
-            check_delay(self.0.len(), newest.first)?;
+            check_delay(self.0.len(), newest.first_tried)?;
         }
         if self.0.len() == MAX_GUESSES {
             self.0.remove(0);
         }
-        self.0.push(Guess { id, first: now, last: now, failures: 0 });
+        self.0.push(Guess { id, first_tried: now, last_tried: now, failures: 0 });
         Ok(())
     }
 
@@ -104,7 +108,7 @@ impl Guesses {
             self.0.retain(|guess| guess.id != id);
         } else if let Some(guess) = self.0.iter_mut().find(|guess| guess.id == id) {
             guess.failures += 1;
-            guess.last = Instant::now();
+            guess.last_tried = Instant::now();
         }
     }
 }
@@ -135,23 +139,16 @@ impl LoginThrottle {
         }
         let now = Instant::now();
         strangers.retain(|_, guesses| guesses.0.iter().any(|guess| guess.is_recent(now)));
-        let [name, network, overflow] = entry_keys(client);
-        let names = EntryKey::Name(client.1, [0; 32])..=EntryKey::Name(client.1, [u8::MAX; 32]);
-        let has_own_count =
-            strangers.contains_key(&name) || strangers.range(names).count() < MAX_NAMES;
-        let mut key = if has_own_count { name } else { network };
-        if strangers.len() >= MAX_CLIENTS && !strangers.contains_key(&key) {
-            key = overflow;
-        }
+        let key = choose_entry(&strangers, client);
         strangers.entry(key).or_default().begin(id).map(|()| ClientKind::Stranger)
     }
 
     /// Records the result of an attempt. A success forgives no other password: several people can share an address.
     pub(crate) fn end(&self, client: &LoginClient, password: Fingerprint, is_valid: bool) {
         let id = guess_id(client, password);
-        let keys @ [own_key, ..] = entry_keys(client);
+        let keys = EntryKeys::of(client);
         let mut strangers = self.strangers.lock();
-        for key in keys {
+        for key in [keys.name, keys.network, keys.overflow] {
             let Some(guesses) = strangers.get_mut(&key) else { continue };
             guesses.end(id, is_valid);
             if guesses.0.is_empty() {
@@ -159,8 +156,10 @@ impl LoginThrottle {
             }
         }
         if is_valid {
-            let earlier = || Arc::new(Mutex::new(strangers.remove(&own_key).unwrap_or_default()));
-            self.known.get_or_insert_with(client.clone(), earlier);
+            // A client that becomes known takes its own wrong passwords along.
+            let earlier_guesses =
+                || Arc::new(Mutex::new(strangers.remove(&keys.name).unwrap_or_default()));
+            self.known.get_or_insert_with(client.clone(), earlier_guesses);
         }
         if let Some(guesses) = self.known.get(client) {
             guesses.lock().end(id, is_valid);
@@ -169,19 +168,42 @@ impl LoginThrottle {
 }
 
 /// The entries in which a stranger can count.
-fn entry_keys((name, network): &LoginClient) -> [EntryKey; 3] {
-    let [first, second, ..] = *blake3::hash(format!("{network:?}").as_bytes()).as_bytes();
-    [
-        EntryKey::Name(*network, blake3::hash(name.as_bytes()).into()),
-        EntryKey::Network(*network),
-        EntryKey::Overflow(u16::from_be_bytes([first, second]) % OVERFLOW_COUNTS),
-    ]
+struct EntryKeys {
+    name: EntryKey,
+    network: EntryKey,
+    overflow: EntryKey,
+}
+
+impl EntryKeys {
+    fn of((name, network): &LoginClient) -> Self {
+        let [first, second, ..] = *blake3::hash(format!("{network:?}").as_bytes()).as_bytes();
+        Self {
+            name: EntryKey::Name(*network, blake3::hash(name.as_bytes()).into()),
+            network: EntryKey::Network(*network),
+            overflow: EntryKey::Overflow(u16::from_be_bytes([first, second]) % OVERFLOW_COUNTS),
+        }
+    }
+}
+
+/// The entry in which a stranger's attempt counts: the most specific one for which the table has room.
+fn choose_entry(strangers: &BTreeMap<EntryKey, Guesses>, client: &LoginClient) -> EntryKey {
+    let keys = EntryKeys::of(client);
+    let (_, network) = *client;
+    // The keys sort by network before the hash of the name, so this range has all names of the network.
+    let names_of_network =
+        EntryKey::Name(network, [0; 32])..=EntryKey::Name(network, [u8::MAX; 32]);
+    let has_own_count =
+        strangers.contains_key(&keys.name) || strangers.range(names_of_network).count() < MAX_NAMES;
+    let key = if has_own_count { keys.name } else { keys.network };
+    let has_room = strangers.len() < MAX_CLIENTS || strangers.contains_key(&key);
+    if has_room { key } else { keys.overflow }
 }
 
 fn guess_id((name, _): &LoginClient, password: Fingerprint) -> blake3::Hash {
     blake3::keyed_hash(&password, name.as_bytes())
 }
 
+/// Fails with the time left to wait, if the delay after this many `failures` has not passed since the `last` one.
 fn check_delay(failures: usize, last: Instant) -> Result<(), Duration> {
     let Some(doublings) = failures.checked_sub(FREE_FAILURES) else { return Ok(()) };
     let delay = Backoff { first: Duration::from_secs(1), longest: MAX_DELAY }

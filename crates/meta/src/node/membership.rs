@@ -13,7 +13,8 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(5);
 impl Node {
     /// The newest known membership, with each node's last verified address.
     pub(crate) fn peer_set(&self) -> PeerSet {
-        let (own, received) = (self.directory().peer_set(), self.received_peer_set.lock().clone());
+        let own = self.directory().peer_set();
+        let received = self.received_peer_set.lock().clone();
         let mut peer_set = if received.is_newer_than(&own) { received } else { own };
         for (id, address) in &mut peer_set.nodes {
             *address = self.admission.address(*id, address);
@@ -29,8 +30,8 @@ impl Node {
 
     /// Adopts a peer's membership if it is newer and includes this node.
     pub(crate) fn adopt_peer_set(&self, peer_set: Option<v1::Circle>) {
-        let (peer_set, mut received) =
-            (peer_set.map(PeerSet::from).unwrap_or_default(), self.received_peer_set.lock());
+        let peer_set = peer_set.map(PeerSet::from).unwrap_or_default();
+        let mut received = self.received_peer_set.lock();
         if peer_set.nodes.contains_key(&self.id.0) && peer_set.is_newer_than(&received) {
             *received = peer_set;
         }
@@ -41,8 +42,9 @@ impl Node {
         self.peer_set().voters().into_iter().eq([self.id.0])
     }
 
-    /// This node's generation (`Era` on the wire), as it is sent to chunk servers. It lists only set 0: a generation
-    /// cannot work without that set, and no other set can join a restored cluster during its recovery.
+    /// This node's generation (`Era` on the wire), as it is sent to chunk servers. Each restore of the cluster begins
+    /// a new generation. The message lists only the nodes of set 0: a generation cannot work without that set, and no
+    /// other set can join a restored cluster during its recovery.
     pub(crate) fn generation(&self, map: &ClusterMap) -> Result<v1::Era, model::Error> {
         let layout = self.registry.layout()?;
         Ok(v1::Era {

@@ -95,8 +95,8 @@ pub struct NodeState {
     pub(crate) former_members: former_members::FormerMembers,
     /// Whether the replicas are being stopped on purpose.
     is_closing: Arc<AtomicBool>,
-    /// The nodes that have failed to take over a partition: which partition, and when.
-    failed_handovers: Mutex<BTreeMap<u64, (PartitionId, tokio::time::Instant)>>,
+    /// The last failed handover to each node, by the node's id.
+    failed_handovers: Mutex<BTreeMap<u64, handover::FailedHandover>>,
     pub(crate) registry: ClusterRegistry,
     pub(crate) keys: Keys,
     pub(crate) key_checker: KeyChecker,
@@ -122,6 +122,7 @@ pub struct NodeState {
     pub(crate) wal: Wal,
     pub(crate) space: Arc<SpaceMonitor>,
     pub(crate) copies: Arc<CopyGate>,
+    /// Takes the errors after which the process must exit.
     pub(crate) fatal: mpsc::UnboundedSender<Error>,
 }
 
@@ -189,7 +190,7 @@ impl Node {
                 partition.observed_silence() < max_silence && partition.leader_address().is_some();
             let elections =
                 may_lead && !has_leader && self.admission.is_admitted() && partition.may_campaign();
-            // An idle node has no peers.
+            // Only a node without peers becomes idle, so nobody misses its heartbeats.
             let heartbeats = may_lead && !self.workers.idle.is_idle();
             partition.set_timers(Timers { elections, heartbeats });
         }
@@ -226,9 +227,10 @@ impl Node {
 
     /// Waits until a local replica has applied everything that was acknowledged before the call.
     pub(crate) async fn catch_up(&self, partition: &Partition) -> Result<(), model::Error> {
-        let index = match partition.is_leader() {
-            true => partition.read_index().await?,
-            false => self.read_index_of_leader(partition).await?,
+        let index = if partition.is_leader() {
+            partition.read_index().await?
+        } else {
+            self.read_index_of_leader(partition).await?
         };
         let mut applied = partition.watch_applied();
         match tokio::time::timeout(DEADLINE, applied.wait_for(|applied| *applied >= index)).await {
@@ -277,9 +279,9 @@ impl Node {
     /// Whether writes are rejected for lack of space, on this node's disk or on volumes. A recent rejection
     /// counts, because the rejected upload has freed its own space.
     pub(crate) fn is_full(&self) -> bool {
-        let full = || self.registry.map().is_ok_and(|map| map.is_full());
-        let space = &self.space;
-        space.is_low() || space.has_rejected_within(self.config.delete_grace) || full()
+        self.space.is_low()
+            || self.space.has_rejected_within(self.config.delete_grace)
+            || self.registry.map().is_ok_and(|map| map.is_full())
     }
 
     /// Why this node cannot serve, apart from problems of its partitions.
@@ -305,14 +307,16 @@ impl Node {
         if self.admission.hang_detector().is_hung() {
             return Err("its disk hangs: a write to the log does not complete".to_owned());
         }
-        // Replicas apply the same commands and may stall together, which must not empty a load balancer.
+        // Only a single node reports a stall here. Replicas apply the same commands and may stall together, and a load
+        // balancer would then drop all nodes.
         if let Some(stall) = self.stall()
             && self.is_single()
         {
             return Err(stall);
         }
         self.registry.logged_map().map_err(|e| e.message)?;
-        // A Raft leader keeps its role until it learns of another leader. A stalled one sends no heartbeats.
+        // A Raft leader that is cut off keeps its role until it learns of another leader. A stalled leader is exempt
+        // from this check: it sends no heartbeats, so the missing responses do not show a lost majority.
         let directory = self.directory();
         if directory.metrics().state.is_leader()
             && !directory.has_own_stall()
@@ -320,13 +324,18 @@ impl Node {
         {
             return Err(diagnosis::outage::NO_MAJORITY.to_owned());
         }
-        let is_needed =
-            |p: &Partition| !self.has_sets() || p.id() == PartitionId::DIRECTORY || p.is_serving();
-        let leaderless = |p: &&Partition| !p.has_leader() && !p.has_own_stall() && is_needed(p);
-        match self.partitions.values().filter(leaderless).count() {
+        match self.partitions.values().filter(|partition| self.lacks_leader(partition)).count() {
             0 => Ok(()),
             1 => Err("1 partition has no leader".to_owned()),
             n => Err(format!("{n} partitions have no leader")),
         }
+    }
+
+    /// Whether a partition that this node serves has no leader, for another reason than a stall of its local replica.
+    fn lacks_leader(&self, partition: &Partition) -> bool {
+        if partition.has_leader() || partition.has_own_stall() {
+            return false;
+        }
+        !self.has_sets() || partition.id() == PartitionId::DIRECTORY || partition.is_serving()
     }
 }

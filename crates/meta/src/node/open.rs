@@ -175,19 +175,22 @@ impl Node {
         }
     }
 
-    /// Makes any failure of the log or a replica fatal, because later responses could not be trusted.
+    /// Makes any failure of the log or a replica fatal, because later responses could not be trusted. The peers'
+    /// permanent rejection of this boot is fatal too.
     fn watch_for_failures(&self) {
-        let (wal, fatal) = (self.wal.clone(), self.fatal.clone());
+        let wal = self.wal.clone();
+        let fatal = self.fatal.clone();
         let data_dir = self.config.data_dir.clone();
         tokio::spawn(async move {
             let source = wal.failed().await;
             let error = Error::Log { path: data_dir.join("log"), source };
             let _ = fatal.send(error.or_full(&data_dir));
         });
-        let mut outdated = self.admission.watch_rejection();
-        let (path, fatal) = (self.config.data_dir.clone(), self.fatal.clone());
+        let mut rejection = self.admission.watch_rejection();
+        let path = self.config.data_dir.clone();
+        let fatal = self.fatal.clone();
         tokio::spawn(async move {
-            let why = outdated.wait_for(Option::is_some).await.map(|why| why.clone());
+            let why = rejection.wait_for(Option::is_some).await.map(|why| why.clone());
             if let Ok(Some(why)) = why {
                 let _ = fatal.send(Error::Quarantined { path, why });
             }
@@ -200,7 +203,8 @@ impl Node {
     pub(super) fn watch_for_failure_of(&self, partition: &Partition) {
         let is_discarded = partition.closed_flag();
         let mut metrics = partition.raft().metrics();
-        let (id, fatal) = (partition.id(), self.fatal.clone());
+        let id = partition.id();
+        let fatal = self.fatal.clone();
         let data_dir = self.config.data_dir.clone();
         let is_closing = self.is_closing.clone();
         tokio::spawn(async move {
@@ -209,7 +213,8 @@ impl Node {
                 return;
             }
             let why = match stopped.map(|m| m.running_state) {
-                // Openraft also reports a failed task of the state machine as a plain stop.
+                // A plain stop is harmless only while the node closes: openraft also reports a failed task of the state
+                // machine that way.
                 Ok(Err(Fatal::Stopped)) if is_closing.load(Ordering::Acquire) => return,
                 Ok(Ok(())) => return,
                 Ok(Err(why)) => crate::error::stop_reason(&why),
@@ -226,7 +231,9 @@ impl Node {
 fn own_set(identity: Option<&NodeIdentity>, config: &Config) -> Result<SetId, Error> {
     let recorded = identity.map(|identity| identity.set);
     let set = config.set.or(recorded).unwrap_or(SetId::FIRST);
-    if let Some(recorded) = recorded.filter(|recorded| *recorded != set) {
+    if let Some(recorded) = recorded
+        && recorded != set
+    {
         let why = format!(
             "its node belongs to replica set {recorded}, but the configuration has set {set}; a \
              node cannot change its set, so set it back, or join with an empty directory"
@@ -240,9 +247,10 @@ fn own_set(identity: Option<&NodeIdentity>, config: &Config) -> Result<SetId, Er
 fn create_directories(config: &Config, seams: &Seams, set: SetId) -> Result<(), Error> {
     let dir = &config.data_dir;
     let snapshots = dir.join("snapshots");
-    let last = if set == SetId::FIRST { config.partitions } else { 0 };
+    // A node of another set begins with only the directory, partition 0.
+    let last_partition = if set == SetId::FIRST { config.partitions } else { 0 };
     let partitions: Vec<_> =
-        (0..=last).map(|number| snapshot_dir(dir, PartitionId(number), 0)).collect();
+        (0..=last_partition).map(|number| snapshot_dir(dir, PartitionId(number), 0)).collect();
     disk::create_dirs(&*seams.disk, dir, &[dir.join("log"), snapshots.clone()])
         .and_then(|()| disk::create_dirs(&*seams.disk, &snapshots, &partitions))
         .map_err(|source| Error::Io { action: "create directories in", path: dir.clone(), source })
@@ -272,7 +280,7 @@ fn begin_boot(
     wal: &Wal,
 ) -> Result<(NodeIdentity, Boot), Error> {
     let is_log_empty = wal.groups().is_empty();
-    let previous_sequence =
+    let sequence_at_last_start =
         identity.as_ref().and_then(|i| i.boot.as_ref()).map_or(0, |boot| boot.found);
     // The missing part held votes and acknowledged entries. Without them this would be a different
     // node under the old id.
@@ -284,7 +292,7 @@ fn begin_boot(
         None if !is_log_empty => {
             Some("it has a log, but `node.json` is missing: restore that file")
         }
-        Some(_) if wal.recovered_sequence() < previous_sequence => {
+        Some(_) if wal.recovered_sequence() < sequence_at_last_start => {
             Some("its log is shorter than at the last start: restore the newest log")
         }
         _ => None,
@@ -305,8 +313,10 @@ fn begin_boot(
     let mut identity =
         identity.unwrap_or_else(|| NodeIdentity::new(NodeId(random().max(1)), config.partitions));
     identity.set = set;
-    identity.joining |=
-        identity.cluster.is_none() && identity.founding.is_none() && !config.join.is_empty();
+    let has_no_cluster = identity.cluster.is_none() && identity.founding.is_none();
+    if has_no_cluster && !config.join.is_empty() {
+        identity.joining = true;
+    }
     let boot = identity.begin_boot(random(), wal.recovered_sequence());
     if needs_no_admission {
         identity.set_admitted();

@@ -68,7 +68,7 @@ impl PartitionHandle {
         Self { node: node.clone(), partition: partition.clone() }
     }
 
-    /// Whether the partition has left this node. If it returns, it has a new handle.
+    /// Whether the partition has left this node. A partition that comes back gets a new handle.
     pub fn is_closed(&self) -> bool {
         self.partition.is_closed()
     }
@@ -140,18 +140,20 @@ impl Node {
         let lacks_inodes_or_quota =
             shortage.is_some_and(|shortage| shortage != SpaceShortage::Bytes);
         let is_low = |volume: &Volume| {
-            volume.liveness == Liveness::Up
-                && (volume.free < low_bytes
-                    || (lacks_inodes_or_quota && volume.address == self.config.address))
+            let shares_shortage = lacks_inodes_or_quota && volume.address == self.config.address;
+            volume.liveness == Liveness::Up && (volume.free < low_bytes || shares_shortage)
         };
-        map.policy(&map.default_policy)
-            .is_ok_and(|policy| self.lacks_space_for(&policy.name, policy.method))
-            || (self.space.is_low() && map.volumes.iter().any(is_low))
+        if let Ok(policy) = map.policy(&map.default_policy)
+            && self.lacks_space_for(&policy.name, policy.method)
+        {
+            return true;
+        }
+        self.space.is_low() && map.volumes.iter().any(is_low)
     }
 
     pub(crate) fn lacks_space_for(&self, policy: &PolicyName, method: Method) -> bool {
-        let (map, reserve) = (self.registry.map(), self.config.reserve_bytes);
-        map.is_ok_and(|map| full::lack_space(&map.pool_of(policy), method.quorum(), reserve))
+        let Ok(map) = self.registry.map() else { return false };
+        full::lack_space(&map.pool_of(policy), method.quorum(), self.config.reserve_bytes)
     }
 
     /// Reads a packed object for a user, as [`PackerBackend::read`].

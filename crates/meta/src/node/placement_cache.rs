@@ -1,17 +1,20 @@
-//! Keeps the sorted volumes of recent placements, so that a placement does not cost more in a larger cluster.
+//! Caches the [`VolumeLine`]s of recent placements. A line is the volumes in one random order, from which a placement
+//! draws a few. Building a line sorts all volumes, so without the cache a placement would cost more in a larger
+//! cluster.
 
 use model::{Class, ClusterMap, Spread, VolumeId};
 use parking_lot::Mutex;
 use placement::VolumeLine;
 use std::sync::Arc;
 
-/// A line serves one placement for this many of its volumes. Then it is shuffled again, so that the chunks of a lost
-/// volume have their neighbours on all others.
+/// A line of n volumes serves n / `VOLUMES_PER_USE` placements, and is then built again in a new order. That varies the
+/// volumes which share metachunks, so that the repair of a lost volume reads from all others.
 const VOLUMES_PER_USE: usize = 8;
 
 const MAX_LINES: usize = 16;
 
-/// A caller chooses the volumes to avoid. A longer list would take memory here, and time under the lock.
+/// The longest list of volumes to avoid for which a line is cached. The caller chooses that list, and a longer one
+/// would take memory here, and time under the lock.
 const MAX_AVOIDED: usize = 256;
 
 /// What a line depends on, besides the map.

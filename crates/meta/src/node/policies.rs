@@ -26,7 +26,8 @@ pub(crate) struct PoliciesInUse {
 struct PolicyScan {
     /// The last container that was scanned.
     cursor: Option<ContainerId>,
-    /// Some containers of each policy: one more than a problem names, so that it can say "and more".
+    /// The examples that this scan has found of each policy. It keeps one more than [`MAX_NAMED_BUCKETS`], so that a
+    /// message which names that many buckets can add "and more".
     current: BTreeSet<PolicyUse>,
     /// The result of the previous complete scan.
     previous: BTreeSet<PolicyUse>,
@@ -58,6 +59,7 @@ impl PoliciesInUse {
 }
 
 impl PolicyScan {
+    /// Adds the results of one step, and returns the policies in use. `next` is `None` after the last container.
     fn add(
         &mut self,
         uses: impl Iterator<Item = PolicyUse>,
@@ -78,7 +80,7 @@ impl PolicyScan {
         policies
     }
 
-    /// Sorted by policy.
+    /// The examples of the current and the previous scan, sorted by policy.
     fn known(&self) -> impl Iterator<Item = &PolicyUse> {
         self.current.union(&self.previous)
     }

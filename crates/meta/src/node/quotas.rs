@@ -33,6 +33,10 @@ use tokio::{
 /// inline data leaves two seconds for both.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
+/// A write of this size (16 TiB) or more always runs alone. It could saturate the sum of the reservations, from which
+/// it is later subtracted.
+const MIN_EXCLUSIVE_BYTES: u64 = 1 << 44;
+
 /// The sum of the reservations of an account. A write that runs alone holds the outer lock exclusively.
 type QuotaLedger = RwLock<Mutex<Usage>>;
 
@@ -46,12 +50,13 @@ pub(crate) struct QuotaLedgers {
 impl QuotaLedgers {
     fn for_account(&self, account: &AccountName) -> Arc<QuotaLedger> {
         let mut ledgers = self.by_account.lock();
-        ledgers.get(account).and_then(Weak::upgrade).unwrap_or_else(|| {
-            ledgers.retain(|_, ledger| ledger.strong_count() > 0);
-            let ledger = Arc::default();
-            ledgers.insert(account.clone(), Arc::downgrade(&ledger));
-            ledger
-        })
+        if let Some(ledger) = ledgers.get(account).and_then(Weak::upgrade) {
+            return ledger;
+        }
+        ledgers.retain(|_, ledger| ledger.strong_count() > 0);
+        let ledger = Arc::default();
+        ledgers.insert(account.clone(), Arc::downgrade(&ledger));
+        ledger
     }
 }
 
@@ -104,7 +109,7 @@ impl Node {
         }
     }
 
-    /// Adds the usage to a quota, from replicas that may lag.
+    /// Reads an account's usage from replicas that may lag, and returns it together with `quota`.
     pub(crate) async fn quota_state(
         &self,
         account: &AccountName,
@@ -145,7 +150,8 @@ impl Node {
         self.has_sets() && !self.config.hooks.is_planted(PlantedFault::LocalUsage)
     }
 
-    /// The usage in all partitions but one. With a cache, a single writer could fill the quota once in each set.
+    /// The usage in all partitions of all sets, except one partition. The result is not cached, because a single writer
+    /// could then fill the quota once in each set.
     async fn usage_in_sets(
         &self,
         account: &AccountName,
@@ -186,9 +192,7 @@ impl Node {
             ))
         };
         let deadline = started + TIMEOUT;
-        // Sizes of 16 TiB and more take the exclusive path: they could saturate the sum, from which they are later
-        // subtracted.
-        if growth.bytes < 1 << 44 {
+        if growth.bytes < MIN_EXCLUSIVE_BYTES {
             let shared = timeout_at(deadline, ledger.clone().read_owned()).await.map_err(busy)?;
             let reserved = {
                 let mut reserved = shared.lock();
@@ -200,11 +204,15 @@ impl Node {
             // both.
             let state = timeout_at(deadline, self.quota_state(account, Some(quota), partition));
             let state = state.await.map_err(|_| self.silent_set(account))??;
-            if quota.allows((0..nodes).fold(state.here + state.elsewhere, |sum, _| sum + reserved))
-            {
+            let mut worst_case = state.here + state.elsewhere;
+            for _ in 0..nodes {
+                worst_case = worst_case + reserved;
+            }
+            if quota.allows(worst_case) {
                 return Ok((reservation, state));
             }
         }
+        // The write may not fit, so it runs alone, and is checked against the confirmed usage.
         let _guard = timeout_at(deadline, ledger.write_owned()).await.map_err(busy)?;
         // A separate timeout: in a long queue, each write would otherwise get the lock too late to use it.
         let state = timeout(TIMEOUT, self.confirmed_quota_state(account, partition)).await;

@@ -25,6 +25,9 @@ use transport::load::Stopwatch;
 /// A cluster map, and the goals of the same epoch.
 type MapAndGoals = (Arc<ClusterMap>, Arc<Goals>);
 
+/// A value from the directory, after the applied index at which it was read. It is valid until that index changes.
+type DirectoryCache<T> = Mutex<Option<(u64, T)>>;
+
 /// A volume's latest heartbeat.
 #[derive(Debug, Clone)]
 struct LastHeartbeat {
@@ -60,13 +63,13 @@ pub struct ClusterRegistry {
     repair_reserve_percent: u8,
     slow: Mutex<slow::SlowVolumes>,
     pub(crate) sleep: sleep::SleepStates,
-    logged_map_cache: Mutex<Option<(u64, MapAndGoals)>>,
-    settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
-    fences: Mutex<Option<(u64, Arc<Vec<AccountMirror>>)>>,
-    layout: Mutex<Option<(u64, Arc<SetLayout>)>>,
+    logged_map_cache: DirectoryCache<MapAndGoals>,
+    settings: DirectoryCache<Arc<WorkerSettings>>,
+    fences: DirectoryCache<Arc<Vec<AccountMirror>>>,
+    layout: DirectoryCache<Arc<SetLayout>>,
     current: Mutex<Option<MergedMap>>,
     heartbeats: Mutex<BTreeMap<VolumeId, LastHeartbeat>>,
-    /// The last start of each volume, and the applied index at which the starts were read.
+    /// The applied index at which the starts were read, and the last start of each volume.
     starts: Mutex<(Option<u64>, BTreeMap<VolumeId, VolumeStart>)>,
     /// The volumes that failed their last probe, and when.
     failed_probes: Mutex<BTreeMap<VolumeId, Instant>>,
@@ -164,22 +167,29 @@ impl ClusterRegistry {
 
     /// The settings of the workers; their defaults while the directory cannot be read.
     pub fn settings(&self) -> Arc<WorkerSettings> {
-        let (applied, mut cached) = (*self.applied.borrow(), self.settings.lock());
+        let applied = *self.applied.borrow();
+        let mut cached = self.settings.lock();
         if let Some((_, settings)) = cached.as_ref().filter(|(at, _)| *at == applied) {
             return settings.clone();
         }
         let settings = state::read::worker_settings(&*self.directory.snapshot());
-        cached.insert((applied, Arc::new(settings.unwrap_or_default()))).1.clone()
+        let settings = Arc::new(settings.unwrap_or_default());
+        *cached = Some((applied, settings.clone()));
+        settings
     }
 
-    /// The account mirrors that were just fenced. Each write asks for them, and there is usually none.
+    /// The account mirrors whose site was just replaced, so that their buckets may still lack the fence that stops
+    /// writes. Every write checks this list, which is usually empty.
     pub fn unsettled_fences(&self) -> Arc<Vec<AccountMirror>> {
-        let (applied, mut cached) = (*self.applied.borrow(), self.fences.lock());
+        let applied = *self.applied.borrow();
+        let mut cached = self.fences.lock();
         if let Some((_, mirrors)) = cached.as_ref().filter(|(at, _)| *at == applied) {
             return mirrors.clone();
         }
         let mirrors = state::read::unsettled_fences(&*self.directory.snapshot());
-        cached.insert((applied, Arc::new(mirrors.unwrap_or_default()))).1.clone()
+        let mirrors = Arc::new(mirrors.unwrap_or_default());
+        *cached = Some((applied, mirrors.clone()));
+        mirrors
     }
 
     /// The replica sets and their partitions according to the directory.
@@ -191,11 +201,13 @@ impl ClusterRegistry {
         }
         let view = self.directory.snapshot();
         let layout = state::read::set_layout(&*view).map_err(|e| Error::internal(e.to_string()))?;
-        // A half-installed snapshot would show every node and partition in set 0.
+        let layout = Arc::new(layout);
+        // A half-installed snapshot would show every node and partition in set 0, so the last layout stays in use.
         if applied_sequence(&*view).is_none() {
-            return Ok(cached.as_ref().map_or_else(|| Arc::new(layout), |(_, last)| last.clone()));
+            return Ok(cached.as_ref().map_or(layout, |(_, last)| last.clone()));
         }
-        Ok(cached.insert((applied, Arc::new(layout))).1.clone())
+        *cached = Some((applied, layout.clone()));
+        Ok(layout)
     }
 
     /// The last start of each volume.
@@ -216,7 +228,8 @@ impl ClusterRegistry {
         Ok(starts.clone())
     }
 
-    /// The volumes that show that the metadata was rolled back. Their orphans may belong to the objects that it lacks.
+    /// The volumes that show that the metadata was rolled back. Their orphan chunks may belong to objects that the
+    /// metadata has forgotten.
     pub fn newer_volumes(&self) -> Result<BTreeSet<VolumeId>, Error> {
         let volumes = state::read::newer_volumes(&*self.directory.snapshot());
         Ok(BTreeSet::from_iter(volumes.map_err(|e| Error::internal(e.to_string()))?))
@@ -292,7 +305,9 @@ impl ClusterRegistry {
 
     /// Records a volume's heartbeat, and the lag of its server.
     pub fn record_heartbeat(&self, report: VolumeReport, lag: Duration) {
-        let (id, failed, is_full) = (report.id, report.failed.clone(), report.score == 0);
+        let id = report.id;
+        let failed = report.failed.clone();
+        let is_full = report.score == 0;
         let previous = self
             .heartbeats
             .lock()
@@ -302,6 +317,7 @@ impl ClusterRegistry {
                 && (previous.report.score == 0) == is_full
                 && previous.age.started().elapsed() <= self.heartbeat_timeout
         });
+        // A volume that has failed, filled up or come back must show in the cached map at once.
         if !is_unchanged {
             self.current.lock().take();
         }
@@ -341,10 +357,11 @@ impl ClusterRegistry {
     /// Records why a chunk server does not serve some of its volumes.
     pub fn record_unserved(&self, address: &str, reasons: Vec<String>) {
         let mut unserved = self.unserved.lock();
-        match reasons.is_empty() {
-            true => unserved.remove(address),
-            false => unserved.insert(address.to_owned(), (Instant::now(), reasons)),
-        };
+        if reasons.is_empty() {
+            unserved.remove(address);
+        } else {
+            unserved.insert(address.to_owned(), (Instant::now(), reasons));
+        }
     }
 
     /// Whether a chunk server recently reported volumes that it does not serve.
@@ -356,13 +373,16 @@ impl ClusterRegistry {
     /// The volumes that chunk servers do not serve, one sentence each.
     pub fn unserved(&self) -> Vec<String> {
         let unserved = self.unserved.lock();
-        let recent = unserved.iter().filter(|(_, (at, _))| at.elapsed() <= self.heartbeat_timeout);
-        let sentences = recent.flat_map(|(address, (_, reasons))| {
-            let sentence =
-                move |why| format!("chunk server {address} is not serving a volume: {why}");
-            reasons.iter().map(sentence)
-        });
-        sentences.collect()
+        let mut sentences = Vec::new();
+        for (address, (reported_at, reasons)) in unserved.iter() {
+            if reported_at.elapsed() > self.heartbeat_timeout {
+                continue;
+            }
+            for why in reasons {
+                sentences.push(format!("chunk server {address} is not serving a volume: {why}"));
+            }
+        }
+        sentences
     }
 
     /// Whether this node has a recent heartbeat from a volume. A node that has just started has none, whatever the log
@@ -408,7 +428,8 @@ impl ClusterRegistry {
     /// Whether this node has a healthy heartbeat from every volume that the directory lists as up. False briefly
     /// after a volume or this node starts, and until the directory notices that a volume is down.
     pub fn has_all_heartbeats(&self) -> Result<bool, Error> {
-        let (logged, current) = (self.logged_map()?, self.map()?);
+        let logged = self.logged_map()?;
+        let current = self.map()?;
         let works = |id| {
             self.has_heartbeat(id)
                 && current.volume(id).is_some_and(|volume| volume.liveness == Liveness::Up)
@@ -425,21 +446,27 @@ impl ClusterRegistry {
     ) -> Result<Vec<(VolumeId, Liveness)>, Error> {
         let map = self.logged_map()?;
         let heartbeats = self.heartbeats.lock();
-        let state_of = |id| match heartbeats.get(&id) {
+        // `None` leaves the logged liveness as it is.
+        let liveness_of = |id| match heartbeats.get(&id) {
             Some(LastHeartbeat { report, .. }) if report.failed.is_some() => Some(Liveness::Down),
             Some(last) if last.age.started().elapsed() <= self.heartbeat_timeout => {
                 Some(Liveness::Up)
             }
-            // Load excuses a late heartbeat, but brings no volume back.
+            // A heartbeat that is late only because of load marks its volume neither down nor up.
             Some(last) if last.silence() <= self.heartbeat_timeout => None,
             // A new directory leader gives every volume time to send a heartbeat.
             _ if leading_since.elapsed() > self.heartbeat_timeout => Some(Liveness::Down),
             _ => None,
         };
-        let differs = |v: &model::Volume| {
-            state_of(v.id).filter(|state| *state != v.liveness).map(|state| (v.id, state))
-        };
-        Ok(map.volumes.iter().filter(|v| v.exists()).filter_map(differs).collect())
+        let mut changes = Vec::new();
+        for volume in map.volumes.iter().filter(|volume| volume.exists()) {
+            if let Some(liveness) = liveness_of(volume.id)
+                && liveness != volume.liveness
+            {
+                changes.push((volume.id, liveness));
+            }
+        }
+        Ok(changes)
     }
 }
 

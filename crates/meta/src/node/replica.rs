@@ -62,7 +62,8 @@ impl ReplicaOpener<'_> {
         LogStore::new(self.id.0, id.0, self.wal.clone()).with_hooks(self.config.hooks.clone())
     }
 
-    /// The store that the incarnations of a partition use in turn.
+    /// The state store of a partition. If the partition leaves this node and returns, the new replica (its next
+    /// *incarnation*) uses the same store.
     pub(super) fn store(&self, id: PartitionId) -> Result<Arc<dyn Store>, kvstore::Error> {
         self.stores.partition(&format!("p{id}"))
     }
@@ -84,6 +85,7 @@ impl ReplicaOpener<'_> {
         let (changed, applied) = watch::channel(0);
         let applied_state = Arc::<AppliedState>::default();
         let purged = self.wal.purged(id.0).map(|(index, _)| index);
+        // The index of the last log entry, even if that entry was purged.
         let opened_at = self.wal.bounds(id.0).map_or(purged.unwrap_or(0), |(_, last)| last);
         let mut state_machine = StateMachine::open(
             id,
@@ -123,7 +125,8 @@ impl ReplicaOpener<'_> {
             copies: self.copies.clone(),
             trusts_clock: self.config.trusts_clock,
         };
-        let (admission, space) = (self.admission.clone(), self.space.clone());
+        let admission = self.admission.clone();
+        let space = self.space.clone();
         let partition =
             Partition::new(id, self.id.0, replica, admission, space, self.peers.clone());
         elect_if_sole_voter(&partition, self.id.0).await.map_err(failed)?;

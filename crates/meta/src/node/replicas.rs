@@ -16,8 +16,8 @@ use std::sync::{
 };
 use tokio::sync::{Mutex, watch};
 
-/// A node's open replicas. A look-up takes no lock, and borrows the replica. So the handle of a closed replica stays
-/// until the process ends.
+/// A node's open replicas. A look-up takes no lock and returns a reference, so no entry can ever be removed: the handle
+/// of a closed replica stays in the table, and look-ups skip it.
 pub(crate) struct ReplicaTable {
     pub(super) directory: Partition,
     /// By partition number.
@@ -29,7 +29,8 @@ pub(crate) struct ReplicaTable {
     pub(super) change_lock: Mutex<()>,
 }
 
-/// The incarnations of one partition, oldest first. Only the last can be open.
+/// An append-only linked list of this node's replicas of one partition, oldest first. Each move of the partition to
+/// this node adds a replica, called an *incarnation*. Only the last can be open.
 #[derive(Default)]
 struct ReplicaSlot(OnceLock<Box<SlotEntry>>);
 

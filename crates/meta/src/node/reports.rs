@@ -30,7 +30,8 @@ impl<K, V, const SECONDS: u64> Default for RecentReports<K, V, SECONDS> {
 impl<K: Ord, V: Clone, const SECONDS: u64> RecentReports<K, V, SECONDS> {
     const LIFETIME: Duration = Duration::from_secs(SECONDS);
 
-    /// Forgets the last report for a key, and keeps the new one unless `limit` other reports count.
+    /// Forgets the last report for a key, and all expired reports. Stores the new `report`, if there is one, unless the
+    /// table already has `limit` reports.
     pub(super) fn replace(&self, key: K, report: Option<V>, limit: usize) {
         let mut reports = self.0.lock();
         reports.retain(|other, (arrival, _)| *other != key && arrival.elapsed() < Self::LIFETIME);
@@ -41,7 +42,7 @@ impl<K: Ord, V: Clone, const SECONDS: u64> RecentReports<K, V, SECONDS> {
         }
     }
 
-    /// The reports that count, in the order of their keys.
+    /// The reports that have not expired, in the order of their keys.
     pub(super) fn recent(&self) -> Vec<V> {
         let reports = self.0.lock();
         let recent = reports.values().filter(|(arrival, _)| arrival.elapsed() < Self::LIFETIME);

@@ -8,6 +8,7 @@ use crate::consensus::{partition::Partition, raft::LogStore};
 use futures::future::join_all;
 use proto::v1::CommittedEntry;
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// How long a heartbeat's response waits for a check. The next heartbeat repeats an unfinished one.
 const CHECK_TIMEOUT: Duration = Duration::from_millis(400);
@@ -20,44 +21,64 @@ pub(crate) struct RollbackCheck {
     pub to_remember: Vec<CommittedEntry>,
 }
 
+/// The result of the check for one partition.
+struct PartitionCheck {
+    partition: Partition,
+    /// Whether the volumes remember any entry of the partition.
+    was_remembered: bool,
+    /// Whether the partition's log has all the remembered entries.
+    has_all: bool,
+}
+
 impl Node {
-    /// Checks the entries of the partitions that this node leads.
+    /// Checks the entries that a chunk server's volumes remember, for the partitions that this node leads.
     pub(crate) async fn check_remembered(&self, remembered: &[CommittedEntry]) -> RollbackCheck {
-        let check = |partition: Partition| async move {
-            let own = remembered.iter().filter(|entry| entry.partition == partition.id().0);
-            let own = Vec::from_iter(own.copied());
-            let has_all = tokio::time::timeout(CHECK_TIMEOUT, self.has_entries(&partition, &own));
-            let has_all = has_all.await.ok()??;
-            Some((partition, has_all, !own.is_empty()))
-        };
         let led = self.partitions.values().filter(|partition| partition.is_leader()).cloned();
-        let checked = join_all(Vec::from_iter(led.map(check))).await;
+        let checks = Vec::from_iter(led.map(|partition| self.check_log_of(partition, remembered)));
         let mut result = RollbackCheck::default();
-        for (partition, has_all, was_remembered) in checked.into_iter().flatten() {
-            result.is_rolled_back |= !has_all;
-            let nothing = CommittedEntry { partition: partition.id().0, term: 0, index: 0 };
-            // Copies undo a rollback by themselves, and their takeover gives up the last second on purpose.
-            if self.copies.is_copying() {
-                result.to_remember.extend(was_remembered.then_some(nothing));
-            } else {
-                result.to_remember.extend(partition.entry_to_remember());
+        for check in join_all(checks).await.into_iter().flatten() {
+            result.is_rolled_back |= !check.has_all;
+            if !self.copies.is_copying() {
+                result.to_remember.extend(check.partition.entry_to_remember());
+            } else if check.was_remembered {
+                // The volumes must forget the entry while they hold copies of this node's directory. Those copies undo
+                // a rollback by themselves, and a start from a copy gives up the last second on purpose.
+                let nothing =
+                    CommittedEntry { partition: check.partition.id().0, term: 0, index: 0 };
+                result.to_remember.push(nothing);
             }
         }
         result
     }
 
-    /// `None` if this replica cannot know.
+    /// `None` if the check has no result within [`CHECK_TIMEOUT`].
+    async fn check_log_of(
+        &self,
+        partition: Partition,
+        remembered: &[CommittedEntry],
+    ) -> Option<PartitionCheck> {
+        let entries = remembered.iter().filter(|entry| entry.partition == partition.id().0);
+        let entries = Vec::from_iter(entries.copied());
+        let outcome = timeout(CHECK_TIMEOUT, self.has_entries(&partition, &entries)).await;
+        let Ok(Some(has_all)) = outcome else { return None };
+        Some(PartitionCheck { partition, was_remembered: !entries.is_empty(), has_all })
+    }
+
+    /// Whether a partition's log has all `entries`, or has purged them. `None` if this replica cannot know.
     async fn has_entries(&self, partition: &Partition, entries: &[CommittedEntry]) -> Option<bool> {
         let applied = partition.last_applied()?;
+        // An applied entry of the latest applied term needs no look-up in the log.
         let is_of_applied_term =
             |entry: &&CommittedEntry| entry.term == applied.term && entry.index <= applied.index;
         for entry in entries.iter().filter(|entry| !is_of_applied_term(entry)) {
+            // Only a confirmed leader is sure to have every committed entry.
             drop(partition.linearizable_view().await.ok()?);
             let log = LogStore::new(self.id.0, entry.partition, self.wal.clone());
             let term = log.term_at(entry.index).await.ok()?;
             let is_purged = log.purged().is_some_and(|purged| entry.index <= purged);
             if term != Some(entry.term) && !is_purged {
-                return (!partition.is_closed()).then_some(false);
+                // A replica that was discarded meanwhile has lost its log, which proves nothing.
+                return if partition.is_closed() { None } else { Some(false) };
             }
         }
         Some(true)

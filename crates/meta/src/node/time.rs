@@ -12,7 +12,7 @@ impl Node {
         (self.seams.clock)()
     }
 
-    /// The clock.
+    /// The clock's reading as a [`Date`].
     pub(crate) fn date(&self) -> Date {
         Date::from_micros(self.now())
     }
@@ -21,9 +21,10 @@ impl Node {
     /// capabilities is judged by this time, and daemons with wrong clocks adopt it. `None` until this node leads the
     /// directory or has received a message from its leader.
     pub fn cluster_time(&self) -> Option<u64> {
-        match self.directory().is_leader() {
-            true => Some(self.admission.time_as_leader()),
-            false => self.admission.time_as_follower(),
+        if self.directory().is_leader() {
+            Some(self.admission.time_as_leader())
+        } else {
+            self.admission.time_as_follower()
         }
     }
 
@@ -32,7 +33,8 @@ impl Node {
         self.cluster_time().unwrap_or_else(|| self.now())
     }
 
-    /// The time by which this node reports locks: the cluster's time. The state machine has the last word.
+    /// The clock by which this node reports whether a version is locked: the cluster's time. Only the state machine
+    /// decides whether a lock stops a command.
     pub(crate) fn lock_clock(&self) -> LockClock {
         LockClock::without_jumps(Date::from_micros(self.time()))
     }
@@ -44,7 +46,7 @@ impl Node {
 
     /// As [`Self::log_time_ahead`], for this node's replicas.
     pub(crate) fn local_log_time_ahead(&self) -> u64 {
-        // A node whose own clock is ahead must not count that.
+        // Log time follows the clock that it is given, so this node's own clock must not count if it is ahead.
         let clock = self.now().min(self.time());
         let log_times = self.partitions.values().map(|partition| partition.time(clock));
         log_times.max().map_or(0, LogTime::as_micros).saturating_sub(self.time())
@@ -61,8 +63,8 @@ impl Node {
         let view = self.directory().local_view();
         let Ok(user) = state::read::find_user(&*view, &claims.user) else { return false };
         // A revision is the sequence number of the command that changed the user.
-        user.is_none_or(|(user, _)| user.revision != claims.revision)
-            && applied_sequence(&*view) >= Some(claims.revision)
+        let has_changed = user.is_none_or(|(user, _)| user.revision != claims.revision);
+        has_changed && applied_sequence(&*view).is_some_and(|applied| applied >= claims.revision)
     }
 
     /// The timestamp for new ids in a partition with this log time.

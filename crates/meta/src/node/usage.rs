@@ -8,12 +8,13 @@ use tokio::sync::Notify;
 
 #[derive(Default)]
 pub(crate) struct UsageState {
-    /// Only the fields about measurements are kept up to date.
+    /// The state of the measurement of the used space. The report's other fields are not kept up to date.
     pub(crate) report: Mutex<SpaceReport>,
     /// Notified once each time that `report.measuring` is set.
     pub(crate) requested: Notify,
     /// The history of the used space, oldest first.
     pub(crate) samples: Mutex<Vec<SpaceSample>>,
+    /// The text that [`Node::usage_metrics`] returns.
     pub(crate) gauges: Mutex<String>,
 }
 

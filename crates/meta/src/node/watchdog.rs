@@ -40,15 +40,17 @@ impl Node {
         let others_can_lead = self.peer_set().voters().len() >= MIN_VOTERS;
         let loads = &self.admission.loads;
         let peak_of_peers = others_can_lead.then(|| loads.peak_sync_of_peers());
-        if hang.check(self.wal.current_operation(), peak_of_peers) {
+        let has_changed = hang.check(self.wal.current_operation(), peak_of_peers);
+        if has_changed {
             let dir = self.config.data_dir.display();
-            match hang.is_hung() {
-                true => tracing::error!(
+            if hang.is_hung() {
+                tracing::error!(
                     %dir, others_can_lead,
                     "the metadata disk hangs: this node accepts no changes and does not lead \
                      until the disk responds"
-                ),
-                false => tracing::info!(%dir, "the metadata disk responds again"),
+                );
+            } else {
+                tracing::info!(%dir, "the metadata disk responds again");
             }
         }
         loads.record_check(self.wal.take_fastest_sync(), hang.wait());

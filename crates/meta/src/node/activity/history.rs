@@ -1,10 +1,12 @@
-//! The counts and the busiest names of each minute of the last hour, for the cluster and for the accounts that were used last.
+//! The request history of the last hour: for each minute, the counts and the busiest callers and buckets. There is one
+//! series for the cluster, and one for each of the most recently active accounts.
 
 use model::activity::{
     CANDIDATE_SHARES, Counts, POINT_SECONDS, Point, Row, Share, Tables, merge_busiest,
 };
 use std::collections::BTreeMap;
 
+/// The length of a series. Each point covers one minute.
 const POINTS: u64 = 60;
 const POINT_MICROS: u64 = POINT_SECONDS * 1_000_000;
 pub(super) const MAX_ACCOUNTS: usize = 256;
@@ -23,24 +25,26 @@ struct Series {
 }
 
 impl Series {
-    /// `counts` is the sum of those rows of `tables` that `is_own` accepts.
+    /// Adds a report to the current minute. `is_own` selects the rows of `tables` that belong to this series, and
+    /// `counts` is their sum.
     fn add(&mut self, counts: &Counts, tables: &Tables, is_own: impl Fn(&&Row) -> bool, now: u64) {
         let current = now / POINT_MICROS;
-        // The cluster's time can also step back.
+        let previous = self.last_used / POINT_MICROS;
+        // The cluster's time can also step back, so minutes far in the future are dropped too.
         self.minutes.retain(|minute, _| minute.abs_diff(current) < POINTS);
-        if current != self.last_used / POINT_MICROS
-            && let Some(ended) = self.minutes.get_mut(&(self.last_used / POINT_MICROS))
+        if current != previous
+            && let Some(ended) = self.minutes.get_mut(&previous)
         {
+            // A minute that has ended keeps only its busiest caller and its busiest bucket.
             merge_busiest(&mut ended.callers, [], 1);
             merge_busiest(&mut ended.buckets, [], 1);
         }
         let point = self.minutes.entry(current).or_default();
         point.counts.merge(counts);
-        for (shares, rows) in
-            [(&mut point.callers, &tables.callers), (&mut point.buckets, &tables.buckets)]
-        {
-            merge_busiest(shares, rows.iter().filter(&is_own).map(Share::from), CANDIDATE_SHARES);
-        }
+        let callers = tables.callers.iter().filter(&is_own).map(Share::from);
+        merge_busiest(&mut point.callers, callers, CANDIDATE_SHARES);
+        let buckets = tables.buckets.iter().filter(&is_own).map(Share::from);
+        merge_busiest(&mut point.buckets, buckets, CANDIDATE_SHARES);
         self.last_used = now;
     }
 }

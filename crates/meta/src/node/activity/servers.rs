@@ -6,13 +6,13 @@ use tokio::time::Instant;
 
 const MAX_SERVERS: usize = 256;
 
-/// Of all servers together.
+/// Maximum number of requests in flight that are kept, for all servers together.
 const MAX_IN_FLIGHT: usize = 1024;
 
-/// An idle gateway reports every 30 seconds.
+/// How long a server is listed after its last report. An idle gateway reports every 30 seconds.
 const SERVER_LIFETIME: Duration = Duration::from_secs(75);
 
-/// A server with requests in flight reports every two seconds.
+/// How long a report's requests count as in flight. A server with such requests reports every two seconds.
 const IN_FLIGHT_LIFETIME: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,5 @@
-//! The running traces, each with a bounded queue of the requests that its reader has not fetched.
+//! The running traces of requests, called *watches*. Each has a bounded queue of the requests that its reader has not
+//! fetched yet. A watch whose filter has an empty account traces the whole cluster.
 
 use model::{
     Error, ErrorKind, Subject,
@@ -9,7 +10,8 @@ use tokio::time::Instant;
 
 const MAX_WATCHES: usize = 16;
 
-/// The rest is reserved for traces of the whole cluster.
+/// Maximum number of watches that are limited to an account. The rest of [`MAX_WATCHES`] is reserved for traces of the
+/// whole cluster.
 const MAX_OF_ALL_ACCOUNTS: usize = 12;
 const MAX_OF_ONE_ACCOUNT: usize = 2;
 
@@ -47,6 +49,7 @@ impl Watches {
             if !queue.filter.matches(&record) {
                 continue;
             }
+            // An account's trace does not name the cluster's servers.
             if !queue.filter.account.is_empty() {
                 record.server = String::new();
             }
@@ -74,9 +77,7 @@ impl Watches {
             return Ok(Some(mem::take(&mut queue.batch)));
         }
         if !self.has_room_for(&filter.account) {
-            self.queues.retain(|_, queue| {
-                queue.filter.account != filter.account || queue.polled.elapsed() < REPLACEABLE_AFTER
-            });
+            self.drop_replaceable(&filter.account);
         }
         if !self.has_room_for(&filter.account) {
             let message = format!(
@@ -98,6 +99,12 @@ impl Watches {
         let of_this = accounts().filter(|other| *other == account).count();
         let is_within_share = of_all < MAX_OF_ALL_ACCOUNTS && of_this < MAX_OF_ONE_ACCOUNT;
         self.queues.len() < MAX_WATCHES && (account.is_empty() || is_within_share)
+    }
+
+    fn drop_replaceable(&mut self, account: &str) {
+        self.queues.retain(|_, queue| {
+            queue.filter.account != account || queue.polled.elapsed() < REPLACEABLE_AFTER
+        });
     }
 
     fn prune(&mut self) {

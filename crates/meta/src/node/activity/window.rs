@@ -1,4 +1,5 @@
-//! The tables of the last minute, in slices by the arrival of their reports.
+//! A sliding window over the request statistics of the last minute. Each report is added to the slice of five seconds
+//! in which it arrives.
 
 use model::activity::{MAX_WINDOW_SECONDS, Tables};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -51,6 +52,7 @@ impl Window {
         }
     }
 
+    /// The start of the slice that contains the moment `seconds_ago`, in seconds since `started`.
     fn slice_start(&self, seconds_ago: u64) -> u64 {
         let second = self.started.elapsed().as_secs().saturating_sub(seconds_ago);
         second - second % SLICE_SECONDS
@@ -58,7 +60,8 @@ impl Window {
 }
 
 impl Span {
-    /// Selects an account's rows before adding them, so that other accounts displace none.
+    /// The sum of the slices, for an account or, if `account` is empty, for the cluster. A table has a limited number
+    /// of rows, so the account's rows are selected before the merge, where other accounts could displace them.
     pub(super) fn tables(&self, account: &str) -> Tables {
         let mut sum = Tables::default();
         for slice in &self.slices {

@@ -1,4 +1,4 @@
-//! Distinguishes full volumes from failing ones. Both have a score of 0.
+//! Distinguishes full volumes from failing ones. Both have a placement score of 0, and so accept no chunks.
 
 use model::{Administrative, Liveness, Volume};
 
@@ -26,8 +26,11 @@ pub(crate) fn lack_space(volumes: &[Volume], needed: usize, reserve: u64) -> boo
     };
     let writable =
         volumes.iter().filter(|volume| volume.takes_chunks() || may_return(volume)).count();
-    writable < needed
-        && writable + volumes.iter().filter(|volume| is_full(volume, reserve)).count() >= needed
+    if writable >= needed {
+        return false;
+    }
+    let full = volumes.iter().filter(|volume| is_full(volume, reserve)).count();
+    writable + full >= needed
 }
 
 #[cfg(test)]

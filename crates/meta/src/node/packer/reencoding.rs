@@ -1,4 +1,4 @@
-//! What keeps the worker `reencode` from its work.
+//! Explains why the worker `reencode` does not move a version to the policy that a transition has requested.
 
 use crate::node::Node;
 use model::{BlobId, ContainerId, ObjectName, PolicyName, SmallPlace, Version, WorkerId};
@@ -22,7 +22,7 @@ pub enum ReencodeData {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReencodeItem {
     pub data: ReencodeData,
-    /// The policy that a transition requests. `None` for the work of a goal.
+    /// The policy that a transition requests. `None` if the data is re-encoded to meet a redundancy goal.
     pub request: Option<PolicyName>,
 }
 
@@ -43,12 +43,12 @@ impl Node {
                 "re-encoding is paused until `cairn worker set reencode --resume`".to_owned(),
             );
         }
-        let (view, at) = (
-            partition.local_view(),
-            VersionKey { container: *container, object: object.clone(), version },
-        );
-        let request = Some(read::transition(&*view, &at).ok()??.policy);
-        let mut candidates = vec![ReencodeData::Version(at)];
+        let view = partition.local_view();
+        let key = VersionKey { container: *container, object: object.clone(), version };
+        let Ok(Some(transition)) = read::transition(&*view, &key) else { return None };
+        let request = Some(transition.policy);
+        // The worker records a failure under the version or, for a packed object, under its pack.
+        let mut candidates = vec![ReencodeData::Version(key)];
         if let Ok(Some(small)) = read::small_object(&*view, container, object, Some(version))
             && let SmallPlace::Packed { pack, .. } = small.at.location
         {

@@ -1,7 +1,8 @@
-//! The quotas of the accounts whose records another replica set holds. Every write of a tenant needs one.
+//! Looks up the quota of an account whose record another replica set holds. Every write of a tenant needs its quota.
 //!
-//! The directory knows which accounts have none (`marks`). The cache saves the others a call, and stands in for the marks
-//! below feature level 14.
+//! The directory has a *mark* for each account with a quota (`marks`), so an account without a mark needs no call to
+//! the other set. For the marked accounts, a short-lived cache saves most calls. Below feature level 14 there are no
+//! marks, and the cache serves all accounts.
 
 use super::{TIMEOUT, internal_error};
 use crate::node::{
@@ -17,7 +18,7 @@ use tokio::time::{Instant, timeout};
 /// How long a quota, or its absence, is used without a new read.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
-/// How long after a failed read the writes do not wait for the next one.
+/// For this long after a failed read, writes use the last known quota instead of waiting for another read.
 const SILENCE: Duration = Duration::from_secs(10);
 
 const MAX_ACCOUNTS: usize = 1 << 16;
@@ -66,11 +67,13 @@ impl QuotaCache {
         quotas.insert(account.clone(), CachedQuota { quota, asked_at, has_failed: false });
     }
 
-    /// Records that the account had no mark `age` ago, unless its quota was read since.
+    /// Records that the account had no mark, and so no quota, `age` ago. Does nothing if its quota was read since.
     fn note_no_mark(&self, account: &AccountName, age: Duration, now: Instant) {
         let asked_at = self.by_account.lock().get(account).map(|cached| cached.asked_at);
         if asked_at.is_none_or(|asked_at| now.saturating_duration_since(asked_at) > age) {
-            self.insert(account, None, now.checked_sub(MAX_AGE).unwrap_or(now));
+            // The entry is dated back, so that it serves only as the last known value.
+            let expired = now.checked_sub(MAX_AGE).unwrap_or(now);
+            self.insert(account, None, expired);
         }
     }
 
@@ -90,7 +93,7 @@ impl QuotaCache {
 }
 
 impl Node {
-    /// The quota as of a second ago.
+    /// The quota of an account on another set. The result is normally at most [`MAX_AGE`] old.
     pub(super) async fn foreign_quota(
         &self,
         account: &AccountName,
@@ -102,7 +105,7 @@ impl Node {
         let are_all_marked = read::are_quotas_marked(&*view, partition).map_err(internal_error)?;
         drop(view);
         if is_marked {
-            // An older value may be from before the quota.
+            // A cached absence of a quota, or an expired value, may be from before the quota was set.
             return match self.ledgers.foreign_quotas.look_up(account, false, Instant::now()) {
                 CacheLookup::Usable(Some(quota)) => Ok(Some(quota)),
                 _ => self.read_quota_in_time(account).await,
@@ -112,15 +115,17 @@ impl Node {
             return self.last_known_quota(account).await;
         }
         let silence = directory.leader_silence();
-        if directory.is_leader() || silence < MAX_AGE {
+        let are_marks_current = directory.is_leader() || silence < MAX_AGE;
+        if are_marks_current {
             return Ok(None);
         }
-        // A newer mark may exist, so the record decides while it can be read.
+        // This replica of the directory may lack a newer mark. So the account's record decides if it can be read, and
+        // the missing mark is only the fallback.
         self.ledgers.foreign_quotas.note_no_mark(account, silence, Instant::now());
         self.last_known_quota(account).await
     }
 
-    /// While the account's set is silent the last value holds, as in a replica without a leader.
+    /// The quota from the cache or from a new read. While the account's set is silent, the last known value applies.
     async fn last_known_quota(&self, account: &AccountName) -> Result<Option<Quota>, Error> {
         let cache = &self.ledgers.foreign_quotas;
         let is_absent = self.absent_set(self.partition_id(account.slot())?).is_some();

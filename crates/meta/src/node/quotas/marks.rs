@@ -1,4 +1,5 @@
-//! Tells the directory which accounts have a quota, so that the others can write while the set with their record is absent.
+//! Keeps a *mark* in the directory for each account that has a quota. An account without a mark can then write even
+//! while the replica set that holds its record is down.
 //!
 //! A missing mark would let a write pass a quota, and a needless one only costs a read. So a quota is marked before it
 //! is set, and its mark is cleared after it is removed. Each leader also compares its whole partition with the marks.
@@ -22,8 +23,9 @@ use std::collections::BTreeMap;
 const MAX_MARKS: usize = 400;
 
 impl Node {
-    /// Whether a partition marks its quotas. With one set, every node has the record of every account. But marks that were
-    /// complete must stay so, because another set may form.
+    /// Whether the marks of a partition's accounts must be kept up to date. A cluster with one set needs no marks,
+    /// because every node has the record of every account. But once a partition's marks are complete they must stay so,
+    /// because another set may form.
     pub(crate) fn marks_quotas(&self, partition: PartitionId) -> Result<bool, Error> {
         let directory = self.directory();
         if self.has_sets() {
@@ -32,7 +34,7 @@ impl Node {
         read::are_quotas_marked(&*directory.local_view(), partition).map_err(internal_error)
     }
 
-    /// Marks an account as its partition has it now, or as one that is about to get a quota.
+    /// Sets an account's mark if the account has a quota or `gets_quota` next, and clears the mark otherwise.
     pub(crate) async fn mark_quota(
         &self,
         partition: &Partition,
@@ -75,6 +77,8 @@ impl Node {
         }
     }
 
+    /// Sends marks to the directory's leader. `index` is the log index at which the partition was read, and `completes`
+    /// says that every quota of the partition is marked afterwards.
     async fn send_marks(
         &self,
         partition: PartitionId,

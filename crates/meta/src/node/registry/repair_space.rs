@@ -20,10 +20,12 @@ pub(super) fn reserve_repair_space(mut map: Arc<ClusterMap>, percent: u8) -> Arc
     map
 }
 
-/// The volumes of a class that are low on space, with two exceptions:
+/// The volumes of a class that are low on space. In two cases no volume is closed:
 ///
-/// - Without a spare volume, none could take over another's chunks. A disk that is down, full or small is no spare.
-/// - While some volumes have space, but too few for an upload, those need the others. So a new disk closes no volume.
+/// - Some volumes have space, but too few for an upload. Uploads then need the low volumes too, so that adding one disk
+///   to a nearly full cluster does not stop them.
+/// - All volumes are low, and the class has no spare volume to which a repair could write. A disk that is down, full or
+///   small is no spare.
 fn volumes_to_close(map: &ClusterMap, class: Option<&Class>, percent: u8) -> Vec<VolumeId> {
     let is_in_use = |volume: &&Volume| {
         volume.class() == class
@@ -42,18 +44,22 @@ fn volumes_to_close(map: &ClusterMap, class: Option<&Class>, percent: u8) -> Vec
     writable.filter(is_low).map(|volume| volume.id).collect()
 }
 
-/// `capacities` are those of the writable volumes, of which `with_space` are not low on space.
+/// Whether the low volumes are closed. `capacities` are those of the writable volumes, of which `with_space` are not
+/// low on space. An upload needs `width` volumes.
 fn keeps_reserve(mut capacities: Vec<u64>, with_space: usize, width: usize) -> bool {
     if with_space > 0 {
         return with_space >= width;
     }
+    // An upload needs the `width` largest volumes. The rest are a spare if together they are more than half as large
+    // as the smallest of those.
     capacities.sort_unstable_by_key(|capacity| Reverse(*capacity));
-    let Some((needed, spare)) = capacities.split_at_checked(width) else { return false };
-    let spare = spare.iter().copied().fold(0, u64::saturating_add);
-    needed.last().is_some_and(|smallest| spare > smallest / 2)
+    let Some((needed, rest)) = capacities.split_at_checked(width) else { return false };
+    let spare_capacity = rest.iter().copied().fold(0, u64::saturating_add);
+    needed.last().is_some_and(|smallest| spare_capacity > smallest / 2)
 }
 
-/// The chunks per metachunk of the default policy or, in another class, of its widest policy that fits.
+/// The number of volumes that an upload to a class needs. In the class of the default policy, that policy decides. In
+/// any other class, the widest policy for which the class has enough volumes decides.
 fn upload_width(map: &ClusterMap, class: Option<&Class>, pool_size: usize) -> usize {
     if map.classes.get(&map.default_policy) == class {
         return map.policy(&map.default_policy).map_or(1, |policy| policy.method.width());

@@ -1,4 +1,7 @@
 //! The volumes whose disks may sleep, and the requests to wake them.
+//!
+//! A chunk server does not check a sleeping disk, which may thus have failed unnoticed. So a *proof*, a scan of the
+//! redundancy that an operator has requested, first wakes the disks and waits until their servers have checked them.
 
 use model::{ClusterMap, Liveness, VolumeId};
 use parking_lot::Mutex;
@@ -39,7 +42,8 @@ impl SleepStates {
         state.awaited_since.is_some()
     }
 
-    /// Asks all sleeping volumes to wake, in the responses to their heartbeats. A volume without a heartbeat may be one.
+    /// Asks all sleeping volumes to wake, in the responses to their heartbeats. A volume that has sent no heartbeat
+    /// yet may be asleep too.
     pub(crate) fn wake_all(&self, map: &ClusterMap) {
         let mut states = self.0.lock();
         for volume in &map.volumes {
@@ -53,7 +57,7 @@ impl SleepStates {
         self.0.lock().get(&id).is_some_and(|state| state.may_sleep)
     }
 
-    /// The volumes that their servers have not checked lately.
+    /// The volumes that are asleep, so that their servers have not checked them lately.
     pub(crate) fn asleep(&self, map: &ClusterMap) -> Vec<VolumeId> {
         self.volumes_up(map, |state| state.is_asleep)
     }

@@ -1,7 +1,7 @@
 //! Opens and discards replicas as the directory assigns partitions to replica sets.
 //!
-//! The local directory goes back after a power cut, and replays history on a new node. So every decision must be right
-//! for any old state of the directory.
+//! The local replica of the directory can show an old assignment: it loses its latest changes in a power cut, and on a
+//! new node it replays the whole history. So every decision must be right for any old state of the directory.
 
 use crate::{
     Error, PlantedFault,
@@ -26,8 +26,11 @@ enum ReplicaChange {
     Discard,
 }
 
-/// A set holds an incarnation over one unbroken range of assignment numbers, which begins at the incarnation itself. So
-/// a later number without that incarnation is final, and an earlier number says nothing.
+/// What a node of `set` must do next with its replica of a partition, of which it has this `record`.
+///
+/// Each step of a move raises the assignment's number. A replica's *incarnation* is the number of the assignment that
+/// brought the partition to the set, and the set keeps that incarnation until the partition leaves. So a later
+/// assignment without the incarnation proves that the partition has left, while an earlier assignment proves nothing.
 fn next_change(
     set: SetId,
     assignment: &Assignment,
@@ -43,7 +46,10 @@ fn next_change(
             has_left.then_some(ReplicaChange::Discard)
         }
         ReplicaState::Discarding => Some(ReplicaChange::Discard),
-        ReplicaState::Discarded => open.filter(|_| wanted > Some(record.incarnation)),
+        ReplicaState::Discarded => {
+            let has_returned = wanted.is_some_and(|incarnation| incarnation > record.incarnation);
+            if has_returned { open } else { None }
+        }
     }
 }
 
@@ -92,7 +98,7 @@ impl Node {
         self.peers.copy_rate.store(layout.settings.bytes_per_second, Ordering::Relaxed);
     }
 
-    /// Returns when to try again, if some work is left.
+    /// Opens and discards replicas to match the directory. If some work is left, returns the delay until the next try.
     async fn apply_layout(&self) -> Option<Duration> {
         if self.is_closing.load(Ordering::Acquire) {
             return None;
@@ -107,7 +113,8 @@ impl Node {
         self.note_layout(&layout);
         let mut retry_delay = None;
         for (id, assignment) in layout.assignments {
-            if assignment.number == 0 {
+            let has_never_moved = assignment.number == 0;
+            if has_never_moved {
                 continue;
             }
             // The records of a node that is not admitted may be an older copy.
@@ -147,6 +154,7 @@ impl Node {
         Ok(())
     }
 
+    /// A fault for tests: the source of a move discards its replica before the move has ended.
     fn planted_change(&self, id: PartitionId, assignment: &Assignment) -> Option<ReplicaChange> {
         let is_planted = self.config.hooks.is_planted(PlantedFault::DiscardEarly);
         let is_source = assignment.moving.is_some() && assignment.home.set == self.set;
@@ -178,7 +186,7 @@ impl Node {
                 self.watch_for_failure_of(&replica);
                 self.partitions.insert(replica);
             }
-            // Like any failure of a replica. The next start opens the replica by its record.
+            // This is fatal, like any failure of a replica. The next start finds the record and opens the replica.
             Err(error) => {
                 let _ = self.fatal.send(error.or_full(&self.config.data_dir));
             }

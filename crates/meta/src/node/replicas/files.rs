@@ -19,7 +19,8 @@ impl ReplicaOpener<'_> {
         id: PartitionId,
     ) -> Result<Option<Partition>, Error> {
         let Some(record) = self.load_record(id)? else { return Ok(None) };
-        if record.has_discarded(0) {
+        let has_ever_discarded = record.has_discarded(0);
+        if has_ever_discarded {
             self.remove_old_snapshots(id, record.clone()).await;
         }
         match record.state {
@@ -83,7 +84,8 @@ impl ReplicaOpener<'_> {
         Ok(disk::offload(&*self.seams.disk, move || store.clear()).await?)
     }
 
-    /// Nothing reads these snapshots, so a failure only costs space until the next start.
+    /// Removes the snapshots of a partition's discarded replicas. Nothing reads them, so a failure only costs space
+    /// until the next start.
     async fn remove_old_snapshots(&self, id: PartitionId, record: ReplicaRecord) {
         let disk = self.seams.disk.clone();
         let parent = self.config.data_dir.join("snapshots");

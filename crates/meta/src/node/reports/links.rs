@@ -1,4 +1,5 @@
-//! The reports of daemons about their faulty links, and this node's own probes.
+//! The reports of daemons about their faulty network links, and this node's own probes. Faulty links give a node a
+//! [`Penalty`], so that a better connected node leads.
 
 use super::RecentReports;
 use crate::node::Node;
@@ -58,11 +59,14 @@ impl Node {
         let lag = self.admission.loads.lag_of_peers().max(self.registry.lag_of_chunk_servers());
         let probe =
             |size| load::timeout(PROBE_TIMEOUT + lag, self.peers.probes.probe(&address, size));
-        let fault = match tokio::join!(probe(ProbeSize::Full), probe(ProbeSize::Small)) {
-            (Some(Some(_)), _) => return None,
-            (Some(None), _) => Fault::Refused,
-            (None, Some(Some(_))) => Fault::LosesLargePackets,
-            (None, _) => Fault::Silent,
+        // The outer `None` is a timeout, and the inner `None` a probe that failed.
+        let (full, small) = tokio::join!(probe(ProbeSize::Full), probe(ProbeSize::Small));
+        let has_small_succeeded = matches!(small, Some(Some(_)));
+        let fault = match full {
+            Some(Some(_)) => return None,
+            Some(None) => Fault::Refused,
+            None if has_small_succeeded => Fault::LosesLargePackets,
+            None => Fault::Silent,
         };
         Some(Link { address, fault: fault.into(), millis: 0 })
     }
@@ -81,7 +85,7 @@ impl LinkReports {
             return Err(Error::invalid("an address in the report of links is too long"));
         }
         let has_faults = !report.links.is_empty();
-        // Busy daemons must leave room for reports of faults.
+        // Reports that only say that a daemon is busy must leave room for the reports of faults.
         let limit = if has_faults { MAX_REPORTS } else { MAX_REPORTS / 8 };
         let is_kept = has_faults || report.processors_exhausted;
         self.0.replace(report.daemon.clone(), is_kept.then_some(report), limit);
@@ -120,7 +124,7 @@ impl LinkReports {
         Penalty { for_broken_links: FAULT_PENALTY * unreachable.len(), for_slowness: slow_links }
     }
 
-    /// The links that are more than slow.
+    /// The links with any other fault than slowness.
     pub(crate) fn broken(&self) -> Vec<FaultyLink> {
         let mut broken = Vec::new();
         for LinkReport { daemon, links, .. } in self.recent() {
@@ -149,15 +153,16 @@ impl LinkReports {
 
     /// The volumes on which a chunk from `daemon` would wait for its timeout.
     pub(crate) fn unreachable_volumes(&self, daemon: &str, map: &ClusterMap) -> Vec<VolumeId> {
-        let reports = self.recent();
-        let links = reports
-            .iter()
-            .filter(|report| report.daemon == daemon)
-            .flat_map(|report| &report.links);
-        let broken =
-            links.filter(|link| matches!(link.fault(), Fault::Silent | Fault::LosesLargePackets));
-        let volumes = broken
-            .flat_map(|link| map.volumes.iter().filter(|volume| volume.address == link.address));
-        volumes.map(|volume| volume.id).collect()
+        let mut unreachable = Vec::new();
+        for report in self.recent().iter().filter(|report| report.daemon == daemon) {
+            for link in &report.links {
+                if matches!(link.fault(), Fault::Silent | Fault::LosesLargePackets) {
+                    let volumes =
+                        map.volumes.iter().filter(|volume| volume.address == link.address);
+                    unreachable.extend(volumes.map(|volume| volume.id));
+                }
+            }
+        }
+        unreachable
     }
 }

@@ -1,4 +1,5 @@
-//! The reports of gateways about the remotes in their settings, which the directory does not store.
+//! The reports of gateways about the *remotes* in their settings: the other sites to which buckets can replicate. The
+//! directory does not store those remotes.
 
 use super::RecentReports;
 use model::{AccountName, Error};
