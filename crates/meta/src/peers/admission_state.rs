@@ -1,4 +1,7 @@
 //! A node's admission state: whether it may take part in Raft or lead, and its records of its peers.
+//!
+//! A *boot* is one run of a node. Each node records its peers' boots and how far they have synced their logs, and so
+//! notices a peer that starts from an older copy of its data directory (see `startup::admission`).
 
 use super::{
     clock_skew::{ClockSkew, PeerClocks},
@@ -10,8 +13,7 @@ use crate::storage::{
     hang::HangDetector,
 };
 use bytes::Bytes;
-use model::Clock;
-use model::{ErrorKind, PartitionId, Subject};
+use model::{Clock, ErrorKind, PartitionId, Subject};
 use parking_lot::Mutex;
 use proto::v1;
 use std::{
@@ -125,9 +127,11 @@ impl AdmissionState {
     /// Adopts a peer set: compares clocks with its voters, and drops the boot records of non-members.
     pub fn set_peers(&self, peer_set: &PeerSet) {
         *self.voters.lock() = peer_set.voters();
-        if !peer_set.nodes.is_empty()
-            && self.boot_records.lock().forget(|id| !peer_set.nodes.contains_key(&id))
-        {
+        if peer_set.nodes.is_empty() {
+            return;
+        }
+        let has_forgotten = self.boot_records.lock().forget(|id| !peer_set.nodes.contains_key(&id));
+        if has_forgotten {
             self.is_dirty.store(true, Ordering::Relaxed);
         }
     }
@@ -201,11 +205,11 @@ impl AdmissionState {
     /// for [`YIELD_DURATION`]. If the other disks are full too, some node must still lead to serve reads.
     pub fn update_disk_full(&self, is_full: bool, is_leader: bool) {
         let mut since = self.full_since.lock();
-        *since = match *since {
-            _ if !is_full => None,
-            None if is_leader => Some(Instant::now()),
-            before => before,
-        };
+        if !is_full {
+            *since = None;
+        } else if is_leader && since.is_none() {
+            *since = Some(Instant::now());
+        }
     }
 
     /// The detector for a hanging log disk.
@@ -247,40 +251,41 @@ impl AdmissionState {
     /// # Errors
     /// This node has not admitted the sender's boot. The message must then be ignored.
     pub fn accept_sender(&self, sender: Option<&v1::Sender>) -> Result<(), model::Error> {
-        let recorded = sender.and_then(|sender| {
-            let boot = sender.boot.map(Boot::from)?;
-            self.boot_records.lock().record_synced(sender.node, boot, sender.synced)
-        });
-        let Some(changed) = recorded else {
-            let boot = sender.and_then(|sender| Some((sender.node, sender.boot?.into())));
-            if let Some(why) =
-                boot.and_then(|(node, boot)| self.boot_records.lock().outdated(node, boot))
-            {
-                return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, why));
-            }
-            return Err(model::Error::unavailable(format!(
-                "node {} has not admitted the sender's current boot yet",
-                self.id
-            )));
+        let Some(sender) = sender else { return Err(self.boot_not_admitted()) };
+        let Some(boot) = sender.boot.map(Boot::from) else { return Err(self.boot_not_admitted()) };
+        let recorded = self.boot_records.lock().record_synced(sender.node, boot, sender.synced);
+        let Some(has_advanced) = recorded else {
+            let outdated = self.boot_records.lock().outdated(sender.node, boot);
+            return Err(match outdated {
+                Some(why) => model::Error::new(ErrorKind::Conflict, Subject::Node, why),
+                None => self.boot_not_admitted(),
+            });
         };
-        if changed {
+        if has_advanced {
             self.is_dirty.store(true, Ordering::Relaxed);
         }
-        // Only the clocks of voters count: a joining node with a wrong clock must not stop other nodes.
-        let is_voter = |sender: &&v1::Sender| {
-            let voters = self.voters.lock();
-            voters.is_empty()
-                || voters.contains(&sender.node)
-                || self.clock_peers.lock().contains(&sender.node)
-        };
-        let voter = sender.filter(is_voter);
-        if let Some(&v1::Sender { node, load: Some(load), .. }) = sender {
-            self.loads.record_peer(node, load, voter.is_some());
+        let is_voter = self.counts_as_voter(sender.node);
+        if let Some(load) = sender.load {
+            self.loads.record_peer(sender.node, load, is_voter);
         }
-        if let Some(sender) = voter {
+        // Only the clocks of voters count: a joining node with a wrong clock must not stop other nodes.
+        if is_voter {
             self.clocks.lock().record(sender.node, sender.clock, self.now(), Instant::now());
         }
         Ok(())
+    }
+
+    fn boot_not_admitted(&self) -> model::Error {
+        model::Error::unavailable(format!(
+            "node {} has not admitted the sender's current boot yet",
+            self.id
+        ))
+    }
+
+    /// Whether a peer votes in the directory or in this node's replica set. While no voter is known, every peer counts.
+    fn counts_as_voter(&self, node: u64) -> bool {
+        let voters = self.voters.lock();
+        voters.is_empty() || voters.contains(&node) || self.clock_peers.lock().contains(&node)
     }
 
     /// Inspects a peer's rejection of a message: a later boot may have replaced this one.

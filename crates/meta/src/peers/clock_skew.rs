@@ -35,7 +35,7 @@ struct Reading {
     /// Microseconds since 1970.
     clock: u64,
     received: Instant,
-    /// Whether this node's clock agreed with it then.
+    /// Whether this node's clock was within [`MAX_SKEW`] of the reading when it arrived.
     agreed: bool,
 }
 
@@ -71,13 +71,7 @@ impl PeerClocks {
     pub fn record(&mut self, node: u64, clock: u64, own_clock: u64, now: Instant) {
         let agreed = u128::from(clock.abs_diff(own_clock)) <= MAX_SKEW.as_micros();
         let mut reading = Reading { clock, received: now, agreed };
-        // A reading that was wrong may have been corrected long ago, and must not vouch for this node's clock.
-        let previous = self
-            .readings
-            .get(&node)
-            .filter(|previous| previous.agreed)
-            .map(|previous| previous.at(now));
-        if let Some(expected) = previous
+        if let Some(expected) = self.expected_clock(node, now)
             && expected.min(own_clock).saturating_sub(clock) > MAX_LAG
             && !self.confirm(node, reading)
         {
@@ -88,10 +82,18 @@ impl PeerClocks {
         self.readings.insert(node, reading);
     }
 
+    /// What a peer's clock should read `now`, by its previous reading. `None` if that reading disagreed with this
+    /// node's clock: the peer may have been corrected long ago, so its old reading must not vouch for this node.
+    fn expected_clock(&self, node: u64, now: Instant) -> Option<u64> {
+        let previous = self.readings.get(&node)?;
+        previous.agreed.then(|| previous.at(now))
+    }
+
     /// Notes a lagging reading. Returns whether the peer's readings have lagged by that amount for long enough.
     fn confirm(&mut self, node: u64, reading: Reading) -> bool {
         let first = self.unconfirmed.entry(node).or_insert(reading);
-        if first.at(reading.received).abs_diff(reading.clock) > MAX_LAG {
+        let has_lag_changed = first.at(reading.received).abs_diff(reading.clock) > MAX_LAG;
+        if has_lag_changed {
             *first = reading;
         }
         reading.received.duration_since(first.received) >= CONFIRM_AFTER
@@ -105,20 +107,20 @@ impl PeerClocks {
     /// Returns the skew if `own_clock` is too far from the median. With an even number of clocks it must be near
     /// both middle ones, because either could be wrong.
     pub fn skew(&self, own_clock: u64, now: Instant) -> Option<ClockSkew> {
-        let fresh = self
-            .readings
-            .values()
-            .filter(|reading| now.duration_since(reading.received) <= READING_LIFETIME);
-        let ahead = fresh.map(|reading| {
-            let peer_clock = reading.at(now) as i128;
-            (own_clock as i128 - peer_clock).clamp(i64::MIN.into(), i64::MAX.into()) as i64
-        });
-        let mut ahead: Vec<i64> = ahead.chain([0]).collect();
-        ahead.sort_unstable();
-        let middle = [ahead[(ahead.len() - 1) / 2], ahead[ahead.len() / 2]];
-        let largest_offset = middle.into_iter().max_by_key(|ahead| ahead.unsigned_abs())?;
-        let is_skewed = u128::from(largest_offset.unsigned_abs()) > MAX_SKEW.as_micros();
-        is_skewed.then_some(ClockSkew { ahead: largest_offset, clocks: ahead.len() })
+        // How far `own_clock` is ahead of each clock, beginning with itself.
+        let mut offsets: Vec<i64> = vec![0];
+        for reading in self.readings.values() {
+            if now.duration_since(reading.received) <= READING_LIFETIME {
+                let offset = i128::from(own_clock) - i128::from(reading.at(now));
+                offsets.push(offset.clamp(i64::MIN.into(), i64::MAX.into()) as i64);
+            }
+        }
+        offsets.sort_unstable();
+        let clocks = offsets.len();
+        let middle = [offsets[(clocks - 1) / 2], offsets[clocks / 2]];
+        let ahead = middle.into_iter().max_by_key(|offset| offset.unsigned_abs())?;
+        let is_skewed = u128::from(ahead.unsigned_abs()) > MAX_SKEW.as_micros();
+        is_skewed.then_some(ClockSkew { ahead, clocks })
     }
 
     /// Returns the median time if `own_clock` is known to be skewed; otherwise `own_clock`.
@@ -134,13 +136,8 @@ impl PeerClocks {
 
 impl std::fmt::Display for ClockSkew {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (seconds, direction) = (
-            self.ahead.unsigned_abs() as f64 / 1e6,
-            match self.ahead {
-                0.. => "ahead of",
-                _ => "behind",
-            },
-        );
+        let seconds = self.ahead.unsigned_abs() as f64 / 1e6;
+        let direction = if self.ahead >= 0 { "ahead of" } else { "behind" };
         let others = diagnosis::words::format_count(self.clocks as u64 - 1, "other metadata node");
         write!(
             f,

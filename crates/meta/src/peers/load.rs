@@ -1,7 +1,9 @@
 //! How busy the processors and log disks of the metadata nodes are. Every Raft message carries its sender's figures.
 //!
-//! A node compares its own disk with those of its peers: what delays all of them is load, and no reason for another node
-//! to lead.
+//! A node checks its log disk every second, and compares it with the disks of its peers. A disk counts as slow only if
+//! it is much slower than theirs. If all disks are slow the cause is load, and another leader would do no better.
+//!
+//! A node's *lag* is how late its timers fire, for lack of processor time.
 
 use parking_lot::Mutex;
 use proto::v1::{NodeLoad, node_status::SlowSyncs};
@@ -19,10 +21,11 @@ const SLOW_FACTOR: u32 = 5;
 /// Longer than the sync of an idle hard disk, whose peers may have flash.
 const MIN_SLOW_SYNC: Duration = Duration::from_millis(50);
 
-/// For how many checks the longest wait for the disk is remembered. It can delay the failover from a hung disk as long.
+/// For how many checks the longest wait for the disk is remembered. A remembered wait can delay the failover from a
+/// hung disk for that many checks.
 const PEAK_SAMPLES: usize = 8;
 
-/// A peer's figures count for this long. It is all the time that a busy leader gains when it dies.
+/// A peer's figures count for this long. So the load of a leader that has died delays its replacement by no more.
 const LIFETIME: Duration = Duration::from_millis(3500);
 
 /// The most that a peer's load adds to a timeout.
@@ -44,7 +47,7 @@ struct LoadState {
 
 struct PeerLoad {
     load: NodeLoad,
-    /// Other nodes may have less to write, and cannot take over.
+    /// Only the disks of voters are compared. Other nodes may have less to write, and cannot take over.
     is_voter: bool,
     age: Stopwatch,
 }
@@ -56,7 +59,7 @@ impl PeerLoad {
 }
 
 impl LoadState {
-    /// A time that more than half of the other voters do not exceed.
+    /// The median of a figure over the other voters: a time that more than half of them do not exceed.
     fn of_most_voters(&self, millis: fn(&NodeLoad) -> u32) -> Option<Duration> {
         let voters = self.peers.values().filter(|peer| peer.is_voter && peer.is_recent());
         upper_median(voters.map(|peer| Duration::from_millis(millis(&peer.load).into())))
@@ -69,11 +72,11 @@ impl LoadState {
             // A disk near the bound must not lose and regain its partitions in turn.
             return self.syncs.front().is_some_and(|last| *last > bound / 2);
         }
-        // A sync returns only once its thread gets a processor.
-        let bound = bound.max(load::lag() / 2);
-        // The usual time of peers stays low while they wait for their first slow sync.
-        let bound =
-            bound.max(self.of_most_voters(|load| load.peak_sync_millis).unwrap_or_default());
+        // A sync returns only once its thread gets a processor, so this node's lag explains some delay.
+        let lag_allowance = load::lag() / 2;
+        // Under a new load, the peers' usual time stays low until their first slow sync ends. Their peak rises at once.
+        let peak_of_peers = self.of_most_voters(|load| load.peak_sync_millis).unwrap_or_default();
+        let bound = bound.max(lag_allowance).max(peak_of_peers);
         self.syncs.len() == SYNC_SAMPLES && self.syncs.iter().all(|sync| *sync > bound)
     }
 }
@@ -108,7 +111,7 @@ impl NodeLoads {
         NodeLoad { lag_millis: load::lag_millis(), ..own }
     }
 
-    /// A silent peer, and one of release 0.4, has no load.
+    /// A peer's last figures. They are all zero if the peer is silent, or runs release 0.4, which sends none.
     pub fn of_peer(&self, id: u64) -> NodeLoad {
         let state = self.0.lock();
         let peer = state.peers.get(&id).filter(|peer| peer.is_recent());

@@ -5,9 +5,11 @@ use parking_lot::Mutex;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
-/// An outage is logged after this long without a response, and this many messages. A single lost message is thus never
-/// logged.
-const OUTAGE_THRESHOLD: (Duration, u32) = (Duration::from_secs(3), 2);
+/// An outage is logged after this long without a response.
+const MIN_OUTAGE: Duration = Duration::from_secs(3);
+
+/// An outage also needs more messages than this without a response, so that a single lost message is never logged.
+const TOLERATED_MESSAGES: u32 = 2;
 
 /// The peers that have not responded to the latest messages, by id.
 #[derive(Default)]
@@ -31,9 +33,11 @@ impl OutageLog {
         let outage = outages.entry(node).or_insert_with(new);
         outage.messages = outage.messages.saturating_add(1);
         let is_silent =
-            outage.since.elapsed() >= OUTAGE_THRESHOLD.0 && outage.messages > OUTAGE_THRESHOLD.1;
-        if is_silent && !std::mem::replace(&mut outage.is_logged, true) {
-            let (node, address) = (model::NodeId(node), address());
+            outage.since.elapsed() >= MIN_OUTAGE && outage.messages > TOLERATED_MESSAGES;
+        if is_silent && !outage.is_logged {
+            outage.is_logged = true;
+            let node = model::NodeId(node);
+            let address = address();
             let error = outage.error.as_deref().unwrap_or("timeout");
             tracing::warn!(%node, address, error, "a metadata node does not respond");
         }
@@ -50,7 +54,8 @@ impl OutageLog {
     pub fn record_response(&self, node: u64, address: impl FnOnce() -> String) {
         let outage = self.by_node.lock().remove(&node);
         if let Some(outage) = outage.filter(|outage| outage.is_logged) {
-            let (node, address) = (model::NodeId(node), address());
+            let node = model::NodeId(node);
+            let address = address();
             let seconds = outage.since.elapsed().as_secs();
             tracing::info!(%node, address, seconds, "a metadata node responds again");
         }

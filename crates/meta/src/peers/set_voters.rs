@@ -5,14 +5,15 @@ use model::{MoveStage, NodeId, SetId, SetLayout};
 use proto::v1;
 use std::collections::BTreeSet;
 
-/// Both groups omit set 0, whose voters are those of the directory.
+/// The voters of the replica sets that a starting node waits for. Set 0 is never listed, because its voters are those
+/// of the directory, which the node waits for anyway.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SetVoters {
     /// The epoch of the directory that the voters were read from.
     pub epoch: u64,
     /// The voters of the node's set, if that set holds a partition.
     own: BTreeSet<u64>,
-    /// The voters of a set with which the node's set is switching a partition.
+    /// The voters of the other set of a move, while that move switches a partition to or from the node's set.
     partner: BTreeSet<u64>,
 }
 

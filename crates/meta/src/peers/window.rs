@@ -61,8 +61,8 @@ impl SendWindow {
         let size = self.bytes();
         let permits = (bytes.min(size) * PERMITS).div_ceil(size);
         let _permit = self.permits.acquire_many(permits as u32).await.ok();
-        let others = PERMITS.saturating_sub(self.permits.available_permits() + permits);
-        let in_flight = bytes + others * size / PERMITS;
+        let permits_of_others = PERMITS.saturating_sub(self.permits.available_permits() + permits);
+        let in_flight = bytes + permits_of_others * size / PERMITS;
         Reservation {
             window: self,
             _permit,
@@ -79,8 +79,10 @@ impl Reservation<'_> {
         let delay = self.sent_at.elapsed();
         let size = self.window.bytes();
         let new_size = if has_response && delay <= TARGET_DELAY {
-            // The delay includes the round trip and the sync, so the link carries at least this much.
+            // The bytes that the link would carry within the target delay. That is a lower bound, because the measured
+            // delay includes the round trip and the sync.
             let possible = self.in_flight as f64 * TARGET_DELAY.div_duration_f64(delay);
+            // A timely response never shrinks the window, and at most doubles it.
             (possible as usize).clamp(size, 2 * size)
         } else {
             // Concurrent messages that are all late halve the window once.
