@@ -24,7 +24,8 @@ pub(crate) fn restricted_to<T>(request: &Request<T>) -> Result<Option<UserName>,
     }
 }
 
-/// The key that a request changes. An unrestricted caller may act for a user.
+/// The key that a request changes, and the user who must own the key. That is the user whom the caller is restricted
+/// to. An unrestricted caller may name such a user as `acting_user`.
 fn key_ref(
     id: &str,
     restricted_to: Option<UserName>,
@@ -43,15 +44,19 @@ impl Services {
         let restricted_to = restricted_to?;
         let directory_level = confirmed_level(self.node.directory()).await?;
         check_key_policy(directory_level, message.policy.as_deref())?;
+        // A user who creates their own key may change its policy later. A lower feature level cannot record that.
         let is_own =
             restricted_to.is_some() && self.node.directory().feature_level() >= level::QUOTAS;
-        let (id, user) = (message.id.parse()?, parse_permitted_user(&message.user, restricted_to)?);
-        let (secret, policy) = (message.secret.parse()?, message.policy);
+        let id = message.id.parse()?;
+        let user = parse_permitted_user(&message.user, restricted_to)?;
+        let secret = message.secret.parse()?;
+        let policy = message.policy;
         let master = self.master_key().await?;
         let secret = master.seal_secret(self.node.seams.random_bytes(), &id, &user, &secret);
-        let put = match is_own {
-            true => PutAccessKey::Own { id, user, secret, policy: policy.clone() },
-            false => PutAccessKey::New { id, user, secret, policy: policy.clone() },
+        let put = if is_own {
+            PutAccessKey::Own { id, user, secret, policy: policy.clone() }
+        } else {
+            PutAccessKey::New { id, user, secret, policy: policy.clone() }
         };
         let expires = message.expires;
         let command = match expires {
@@ -60,12 +65,11 @@ impl Services {
         };
         match self.propose(self.node.directory(), &message.request_id, command).await? {
             CommandResponse::AccessKey { created } => {
-                let (id, user) = (message.id, message.user);
                 let is_created_by_user =
                     is_own && self.node.directory().feature_level() >= level::KEY_EXPIRY;
                 Ok(v1::AccessKey {
-                    id,
-                    user,
+                    id: message.id,
+                    user: message.user,
                     created,
                     enabled: true,
                     policy,
@@ -154,7 +158,8 @@ impl Services {
         &self,
         message: v1::SetSecretKeyRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let (id, user) = (message.id.parse()?, message.user.parse()?);
+        let id = message.id.parse()?;
+        let user = message.user.parse()?;
         let secret = message.secret.parse()?;
         let master = self.master_key().await?;
         let secret = master.seal_secret(self.node.seams.random_bytes(), &id, &user, &secret);
@@ -171,8 +176,10 @@ impl Services {
         let view = self.lookup_view(self.node.directory()).await?;
         let access_key = read::find_access_key(&*view, &id)?;
         let Some((mut details, secret)) = access_key else { return Ok(Default::default()) };
-        // Gateways of earlier releases know no expiry.
-        details.key.enabled &= !details.has_expired(self.node.time() / 1_000_000);
+        // Gateways of earlier releases know no expiry, so an expired key is shown as disabled.
+        if details.has_expired(self.node.time() / 1_000_000) {
+            details.key.enabled = false;
+        }
         Ok(v1::FindAccessKeyResponse { key: Some(details.into()), sealed_secret: secret.0 })
     }
 
@@ -184,7 +191,7 @@ impl Services {
             let text = format!("a report can name at most {MAX_REPORTED_KEYS} access keys");
             return Err(Error::invalid(text).into());
         }
-        // Every entry of the directory invalidates the cached principals, so none is proposed in vain.
+        // Every entry in the directory's log invalidates the cached principals, so propose only what changes a key.
         let due = self.keys_with_use_due(&message.ids).await?;
         let directory = self.node.directory();
         if !due.is_empty() && directory.feature_level() >= level::KEY_USE {
@@ -193,6 +200,7 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    /// Those of the keys whose time of last use is due to be recorded again.
     async fn keys_with_use_due(&self, ids: &[String]) -> Result<Vec<AccessKeyId>, RequestError> {
         let view = self.node.directory().linearizable_view().await?;
         let now = self.node.time() / 1_000_000;

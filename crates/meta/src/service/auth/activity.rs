@@ -20,7 +20,7 @@ pub(super) struct CountedCall {
 }
 
 impl CountedCall {
-    /// `None` for a call that a gateway has delegated, and counts itself.
+    /// `None` for a call that a gateway has delegated, because the gateway counts that request.
     pub(super) fn begin(user_call: &UserCall<'_>, headers: &MetadataMap) -> Option<Self> {
         let UserCall { node, call, claims, request, .. } = *user_call;
         if call.origin.protocol != Protocol::Native {
@@ -49,7 +49,7 @@ impl CountedCall {
     pub(super) fn finish(mut self, request: &dyn Any, result: &Result<RawResponse, Status>) {
         match result {
             Ok(response) => self.record_response(request, &**response.get_ref()),
-            // The leader counts the repeated call.
+            // The call was redirected. The client repeats it at the leader, which counts it.
             Err(status) if proto::leader_of(status).is_some() => self.progress().set_counted(false),
             Err(status) => self.record_error(&proto::from_status(status)),
         }
@@ -60,6 +60,7 @@ impl CountedCall {
         let small = response.downcast_ref::<v1::SmallResponse>();
         match small.and_then(|small| small.outcome.as_ref()) {
             Some(Outcome::Refused(failure)) => self.record_error(&Error::from(failure.clone())),
+            // The object was not stored, and a later call completes the upload.
             Some(Outcome::AsChunks(_) | Outcome::Untimely(_)) => self.progress().set_step(),
             _ if self.is_copy => {}
             _ => {
@@ -70,7 +71,7 @@ impl CountedCall {
     }
 
     fn record_error(&mut self, error: &Error) {
-        // The library repeats such a call with a key.
+        // The client library repeats such a call with encrypted data, and only the repetition counts.
         if error.condition() == Some(ErrorCondition::NeedsEncryption) {
             self.progress().set_counted(false);
         }
@@ -97,8 +98,10 @@ fn uploaded_bytes(request: &dyn Any) -> Option<u64> {
 }
 
 fn downloaded_bytes(request: &dyn Any, response: &dyn Any) -> Option<u64> {
-    let request =
-        request.downcast_ref::<v1::LocateRequest>().filter(|locate| !locate.place_only)?;
+    let request = request.downcast_ref::<v1::LocateRequest>()?;
+    if request.place_only {
+        return None;
+    }
     let response = response.downcast_ref::<v1::LocateResponse>()?;
     let size = response.object.as_ref()?.entry.as_ref()?.size.saturating_sub(response.overhead);
     Some(match &request.read_hint {

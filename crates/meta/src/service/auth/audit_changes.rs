@@ -1,4 +1,5 @@
-//! Says which values a request sets. Secrets and the conditions of policies are left out.
+//! Describes the values that a request sets, for its line in the audit log. Secrets and the conditions of policies are
+//! left out.
 
 mod cluster;
 mod data;
@@ -12,9 +13,10 @@ use state::read;
 use std::{any::Any, collections::BTreeSet, fmt::Display};
 use tonic::metadata::MetadataMap;
 
-/// Compares a request with the local replica's record, and so must run before the handler.
+/// The changes of a request, such as `create, role admin`; `None` if there is nothing to tell.
 ///
-/// Returns `None` unless that record has the request's revision, which a write needs to succeed.
+/// Some requests are compared with the record in the local replica, so this must run before the handler. If that record
+/// has another revision than the request, it is not the record that the write replaces, and is not compared.
 pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) -> Option<String> {
     let mut changes = Changes::default();
     match_message!(request as m {
@@ -49,13 +51,14 @@ pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) ->
             changes.add_for_data(node, request);
         },
     });
-    // The client's words come last, so that they push nothing else out of the line.
+    // The client chooses this text. It comes last, so that it pushes nothing else out of a line that is cut short.
     if let Some(Ok(source)) = headers.get_bin(proto::COPY_OF_HEADER).map(|value| value.to_bytes()) {
         changes.add(format!("copy of {}", String::from_utf8_lossy(&source)));
     }
     (!changes.0.is_empty()).then(|| changes.0.join(", "))
 }
 
+/// The phrases that describe a request, in the order in which the line shows them.
 #[derive(Default)]
 struct Changes(Vec<String>);
 
@@ -70,7 +73,9 @@ impl Changes {
     }
 
     fn add_if(&mut self, applies: bool, change: &str) {
-        self.0.extend(applies.then(|| change.to_owned()));
+        if applies {
+            self.add(change.to_owned());
+        }
     }
 
     fn add_each(&mut self, change: &str, names: impl IntoIterator<Item: Display>) {
@@ -78,11 +83,12 @@ impl Changes {
     }
 
     fn add_for_suspension(&mut self, m: &v1::SetSuspendedRequest) {
-        let change = match (m.grants_only, m.suspended) {
-            (false, true) => "suspend",
-            (false, false) => "enable",
-            (true, true) => "suspend grants",
-            (true, false) => "inherit grants",
+        let change = if m.grants_only {
+            if m.suspended { "suspend grants" } else { "inherit grants" }
+        } else if m.suspended {
+            "suspend"
+        } else {
+            "enable"
         };
         self.add(change.to_owned());
     }
@@ -119,6 +125,7 @@ impl Changes {
         Some(())
     }
 
+    /// Adds the new value of a setting, if it differs from the old one.
     fn compare<T: PartialEq + Display>(&mut self, setting: &str, old: Option<T>, new: Option<T>) {
         if old != new {
             self.set(setting, new);

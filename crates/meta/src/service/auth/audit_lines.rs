@@ -33,7 +33,9 @@ pub(super) struct AuditedCall<'a> {
     pub(super) changes: Option<String>,
     /// The user whom a single-use token has logged in.
     redeemed_by: Option<UserName>,
+    /// Whether the handler has started and not yet returned.
     is_running: bool,
+    /// Whether a line was recorded for this call.
     has_lines: bool,
 }
 
@@ -67,6 +69,7 @@ impl<'a> AuditedCall<'a> {
         result
     }
 
+    /// Waits until the call's lines are written.
     pub(super) async fn written(&self) {
         if self.has_lines {
             self.log.written().await;
@@ -86,38 +89,10 @@ impl<'a> AuditedCall<'a> {
     }
 
     pub(super) fn record_response(&mut self, response: &dyn Any) {
-        let removed = |removal: &v1::Removal| Some(removal.marker.or(removal.removed)?.version);
-        let results: Vec<Result<Option<u64>, &v1::Failure>> = match_message!(response as m {
-            CommitResponse => vec![Ok(Some(m.version))],
-            DeleteObjectResponse => vec![Ok(Some(m.version))],
-            Removal => vec![Ok(removed(m))],
-            SmallResponse => match &m.outcome {
-                Some(Small::Stored(stored)) => vec![Ok(Some(stored.version))],
-                Some(Small::Refused(failure)) => vec![Err(failure)],
-                _ => Vec::new(),
-            },
-            DeleteObjectsResponse => Vec::from_iter(m.outcomes.iter().map(|m| match &m.outcome {
-                Some(Deletion::Deleted(deleted)) => Ok(Some(deleted.version)),
-                Some(Deletion::Failed(failure)) => Err(failure),
-                None => Ok(None),
-            })),
-            RemoveObjectsResponse => Vec::from_iter(m.outcomes.iter().map(|m| match &m.outcome {
-                Some(Removal::Removed(removal)) => Ok(removed(removal)),
-                Some(Removal::Failed(failure)) => Err(failure),
-                None => Ok(None),
-            })),
-            ChangePoliciesResponse => Vec::from_iter(m.outcomes.iter().map(|m| match &m.outcome {
-                Some(PolicyChange::Change(change)) => Ok(Some(change.version)),
-                Some(PolicyChange::Failed(failure)) => Err(failure),
-                None => Ok(None),
-            })),
-            RedeemTokenResponse => {
-                self.redeemed_by = m.user.parse().ok();
-                vec![Ok(None)]
-            },
-            _ => vec![Ok(None)],
-        });
-        for (need, result) in main_needs(self.needs).zip(results) {
+        if let Some(redeemed) = response.downcast_ref::<v1::RedeemTokenResponse>() {
+            self.redeemed_by = redeemed.user.parse().ok();
+        }
+        for (need, result) in main_needs(self.needs).zip(item_results(response)) {
             match result.map_err(|failure| Error::from(failure.clone())) {
                 Ok(version) => self.record(need, Outcome::Ok, version, None),
                 Err(error) => {
@@ -143,23 +118,34 @@ impl<'a> AuditedCall<'a> {
     /// The kind of the call's lines; `None` if this outcome gets no line.
     fn kind(&self, outcome: Outcome) -> Option<Kind> {
         let rpc = self.call.rpc;
-        Some(match rpc.effect {
-            // The upload ends here, so no commit will have a line.
-            _ if outcome == Outcome::Failed && rpc.name == "GenerateDataKey" => Kind::Change,
-            Effect::Status | Effect::Step if outcome != Outcome::Denied => return None,
-            Effect::Status | Effect::Step | Effect::Read => Kind::Read,
-            Effect::Delete => Kind::Deletion,
-            Effect::Login => Kind::Login,
-            Effect::Rights => Kind::Rights,
-            _ if self.needs.iter().any(|need| Kind::of(need.action.name()) == Kind::Rights) => {
-                Kind::Rights
+        // The upload ends with this failure, so no commit will have a line.
+        if outcome == Outcome::Failed && rpc.name == "GenerateDataKey" {
+            return Some(Kind::Change);
+        }
+        match rpc.effect {
+            Effect::Status | Effect::Step if outcome != Outcome::Denied => None,
+            Effect::Status | Effect::Step | Effect::Read => Some(Kind::Read),
+            Effect::Delete => Some(Kind::Deletion),
+            Effect::Login => Some(Kind::Login),
+            Effect::Rights => Some(Kind::Rights),
+            Effect::Write | Effect::Settings => {
+                let changes_rights =
+                    self.needs.iter().any(|need| Kind::of(need.action.name()) == Kind::Rights);
+                let is_for_gateway_client =
+                    self.call.caller == Caller::Daemon && rpc.right < Right::Cluster;
+                if changes_rights {
+                    Some(Kind::Rights)
+                } else if is_for_gateway_client {
+                    // The gateway writes the line for its client.
+                    None
+                } else {
+                    Some(Kind::Change)
+                }
             }
-            // A gateway writes the line for its client.
-            _ if self.call.caller == Caller::Daemon && rpc.right < Right::Cluster => return None,
-            Effect::Write | Effect::Settings => Kind::Change,
-        })
+        }
     }
 
+    /// Records one line, if the log wants it.
     fn record(
         &mut self,
         need: Option<&Need<'_>>,
@@ -167,9 +153,10 @@ impl<'a> AuditedCall<'a> {
         version: Option<u64>,
         reason: Option<&str>,
     ) {
-        let Some(kind) = self.kind(outcome).filter(|kind| self.log.wants(*kind, outcome)) else {
+        let Some(kind) = self.kind(outcome) else { return };
+        if !self.log.wants(kind, outcome) {
             return;
-        };
+        }
         let SupervisedCall { rpc, caller, origin, trace } = self.call;
         let (object, which) = match need.map(|need| need.scope) {
             Some(Scope::Object(name, which)) => (Some(name), which),
@@ -185,7 +172,9 @@ impl<'a> AuditedCall<'a> {
             (Some(target), Some(changes)) => Some(format!("{target}: {changes}")),
             (target, changes) => target.or_else(|| changes.clone()),
         };
-        let (login_user, by_role): (Option<UserName>, String);
+        // `event` may borrow these two.
+        let login_user: Option<UserName>;
+        let rpc_as_action: String;
         let mut event = Event {
             kind,
             outcome,
@@ -203,13 +192,15 @@ impl<'a> AuditedCall<'a> {
             reason,
             ..Event::default()
         };
+        // The line of an S3 action names the action that was decided. Where no action says what the call did, the line
+        // names the RPC.
         match need {
             Some(need) if rpc.action.is_of(Service::S3) && !OWN_NAMES.contains(&rpc.name) => {
                 event.action = need.action.name()
             }
             _ if rpc.action.is_of(Service::S3) || rpc.action == Action::CairnDaemon => {
-                by_role = format!("cairn:{}", rpc.name);
-                event.action = &by_role;
+                rpc_as_action = format!("cairn:{}", rpc.name);
+                event.action = &rpc_as_action;
             }
             _ => {}
         }
@@ -254,10 +245,44 @@ const OWN_NAMES: [&str; 8] = [
     "PromoteReplica",
 ];
 
-/// The action of each line: of each item in a request for many objects, or else of the whole call.
+/// One element for each line of a call: the first action of each item in a request for many objects, or else of the
+/// whole call. A call without actions gets one line, with `None`.
 fn main_needs<'a>(needs: &'a [Need<'a>]) -> impl Iterator<Item = Option<&'a Need<'a>>> {
-    let items = needs.chunk_by(|a, b| a.item == b.item).map(<[_]>::first);
-    items.chain(needs.is_empty().then_some(None))
+    let first_of_each_item = needs.chunk_by(|a, b| a.item == b.item).map(|item| item.first());
+    let line_without_action = if needs.is_empty() { Some(None) } else { None };
+    first_of_each_item.chain(line_without_action)
+}
+
+/// The result of each item in a response, or else of the whole call: the version that was written or removed, if the
+/// response tells it, or the failure.
+fn item_results(response: &dyn Any) -> Vec<Result<Option<u64>, &v1::Failure>> {
+    let removed = |removal: &v1::Removal| Some(removal.marker.or(removal.removed)?.version);
+    match_message!(response as m {
+        CommitResponse => vec![Ok(Some(m.version))],
+        DeleteObjectResponse => vec![Ok(Some(m.version))],
+        Removal => vec![Ok(removed(m))],
+        SmallResponse => match &m.outcome {
+            Some(Small::Stored(stored)) => vec![Ok(Some(stored.version))],
+            Some(Small::Refused(failure)) => vec![Err(failure)],
+            _ => Vec::new(),
+        },
+        DeleteObjectsResponse => Vec::from_iter(m.outcomes.iter().map(|item| match &item.outcome {
+            Some(Deletion::Deleted(deleted)) => Ok(Some(deleted.version)),
+            Some(Deletion::Failed(failure)) => Err(failure),
+            None => Ok(None),
+        })),
+        RemoveObjectsResponse => Vec::from_iter(m.outcomes.iter().map(|item| match &item.outcome {
+            Some(Removal::Removed(removal)) => Ok(removed(removal)),
+            Some(Removal::Failed(failure)) => Err(failure),
+            None => Ok(None),
+        })),
+        ChangePoliciesResponse => Vec::from_iter(m.outcomes.iter().map(|item| match &item.outcome {
+            Some(PolicyChange::Change(change)) => Ok(Some(change.version)),
+            Some(PolicyChange::Failed(failure)) => Err(failure),
+            None => Ok(None),
+        })),
+        _ => vec![Ok(None)],
+    })
 }
 
 /// What a request changes, if that is not an account, a bucket or an object.

@@ -17,7 +17,7 @@ use super::{
 use crate::{consensus::partition::RequestError, node::Node};
 use bucket::{BucketDecider, BucketView};
 use model::{
-    AccountName, Action, ContainerId, ContainerName, PoliciesBind, Right, action::Service,
+    AccountName, Action, ContainerId, ContainerName, Error, PoliciesBind, Right, action::Service,
 };
 use proto::{ResourceNames, v1};
 use std::{any::Any, collections::BTreeMap, sync::Arc, time::Duration};
@@ -36,126 +36,185 @@ pub(super) struct UserCall<'a> {
     pub(super) needs: &'a Needs<'a>,
 }
 
-impl UserCall<'_> {
-    /// Confines the caller to an account, and returns the account and the bucket that the call's actions concern.
-    /// Nothing of another account is looked up before this, so a denial does not reveal what exists.
-    pub(super) async fn resource(
-        &self,
-    ) -> Result<Option<(AccountName, Option<ContainerName>)>, RequestError> {
-        let (right, reach) = (self.call.rpc.right, self.claims.role.reach());
+/// The account and the bucket that the actions of a call concern.
+pub(super) struct CallResource {
+    pub(super) account: AccountName,
+    /// `None` for a call on the account itself.
+    bucket: Option<ContainerName>,
+}
+
+/// The buckets that a call's actions concern besides the request's own, by name.
+type OtherBuckets<'a> = BTreeMap<&'a str, BucketView>;
+
+/// Which replica of a bucket's partition may decide a call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Replica {
+    /// A follower redirects the call, as its handler would.
+    Leader,
+    Any,
+}
+
+impl<'a> UserCall<'a> {
+    /// Confines the caller to an account, and returns the call's resource; `None` if no action concerns an account or
+    /// a bucket. Nothing of another account is looked up before this, so a denial does not reveal what exists.
+    pub(super) async fn resource(&self) -> Result<Option<CallResource>, RequestError> {
+        let right = self.call.rpc.right;
+        let reach = self.claims.role.reach();
         if self.needs.base_role && reach < right {
             return Err(denied().into());
         }
         let admitted = AdmittedCall { caller: self.call.caller.clone(), right };
         let message: &dyn Any = self.request;
-        if let Some(by_id) =
-            message.downcast_ref::<v1::ContainerRequest>().filter(|m| !m.id.is_empty())
+        if let Some(request) = message.downcast_ref::<v1::ContainerRequest>()
+            && !request.id.is_empty()
         {
-            let id = ContainerId::try_from(&by_id.id[..])?;
+            // The request names its container by id, so only the container's record tells the account.
+            let id = ContainerId::try_from(&request.id[..])?;
             let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
             let found = match state::read::show_container(&*view, &id) {
+                // A missing container must look like one of another account.
                 Err(state::Failure::Rejected(_)) if reach < Right::Accounts => {
                     return Err(denied().into());
                 }
                 found => found?,
             };
             admitted.check(&found.account)?;
-            return Ok(Some((found.account, Some(found.name))));
+            return Ok(Some(CallResource { account: found.account, bucket: Some(found.name) }));
         }
         check_account(&admitted, reach, self.request.account())?;
         if self.needs.actions.is_empty() && !self.shows_properties() {
             return Ok(None);
         }
         let account = self.request.account().unwrap_or_default().parse()?;
-        Ok(Some((account, self.request.container().map(str::parse).transpose()?)))
+        let bucket = self.request.container().map(str::parse).transpose()?;
+        Ok(Some(CallResource { account, bucket }))
     }
 
     /// Decides the call from replicas that have all changes older than `max_age`.
     pub(super) async fn authorize(
         &self,
-        resource: Option<&(AccountName, Option<ContainerName>)>,
+        resource: Option<&CallResource>,
         max_age: Duration,
     ) -> Result<AuthorizedUser, RequestError> {
-        let Some((account, name)) = resource else { return self.user(max_age).await };
-        let must_lead = !SERVED_BY_DIRECTORY.contains(&self.call.rpc.name);
+        let Some(CallResource { account, bucket: name }) = resource else {
+            return self.resolve_user(max_age).await;
+        };
+        let is_served_by_directory = SERVED_BY_DIRECTORY.contains(&self.call.rpc.name);
+        let replica = if is_served_by_directory { Replica::Any } else { Replica::Leader };
         let bucket = match name.clone() {
-            Some(name) if !must_lead => {
+            Some(name) if is_served_by_directory => {
                 Box::pin(self.bucket_in_any_set(account, name, max_age)).await?
             }
-            name => self.bucket(account, name, must_lead, max_age).await?,
+            name => self.local_bucket(account, name, replica, max_age).await?,
         };
-        let mut others = BTreeMap::new();
+        let mut other_buckets = OtherBuckets::new();
         for need in &self.needs.actions {
-            if let Some(other) = need.bucket.filter(|other| !others.contains_key(other)) {
-                others.insert(
-                    other,
-                    Box::pin(self.bucket_in_any_set(account, other.parse()?, max_age)).await?,
-                );
+            if let Some(other) = need.bucket
+                && !other_buckets.contains_key(other)
+            {
+                let view =
+                    Box::pin(self.bucket_in_any_set(account, other.parse()?, max_age)).await?;
+                other_buckets.insert(other, view);
             }
         }
-        let mut user = self.user(max_age).await?;
-        let reach = self.claims.role.reach();
-        let decider = |bucket| BucketDecider {
-            node: self.node,
-            user: &user,
-            reach,
-            needs: self.needs,
-            account,
-            bucket,
-        };
+        let user = self.resolve_user(max_age).await?;
+        let decider = self.decider(&user, account, &bucket);
 
-        // A policy may demand encryption too. This error comes first, because the library reacts to it.
-        if let (true, Some(name)) = (self.needs.stores_data, name) {
-            decider(&bucket).check(&Need::new(self.call.rpc.action, Scope::Any))?;
-            encryption::check_settings(
-                name.as_str(),
-                &bucket.settings,
-                self.needs.data.encryption.as_ref(),
-            )?;
+        // A policy may demand encryption too. The error of the bucket's settings comes before that denial, because the
+        // client library reacts to it by encrypting. Only a user who may write to the bucket gets that error.
+        if self.needs.stores_data
+            && let Some(name) = name
+        {
+            decider.check(&Need::new(self.call.rpc.action, Scope::Any))?;
+            let new_encryption = self.needs.data.encryption.as_ref();
+            encryption::check_settings(name.as_str(), &bucket.settings, new_encryption)?;
         }
+        let denied_items = self.check_actions(&decider, &other_buckets)?;
+        decider.check_redirects(self.request)?;
+        self.check_public_access_block(&user, &bucket)?;
+        self.check_encryption_keys(&user, account)?;
+
+        let sees_grants = self.shows_properties()
+            && decider.check(&Need::new(Action::GetBucketAcl, Scope::Bucket)).is_ok();
+        let depends_on_tags = s3::access::needs_object_tags(&user.context(), &bucket.settings);
+        Ok(AuthorizedUser { sees_grants, denied_items, depends_on_tags, ..user })
+    }
+
+    fn decider(
+        &self,
+        user: &'a AuthorizedUser,
+        account: &'a AccountName,
+        bucket: &'a BucketView,
+    ) -> BucketDecider<'a> {
+        let reach = self.claims.role.reach();
+        BucketDecider { node: self.node, user, reach, needs: self.needs, account, bucket }
+    }
+
+    /// Decides each action of the call. A request for many objects fails only if all its items are denied. Otherwise
+    /// the denied items are returned.
+    fn check_actions(
+        &self,
+        decider: &BucketDecider<'_>,
+        other_buckets: &OtherBuckets<'_>,
+    ) -> Result<DeniedItems, Error> {
         let mut denied_items = DeniedItems::new();
         for need in &self.needs.actions {
-            let bucket = need.bucket.map_or(&bucket, |other| &others[other]);
-            if let Err(error) = decider(bucket).check(need) {
-                let Some(item) = need.item else { return Err(error.into()) };
+            let bucket = match need.bucket {
+                Some(other) => &other_buckets[other],
+                None => decider.bucket,
+            };
+            let decision = BucketDecider { bucket, ..*decider }.check(need);
+            if let Err(error) = decision {
+                let Some(item) = need.item else { return Err(error) };
                 denied_items.entry(item).or_insert(error);
             }
         }
         let is_denied =
             |need: &Need<'_>| need.item.is_some_and(|item| denied_items.contains_key(&item));
-        if let Some(error) =
-            denied_items.values().next().filter(|_| self.needs.actions.iter().all(is_denied))
+        if let Some(first_error) = denied_items.values().next()
+            && self.needs.actions.iter().all(is_denied)
         {
-            return Err(error.clone().into());
+            return Err(first_error.clone());
         }
-        decider(&bucket).check_redirects(self.request)?;
+        Ok(denied_items)
+    }
+
+    /// Rejects opening the bucket to anonymous callers, if its public access block forbids that and binds this API.
+    fn check_public_access_block(
+        &self,
+        user: &AuthorizedUser,
+        bucket: &BucketView,
+    ) -> Result<(), Error> {
         if self.needs.publishes
             && user.resolved.bind == PoliciesBind::All
             && bucket.settings.public_access_block().block_acls
         {
-            return Err(denial(
-                Action::PutBucketAcl,
-                "the grant is public, and BlockPublicAcls is set",
-            )
-            .into());
+            let reason = "the grant is public, and BlockPublicAcls is set";
+            return Err(denial(Action::PutBucketAcl, reason));
         }
+        Ok(())
+    }
+
+    /// Checks the key of the data that the call stores, and the keys with which the call has gateways decrypt.
+    fn check_encryption_keys(
+        &self,
+        user: &AuthorizedUser,
+        account: &AccountName,
+    ) -> Result<(), RequestError> {
         if let Some(encryption) = &self.needs.data.encryption {
-            if let Some(own) = self.claims.user.account() {
-                encryption::check_owner(encryption, own)?;
+            if let Some(own_account) = self.claims.user.account() {
+                encryption::check_owner(encryption, own_account)?;
             }
             encryption::check_readable(encryption, account)?;
         }
         if self.needs.decrypts {
-            self.check_all_keys(&user, account)?;
+            self.check_all_kms_keys(user, account)?;
         }
-        let sees_grants = self.shows_properties()
-            && decider(&bucket).check(&Need::new(Action::GetBucketAcl, Scope::Bucket)).is_ok();
-        user.depends_on_tags = s3::access::needs_object_tags(&user.context(), &bucket.settings);
-        Ok(AuthorizedUser { sees_grants, denied_items, ..user })
+        Ok(())
     }
 
     /// Rejects a user whom a policy denies decrypting with one of the account's KMS keys.
-    fn check_all_keys(
+    fn check_all_kms_keys(
         &self,
         user: &AuthorizedUser,
         account: &AccountName,
@@ -163,12 +222,13 @@ impl UserCall<'_> {
         let check = |key: &str| {
             user.check_not_denied(Action::KmsDecrypt, Some(account), &format!("key/{key}"))
         };
-        let (view, mut after) = (self.node.directory().local_view(), None);
+        let view = self.node.directory().local_view();
+        let mut after = None;
         loop {
-            let (mut keys, more) =
+            let (mut keys, has_more) =
                 state::read::list_kms_keys(&*view, Some(account), after.as_ref())?;
             keys.iter().try_for_each(|key| check(&key.name))?;
-            if !more {
+            if !has_more {
                 // This name stands for the keys that are created later.
                 return Ok(check("*")?);
             }
@@ -181,14 +241,17 @@ impl UserCall<'_> {
     }
 
     /// Resolves the caller, and makes the checks that concern no bucket.
-    async fn user(&self, max_age: Duration) -> Result<AuthorizedUser, RequestError> {
-        let (rpc, session) = (self.call.rpc, self.call.origin.session.as_ref());
+    async fn resolve_user(&self, max_age: Duration) -> Result<AuthorizedUser, RequestError> {
+        let rpc = self.call.rpc;
+        let session = self.call.origin.session.as_ref();
         let resolved = self.cache.user(self.node, self.claims, session, max_age).await?;
         let user = AuthorizedUser::new(self.call.clone(), resolved, self.node.time() / 1_000_000);
         if self.needs.base_role && user.resolved.caller.is_narrowed() {
             return Err(denial(rpc.action, "the session's policy does not allow it").into());
         }
-        if rpc.action.is_of(Service::Iam) && self.claims.role.reach() < Right::Cluster {
+        // Below the role operator, the RPCs with an action of IAM manage the user's own access keys.
+        let is_operator = self.claims.role.reach() >= Right::Cluster;
+        if rpc.action.is_of(Service::Iam) && !is_operator {
             if session.is_some() {
                 return Err(denial(rpc.action, "a session has no access keys").into());
             }
@@ -198,19 +261,21 @@ impl UserCall<'_> {
         Ok(user)
     }
 
-    /// Reads a bucket, or an account without one, from the local replica. With `must_lead`, redirects the call as its
-    /// handler would.
-    async fn bucket(
+    /// Reads a bucket from the local replica. Without a `name`, reads the account's partition.
+    async fn local_bucket(
         &self,
         account: &AccountName,
         name: Option<ContainerName>,
-        must_lead: bool,
+        replica: Replica,
         max_age: Duration,
     ) -> Result<BucketView, RequestError> {
         let name = name.map(|name| (ContainerId::of(account, &name), name));
-        let slot = name.as_ref().map_or_else(|| account.slot(), |(id, _)| id.slot());
+        let slot = match &name {
+            Some((id, _)) => id.slot(),
+            None => account.slot(),
+        };
         let partition = self.node.partition_for_slot(slot)?;
-        if must_lead {
+        if replica == Replica::Leader {
             partition.check_is_leader()?;
         }
         self.cache.confirm(self.node, partition, max_age).await?;

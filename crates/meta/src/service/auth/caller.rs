@@ -17,7 +17,7 @@ pub(super) struct AuthorizedUser {
     pub(super) resolved: Arc<ResolvedUser>,
     /// The cluster time, in seconds since 1970.
     pub(super) now: u64,
-    /// False if a policy forbids reading ACLs.
+    /// Whether the response may show the grants of an account or a container. False if a policy forbids reading ACLs.
     pub(super) sees_grants: bool,
     pub(super) denied_items: DeniedItems,
     /// Whether the decision depends on the tags of an object.
@@ -36,6 +36,7 @@ impl AuthorizedUser {
         }
     }
 
+    /// The facts about the call that the conditions of policies can test.
     pub(super) fn context(&self) -> ConditionContext<'_> {
         let Delegation { protocol, source, hides_source, secure, tls_version, .. } =
             self.call.origin;
@@ -58,7 +59,8 @@ impl AuthorizedUser {
     }
 }
 
-/// The error for a denied action. The caller is in the resource's account, or above all accounts, and so may learn why.
+/// The error for a denied action. It tells the reason, because the caller is in the resource's account, or has a role
+/// that reaches all accounts.
 pub(super) fn denial(action: Action, reason: impl Display) -> Error {
     let message = format!("the user may not do this: {action}: {reason}");
     Error::new(ErrorKind::Denied, Subject::Request, message)
@@ -75,7 +77,8 @@ pub(crate) fn check_kms(
         return Ok(());
     }
     let user = extensions.get::<AuthorizedUser>().ok_or_else(denied)?;
-    if user.resolved.caller.account_in(account) != Some(account) {
+    let acts_for_key_owner = user.resolved.caller.account_in(account) == Some(account);
+    if !acts_for_key_owner {
         return Err(denied());
     }
     user.check_not_denied(action, Some(account), &format!("key/{key}"))
@@ -86,6 +89,7 @@ pub(crate) fn extensions<T>(request: &Request<T>) -> Extensions {
     request.extensions().clone()
 }
 
+/// The items of a request for many objects that the handler must skip.
 pub(crate) fn denied_items<T>(request: &Request<T>) -> DeniedItems {
     let user = request.extensions().get::<AuthorizedUser>();
     user.map(|user| user.denied_items.clone()).unwrap_or_default()

@@ -1,4 +1,5 @@
-//! Issues capabilities to read and write chunks. The calling handler must have authorized the request.
+//! Issues capabilities: the signed, expiring permissions to read or write the chunks of one blob on one volume. The
+//! calling handler must have authorized the request.
 
 use crate::{node::chunk_rpc::volume_refs, service::Services, storage::fence};
 use model::{BlobId, Class, ContainerId, Error, ErrorKind, Extent, Method, Subject, VolumeId};
@@ -6,10 +7,11 @@ use proto::v1;
 use std::collections::BTreeSet;
 use transport::{ANY_VOLUME, Verbs, denied};
 
-/// The rights of an uploading client to its chunks, which it reads to write them again elsewhere. Each deletion also needs [`Services::release_chunk`].
+/// What an uploading client may do with its chunks. It needs GET to write a metachunk again on other volumes. Each
+/// deletion also needs the consent of [`Services::release_chunk`].
 const WRITER_VERBS: Verbs = Verbs::PUT.and(Verbs::GET).and(Verbs::DELETE);
 
-/// The rights of a client that makes a server-side copy to the chunks of that copy.
+/// What a client that makes a server-side copy may do with the chunks of that copy.
 const COPIER_VERBS: Verbs = Verbs::COPY.and(Verbs::DELETE);
 
 /// The code and the volume class that a blob keeps, even if its policy is redefined during the upload.
@@ -29,7 +31,11 @@ impl UploadTerms {
     fn decode(bytes: &[u8]) -> Option<Self> {
         let mut words = str::from_utf8(bytes).ok()?.split(' ');
         let method = words.next()?.parse().ok()?;
-        Some(Self { method, class: words.next().map(str::parse).transpose().ok()? })
+        let class = match words.next() {
+            Some(class) => Some(class.parse().ok()?),
+            None => None,
+        };
+        Some(Self { method, class })
     }
 }
 
@@ -59,8 +65,10 @@ impl Services {
         &self,
         extents: impl Iterator<Item = &'a Extent>,
     ) -> Result<(Vec<v1::VolumeRef>, Vec<v1::Capability>), Error> {
-        let chunks = extents.flat_map(|e| e.chunks().map(|(volume, _)| (e.blob, volume)));
-        let chunks: Vec<_> = chunks.collect();
+        let mut chunks = Vec::new();
+        for extent in extents {
+            chunks.extend(extent.chunks().map(|(volume, _)| (extent.blob, volume)));
+        }
         let map = self.node.registry.map()?;
         let volumes =
             volume_refs(&map, &self.node.registry.sleep, chunks.iter().map(|(_, volume)| *volume))?;
@@ -111,8 +119,8 @@ impl Services {
         let terms = keys
             .vouched_terms(proof, blob, &container.id, container.incarnation)
             .ok_or_else(denied)?;
-        let owner = state::read::blob_owner(view, blob);
-        if owner.map_err(fence::read_error)?.is_some() {
+        let owner = state::read::blob_owner(view, blob).map_err(fence::read_error)?;
+        if owner.is_some() {
             let why = "the upload is already committed, and cannot be continued";
             return Err(Error::new(ErrorKind::Conflict, Subject::Object, why));
         }

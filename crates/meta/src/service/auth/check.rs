@@ -37,6 +37,7 @@ pub(crate) fn asker<T>(request: &Request<T>) -> Asker {
 }
 
 impl Asker {
+    /// The highest right of the asker's base role.
     fn reach(&self) -> Right {
         let Some(user) = &self.user else { return Right::Daemon };
         user.resolved.caller.signer().map_or(Right::Anyone, |signer| signer.role.reach())
@@ -67,10 +68,7 @@ impl Services {
                 message.action
             ))
         })?;
-        let protocols = [Protocol::S3, Protocol::Swift, Protocol::Console, Protocol::Native];
-        let protocol = protocols.into_iter().find(|protocol| protocol.as_str() == message.protocol);
-        let protocol = protocol
-            .ok_or_else(|| Error::invalid("the protocol must be s3, swift, console or native"))?;
+        let protocol = parse_protocol(&message.protocol)?;
         let source = message.source.as_deref().map(str::parse).transpose();
         let source = source.map_err(|_| Error::invalid("the source is not an IP address"))?;
         let account = message.account.as_deref().map(str::parse::<AccountName>).transpose()?;
@@ -92,7 +90,8 @@ impl Services {
         if key.is_some() && protocol != Protocol::S3 {
             return Ok(denied_because("access keys work only with S3"));
         }
-        let session = (name.kind == IdentityKind::Role).then(|| session(&principal, &message));
+        let is_role = name.kind == IdentityKind::Role;
+        let session = is_role.then(|| simulated_session(&principal, &message));
         if session.is_some() && matches!(protocol, Protocol::Swift | Protocol::Native) {
             return Ok(denied_because("IAM roles work only with S3 and the console"));
         }
@@ -109,8 +108,16 @@ impl Services {
             drop(view);
             return self.check_in_account(context, action, account, resource, &asker).await;
         }
-        check_service(&*view, context, action, account.as_ref().or(name.account.as_ref()), resource)
+        let account = account.as_ref().or(name.account.as_ref());
+        check_service(&*view, context, action, account, resource)
     }
+}
+
+fn parse_protocol(name: &str) -> Result<Protocol, Error> {
+    [Protocol::S3, Protocol::Swift, Protocol::Console, Protocol::Native]
+        .into_iter()
+        .find(|protocol| protocol.as_str() == name)
+        .ok_or_else(|| Error::invalid("the protocol must be s3, swift, console or native"))
 }
 
 fn no_principal(view: &dyn Read, name: &IdentityName) -> Error {
@@ -136,7 +143,8 @@ fn find_key(
     }
 }
 
-fn session(role: &ParsedPrincipal, message: &v1::CheckAccessRequest) -> Session {
+/// The session that a caller would get by assuming `role`, with the claims that the question gives.
+fn simulated_session(role: &ParsedPrincipal, message: &v1::CheckAccessRequest) -> Session {
     Session {
         principal: role.identity.name.clone(),
         identity_id: role.identity.id,
@@ -169,13 +177,16 @@ fn check_service(
     let reach = context.caller.signer().map_or(Right::Anyone, |signer| signer.role.reach());
     let is_native = matches!(context.protocol, Protocol::Native | Protocol::Console);
     if action.is_of(Service::Cairn) {
+        let needed_right = cluster_right(action);
+        if !is_native {
+            return Ok(api_rules::no_request(context.protocol, action));
+        }
+        if reach < needed_right {
+            return Ok(api_rules::needs_role(needed_right));
+        }
         let request =
             ServiceRequest { context, action, account: None, resource: "*", granted: true };
-        return Ok(match cluster_right(action) {
-            _ if !is_native => api_rules::no_request(context.protocol, action),
-            right if reach < right => api_rules::needs_role(right),
-            _ => response(access::explain_service(&request)),
-        });
+        return Ok(response(access::explain_service(&request)));
     }
     if context.protocol == Protocol::Swift && !action.is_of(Service::Kms) {
         return Ok(api_rules::no_request(context.protocol, action));
@@ -186,45 +197,50 @@ fn check_service(
         );
     }
     let mut resource = resource.unwrap_or("*").to_owned();
-    if resource != "*" && (resource.starts_with("arn:") || !resource.contains('/')) {
+    let is_kind_and_name = resource.contains('/') && !resource.starts_with("arn:");
+    if resource != "*" && !is_kind_and_name {
         return Err(
             Error::invalid("expected a resource like user/NAME, role/NAME or key/NAME").into()
         );
     }
-    let mut is_self = false;
+    let mut is_on_caller = false;
     if let Some(parts) = arn::IdentityArn::parse(&format!("arn:aws:iam:::{resource}")) {
         let name = IdentityName::new(account.cloned(), parts.kind, parts.name);
         let stored: Option<Identity> = read::find_identity(view, &name)?;
         if action == Action::StsAssumeRole && name.kind == IdentityKind::Role {
             let missing = || Error::not_found(Subject::User, format!("there is no role {name}"));
-            let request = AssumeRequest {
-                context,
-                role: &stored.ok_or_else(missing)?,
-                session_name: SESSION_NAME,
-                external_id: None,
-                web_identity: None,
-            };
-            return Ok(response(access::explain_assume(&request)));
+            return Ok(check_assume_role(context, &stored.ok_or_else(missing)?));
         }
         if let Some(stored) = stored {
+            // Policies match the ARN with the identity's path, which the question need not give.
             resource = arn::resource(&name, &stored.path);
         }
-        is_self = name.user_name().as_ref() == context.caller.user();
+        is_on_caller = name.user_name().as_ref() == context.caller.user();
     }
-    let is_own = account.is_none_or(|owner| context.caller.account_in(owner) == account);
+    let is_own_account = account.is_none_or(|owner| context.caller.account_in(owner) == account);
     let is_operator = reach >= Right::Cluster;
-    let is_own_key = is_native && is_self && api_rules::KEY_ACTIONS.contains(&action);
-    let reads = action.rules().verb == Verb::Read && action != Action::IamSimulatePrincipalPolicy;
+    let manages_own_keys = is_native && is_on_caller && api_rules::KEY_ACTIONS.contains(&action);
     let is_iam = action.is_of(Service::Iam);
-    if is_iam && context.protocol == Protocol::Native && !(is_operator || is_own_key || reads) {
+    // Whether the action needs no Allow.
+    let granted = if is_iam { is_operator || manages_own_keys } else { is_own_account };
+
+    // In the native API, an Allow lets a user read identities, but not change them.
+    let only_reads =
+        action.rules().verb == Verb::Read && action != Action::IamSimulatePrincipalPolicy;
+    if is_iam && context.protocol == Protocol::Native && !granted && !only_reads {
         return Ok(api_rules::needs_role(Right::Cluster));
     }
-    let granted = if is_iam { is_operator || is_own_key } else { is_own };
-    Ok(response(access::explain_service(&ServiceRequest {
+    let request = ServiceRequest { context, action, account, resource: &resource, granted };
+    Ok(response(access::explain_service(&request)))
+}
+
+fn check_assume_role(context: ConditionContext<'_>, role: &Identity) -> v1::CheckAccessResponse {
+    let request = AssumeRequest {
         context,
-        action,
-        account,
-        resource: &resource,
-        granted,
-    })))
+        role,
+        session_name: SESSION_NAME,
+        external_id: None,
+        web_identity: None,
+    };
+    response(access::explain_assume(&request))
 }

@@ -15,14 +15,15 @@ use state::{Failure, read};
 
 /// Rejects new data that the bucket's settings rule out.
 ///
-/// An earlier attempt may have been committed before the setting. Both errors have the subject *policy*, with which
-/// clients of every release keep the chunks of such an attempt.
+/// An earlier attempt of the same write may have been committed before the bucket got the setting. So both errors have
+/// the subject *policy*, after which clients of every release keep the chunks that they have written.
 pub(super) fn check_settings(
     bucket: &str,
     settings: &BucketSettings,
     encryption: Option<&Encryption>,
 ) -> Result<(), Error> {
-    // The legacy format counts: the console sends it below feature level 12, and that of an older gateway always.
+    // Any encryption is enough, even in the legacy format. The console sends that format below feature level 12, and
+    // the console of an older gateway always does.
     if settings.encrypts_by_default() && encryption.is_none() {
         return Err(error_condition::needs_encryption(bucket));
     }
@@ -37,8 +38,8 @@ pub(super) fn check_settings(
 
 /// Rejects the sealed key of another account. Otherwise a user could have data from a stolen disk decrypted.
 pub(super) fn check_owner(encryption: &Encryption, account: &AccountName) -> Result<(), Error> {
-    if KeyId::of(encryption).account().is_none_or(|owner| owner == AccountNumber::of(account).get())
-    {
+    let key_owner = KeyId::of(encryption).account();
+    if key_owner.is_none_or(|owner| owner == AccountNumber::of(account).get()) {
         return Ok(());
     }
     let message = "the user may not do this: the data is encrypted with a key of another account: \
@@ -48,9 +49,11 @@ pub(super) fn check_owner(encryption: &Encryption, account: &AccountName) -> Res
 
 /// Rejects a KMS key that the bucket's account cannot use, as in an operator's link or snapshot into that account.
 pub(super) fn check_readable(encryption: &Encryption, account: &AccountName) -> Result<(), Error> {
+    // The system account keeps the changes that a site had not sent, until an operator links them back.
+    if account.as_str() == model::SYSTEM_ACCOUNT {
+        return Ok(());
+    }
     match KeyId::of(encryption) {
-        // It keeps the changes that a site had not sent, until an operator links them back.
-        _ if account.as_str() == model::SYSTEM_ACCOUNT => Ok(()),
         KeyId::Kms { account: owner, .. } if owner != AccountNumber::of(account).get() => {
             Err(Error::invalid(format!(
                 "the data is encrypted with a KMS key of another account, so account {account} \

@@ -1,4 +1,8 @@
 //! Limits the calls per second of a user at this node.
+//!
+//! With a limit of n, each call books 1/n of a second, beginning where the user's previous booking ends, or now if
+//! that is past. A call is rejected if its booking would end more than a second from now. So a user who has been idle
+//! may make n calls at once, and then gets the steady rate.
 
 use model::{Error, ErrorKind, Subject, UserName};
 use parking_lot::Mutex;
@@ -7,26 +11,40 @@ use tokio::time::Instant;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// For each active user with a limit, the time up to which calls have used the allowance.
 #[derive(Default)]
-pub(super) struct RequestLimits(Mutex<BTreeMap<UserName, Instant>>);
+pub(super) struct RequestLimits {
+    /// For each active user with a limit, the end of the last call's booking.
+    booked_until: Mutex<BTreeMap<UserName, Instant>>,
+}
 
 impl RequestLimits {
-    /// Counts a call. A second's calls may come at once. The error is *unavailable*, so clients retry with a backoff.
+    /// Counts a call, or rejects the call if the user exceeds the limit.
     pub(super) fn admit(&self, user: &UserName, per_second: u32) -> Result<(), Error> {
-        let (mut users, now) = (self.0.lock(), Instant::now());
-        if !users.contains_key(user) {
-            users.retain(|_, used| *used > now);
+        let mut bookings = self.booked_until.lock();
+        let now = Instant::now();
+        if !bookings.contains_key(user) {
+            // The map is about to grow, so forget the users whose bookings are past.
+            bookings.retain(|_, booked_until| *booked_until > now);
         }
-        let used = users.entry(user.clone()).or_insert(now);
-        let after = SECOND.checked_div(per_second).map(|cost| now.max(*used) + cost);
-        *used = after.filter(|after| *after <= now + SECOND).ok_or_else(|| {
-            let message =
-                format!("{user} exceeds the limit of {per_second} requests per second: slow down");
-            Error::new(ErrorKind::Unavailable, Subject::User, message)
-        })?;
+        let booked_until = bookings.entry(user.clone()).or_insert(now);
+        if per_second == 0 {
+            return Err(limit_exceeded(user, per_second));
+        }
+        let booking_start = now.max(*booked_until);
+        let booking_end = booking_start + SECOND / per_second;
+        if booking_end > now + SECOND {
+            return Err(limit_exceeded(user, per_second));
+        }
+        *booked_until = booking_end;
         Ok(())
     }
+}
+
+/// The error is *unavailable*, so clients retry with a backoff.
+fn limit_exceeded(user: &UserName, per_second: u32) -> Error {
+    let message =
+        format!("{user} exceeds the limit of {per_second} requests per second: slow down");
+    Error::new(ErrorKind::Unavailable, Subject::User, message)
 }
 
 #[cfg(test)]

@@ -1,5 +1,8 @@
-//! The master key. It is created on first use, and decrypted only for the calls that need it. So a node with a
-//! different cluster secret still starts, and serves everything else.
+//! The master key, which encrypts the secret keys of S3. The directory stores *seals* of it: copies that are each
+//! encrypted with a key derived from a cluster secret.
+//!
+//! The master key is created on first use, and decrypted only for the calls that need it. So a node with a different
+//! cluster secret still starts, and serves everything else.
 
 use crate::{consensus::partition::RequestError, service::Services};
 use model::{Error, ErrorKind, Sealed, Subject};
@@ -42,10 +45,10 @@ impl Services {
             return Ok(seals);
         }
         let seams = &self.node.seams;
-        let seal = self
-            .sealing_key()
-            .seal_master(seams.random_bytes(), &SealingKey::new(seams.random_bytes()));
-        let command = Command::PutMasterKey(PutMasterKey { expected: seals, seals: vec![seal] });
+        let nonce = seams.random_bytes();
+        let seal = self.sealing_key().seal_master(nonce, &SealingKey::new(seams.random_bytes()));
+        let command =
+            Command::PutMasterKey(PutMasterKey { expected: Vec::new(), seals: vec![seal] });
         match self.propose(self.node.directory(), &seams.random_bytes::<16>(), command).await {
             Ok(_) => {}
             // Another call created it first.
@@ -63,18 +66,22 @@ impl Services {
 
 /// Rejects a change that would leave the running cluster without access to its master key.
 fn check_nothing_is_lost(sealing_key: &SealingKey, put: &PutMasterKey) -> Result<(), Error> {
-    let message =
-        match (sealing_key.open_master(&put.expected), sealing_key.open_master(&put.seals)) {
-            (_, Err(_)) => {
-                "the metadata nodes' secret could no longer decrypt the master key: check the \
+    let conflict = |message| Error::new(ErrorKind::Conflict, Subject::Request, message);
+    let Ok(new_key) = sealing_key.open_master(&put.seals) else {
+        return Err(conflict(
+            "the metadata nodes' secret could no longer decrypt the master key: check the \
              secret files, and restart every daemon with the new secret before you drop the \
-             old one"
-            }
-            (Ok(before), Ok(after)) if before != after => {
-                "the master key is not replaced, because the metadata nodes' secret can still \
-             decrypt it"
-            }
-            (_, Ok(_)) => return Ok(()),
-        };
-    Err(Error::new(ErrorKind::Conflict, Subject::Request, message))
+             old one",
+        ));
+    };
+    // Only a master key that can no longer be decrypted may be replaced by another.
+    if let Ok(old_key) = sealing_key.open_master(&put.expected)
+        && old_key != new_key
+    {
+        return Err(conflict(
+            "the master key is not replaced, because the metadata nodes' secret can still \
+             decrypt it",
+        ));
+    }
+    Ok(())
 }

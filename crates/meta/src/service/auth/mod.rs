@@ -26,7 +26,8 @@ pub(super) mod suspensions;
 pub(crate) mod tokens;
 pub(crate) mod users;
 
-/// Runs the first arm whose message type `$message`, a `&dyn Any`, has.
+/// A `match` on the type of `$message`, which is a `&dyn Any`. Each arm names a message of `proto::v1`, and sees the
+/// downcast message as `$name`.
 macro_rules! match_message {
     ($message:ident as $name:ident { $($type:ident => $arm:expr,)+ _ => $other:expr, }) => {
         $(if let Some($name) = $message.downcast_ref::<proto::v1::$type>() { $arm } else)+ { $other }

@@ -47,9 +47,10 @@ impl<'a> Need<'a> {
     pub(super) fn new(action: Action, scope: Scope<'a>) -> Self {
         let rules = action.rules();
         let right = match rules.native {
-            // The RPC's right and `rights.rs` demand the base role.
+            // A `cairn:` action adds no right: the RPC's own right and `rights.rs` already demand the base role.
             _ if action.is_of(Service::Cairn) => Right::Known,
-            NativeRule::RoleOrAllow(right) | NativeRule::Role(right @ Right::Manage) => right,
+            NativeRule::RoleOrAllow(right) => right,
+            NativeRule::Role(Right::Manage) => Right::Manage,
             _ if rules.verb == Verb::Read => Right::Read,
             _ => Right::Write,
         };
@@ -90,7 +91,7 @@ pub(super) struct Needs<'a> {
     pub(super) policy: Option<&'a str>,
     /// The rules by which a read finds its version.
     pub(super) rules: Option<Rules>,
-    /// The multipart upload that the request continues. Its record stands for `data`.
+    /// The multipart upload that the request continues. The upload's record then takes the place of `data`.
     pub(super) continued_upload: Option<&'a v1::UploadRef>,
     /// The completed upload whose version the request reads.
     pub(super) read_upload: Option<&'a v1::UploadRef>,
@@ -111,27 +112,18 @@ impl<'a> Needs<'a> {
         let is_exception =
             needs.add_for_objects(request) || needs.add_for_containers(request, highest_right);
         if !is_exception && rpc.action.is_of(Service::S3) {
-            let scope = match (rpc.name, request.object()) {
-                ("StagePage" | "Abort" | "GenerateDataKey" | "KeepContent" | "ReportDamage", _) => {
-                    Scope::Any
-                }
-                ("ResolveContent" | "LookUpAliases", _) => Scope::Listing(""),
-                (_, Some(object)) => Scope::Object(object, Which::Current),
-                (_, None) => Scope::Bucket,
-            };
-            needs.add(rpc.action, scope);
+            needs.add(rpc.action, scope_of_s3_action(rpc, request));
         }
         let is_in_account = rpc.right.is_of_account() || rpc.action.fits_bucket_policy();
         if is_in_account && rpc.action.is_of(Service::Cairn) && !needs.has(rpc.action) {
-            let scope = match request.object() {
-                Some(object) => Scope::Object(object, Which::Current),
-                None if rpc.action.is_on_object() => Scope::Any,
-                None => Scope::Bucket,
-            };
-            needs.add(rpc.action, scope);
+            needs.add(rpc.action, scope_of_cairn_action(rpc, request));
         }
-        // The gate lets every role pass, so an action or the role must stand for the RPC's right.
-        needs.base_role |= needs.actions.iter().all(|need| need.right < rpc.right);
+        // The gate lets every role pass if a policy could allow the call. So unless one of the actions demands the
+        // RPC's right, the base role must have that right.
+        let action_demands_right = needs.actions.iter().any(|need| need.right >= rpc.right);
+        if !action_demands_right {
+            needs.base_role = true;
+        }
         needs
     }
 
@@ -151,5 +143,24 @@ impl<'a> Needs<'a> {
 
     fn add_all(&mut self, actions: &[Action], scope: Scope<'a>) {
         actions.iter().for_each(|action| self.add(*action, scope));
+    }
+}
+
+fn scope_of_s3_action<'a>(rpc: &Rpc, request: &'a dyn ResourceNames) -> Scope<'a> {
+    match rpc.name {
+        "StagePage" | "Abort" | "GenerateDataKey" | "KeepContent" | "ReportDamage" => Scope::Any,
+        "ResolveContent" | "LookUpAliases" => Scope::Listing(""),
+        _ => match request.object() {
+            Some(object) => Scope::Object(object, Which::Current),
+            None => Scope::Bucket,
+        },
+    }
+}
+
+fn scope_of_cairn_action<'a>(rpc: &Rpc, request: &'a dyn ResourceNames) -> Scope<'a> {
+    match request.object() {
+        Some(object) => Scope::Object(object, Which::Current),
+        None if rpc.action.is_on_object() => Scope::Any,
+        None => Scope::Bucket,
     }
 }

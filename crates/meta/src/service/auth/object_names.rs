@@ -28,7 +28,8 @@ const BUCKETS_PER_READ: usize = 8;
 
 type SettingsById = BTreeMap<ContainerId, Arc<BucketSettings>>;
 
-/// Clears each object's name unless the caller may list that name. Any replica decides, as in all status calls.
+/// Clears each object's name unless the caller may list that name. As in all status calls, the policies may come from
+/// a replica of any age.
 pub(crate) async fn hide_denied(
     node: &Node,
     extensions: &Extensions,
@@ -37,14 +38,7 @@ pub(crate) async fn hide_denied(
     // Daemons have no policies.
     let Some(user) = extensions.get::<AuthorizedUser>() else { return };
     records.retain(|record| !record.object.is_empty());
-    let mut buckets = BTreeMap::<PartitionId, BTreeSet<ContainerId>>::new();
-    for record in &records {
-        let Some((account, bucket)) = bucket_of(record) else { continue };
-        let id = ContainerId::of(&account, &bucket);
-        if let Ok(partition) = node.partition_id(id.slot()) {
-            buckets.entry(partition).or_default().insert(id);
-        }
-    }
+    let buckets = buckets_by_partition(node, &records);
     let mut reads = Vec::new();
     if let Some(cache) = extensions.get::<Arc<RightsCache>>() {
         for (partition, ids) in buckets {
@@ -57,6 +51,21 @@ pub(crate) async fn hide_denied(
             record.object.clear();
         }
     }
+}
+
+fn buckets_by_partition(
+    node: &Node,
+    records: &[&mut RequestRecord],
+) -> BTreeMap<PartitionId, BTreeSet<ContainerId>> {
+    let mut buckets = BTreeMap::<PartitionId, BTreeSet<ContainerId>>::new();
+    for record in records {
+        let Some((account, bucket)) = bucket_of(record) else { continue };
+        let id = ContainerId::of(&account, &bucket);
+        if let Ok(partition) = node.partition_id(id.slot()) {
+            buckets.entry(partition).or_default().insert(id);
+        }
+    }
+    buckets
 }
 
 fn bucket_of(record: &RequestRecord) -> Option<(AccountName, ContainerName)> {
@@ -85,6 +94,7 @@ async fn read_settings(
     found
 }
 
+/// Whether the user may list the object of a record. False if the bucket's settings could not be read.
 fn may_list(user: &AuthorizedUser, settings: &SettingsById, record: &RequestRecord) -> bool {
     // The request ended before its bucket was found, so no policy can be evaluated.
     if record.account.is_empty() {

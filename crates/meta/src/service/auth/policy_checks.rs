@@ -11,8 +11,8 @@ use s3::{
 };
 use state::read;
 
-/// The partition's feature level for the checks below. A follower, or a node that has just started, may not have applied
-/// an upgrade yet.
+/// The partition's feature level for the checks below. A follower, or a node that has just started, may not have
+/// applied an upgrade yet.
 pub(crate) async fn confirmed_level(partition: &Partition) -> Result<u32, RequestError> {
     if partition.feature_level() < level::CONDITION_KEYS {
         partition.linearizable_view().await?;
@@ -21,6 +21,7 @@ pub(crate) async fn confirmed_level(partition: &Partition) -> Result<u32, Reques
 }
 
 /// Rejects a policy that the daemons of a cluster at `level` may be unable to parse. They would deny everything.
+/// `has_newer_keys` tells whether the policy has condition keys or actions that need `level::CONDITION_KEYS`.
 fn check_level(level: u32, has_newer_keys: impl FnOnce() -> bool) -> Result<(), Error> {
     let needed = level::CONDITION_KEYS;
     if level >= needed || !has_newer_keys() {
@@ -70,8 +71,10 @@ pub(crate) fn check_bucket_policy(
 }
 
 impl Services {
-    /// Rejects a trust policy that is malformed or open to strangers. A role that an earlier release stored so can
-    /// still be revoked and limited, but gets no other base role.
+    /// Rejects a trust policy that is malformed or open to strangers.
+    ///
+    /// An earlier release may have stored a role with such a policy. That role can still be changed, for example to
+    /// revoke its sessions, as long as its trust policy and its base role stay the same.
     pub(crate) async fn check_trust_policy(&self, role: &Identity) -> Result<(), RequestError> {
         let Some(text) = &role.trust_policy else { return Ok(()) };
         let Err(error) = TrustPolicy::check(text, role.name.account.as_ref()) else {

@@ -35,6 +35,7 @@ impl PropertyOwner {
     }
 
     pub(super) fn right_to_set_quota(self) -> Right {
+        // Both quotas need the same right.
         self.required_right(self.quota_keys()[0])
     }
 
@@ -131,6 +132,8 @@ pub(crate) fn hide_private(properties: &mut Properties, highest_right: Right) {
     }
 }
 
+// The checks of single requests, which `extra_checks!` in `rights.rs` calls.
+
 pub(crate) fn create_account(
     message: &v1::CreateAccountRequest,
     highest_right: Right,
@@ -156,10 +159,10 @@ pub(crate) fn lock_container(
     message: &v1::LockContainerRequest,
     highest_right: Right,
 ) -> Result<(), Error> {
-    message
-        .create
-        .iter()
-        .try_for_each(|new| PropertyOwner::NewContainer.check_set(&new.properties, highest_right))
+    match &message.create {
+        Some(new) => PropertyOwner::NewContainer.check_set(&new.properties, highest_right),
+        None => Ok(()),
+    }
 }
 
 pub(crate) fn update_container(
@@ -177,8 +180,9 @@ pub(crate) fn create_snapshot(
     message: &v1::CreateSnapshotRequest,
     highest_right: Right,
 ) -> Result<(), Error> {
-    let mut properties = message.source.iter().flat_map(|source| &source.properties);
-    properties.try_for_each(|property| {
-        PropertyOwner::NewContainer.check_key(&property.key, highest_right)
-    })
+    let Some(source) = &message.source else { return Ok(()) };
+    for property in &source.properties {
+        PropertyOwner::NewContainer.check_key(&property.key, highest_right)?;
+    }
+    Ok(())
 }

@@ -28,8 +28,10 @@ pub(crate) trait RequestChecks: ResourceNames {
 
 proto::impl_for_requests_without_extra_checks!(RequestChecks);
 
-/// Implements the checks of requests whose RPC has the option `extra_checks`. `by` gives the function that checks the
-/// request's properties. `needs` gives an additional right and its condition.
+/// Implements the checks of requests whose RPC has the option `extra_checks`. An entry has one of two forms:
+///
+/// - `Request by check`: the function `check` in `properties` checks the request.
+/// - `Request needs Right if condition`: the request needs that right too, if the condition holds for its message.
 macro_rules! extra_checks {
     ($($request:ident $(by $check:ident)? $(needs $right:ident if $applies:expr)?,)*) => {
         $(
@@ -79,9 +81,9 @@ impl RequestChecks for v1::StoreSmallRequest {
 impl RequestChecks for v1::SetFrozenRequest {
     /// A job may freeze a container with a lease, and release that lease. Only operators freeze and thaw permanently.
     fn extra_right(&self) -> Option<Right> {
-        let is_from_job = matches!(self.frozen, Some(v1::set_frozen_request::Frozen::Lease(_)))
-            || (self.frozen.is_none() && self.job.is_some());
-        (!is_from_job).then_some(Right::Cluster)
+        let takes_lease = matches!(self.frozen, Some(v1::set_frozen_request::Frozen::Lease(_)));
+        let releases_lease = self.frozen.is_none() && self.job.is_some();
+        if takes_lease || releases_lease { None } else { Some(Right::Cluster) }
     }
 }
 
@@ -138,8 +140,10 @@ pub(super) fn check_account(
     if account == Some(SYSTEM_ACCOUNT) {
         properties::require(Right::Cluster, highest_right, "access to the system account")?;
     }
-    if admitted.right.is_of_account() && highest_right < Right::Accounts {
-        admitted.check(&account.ok_or_else(denied)?.parse()?)?;
+    let reaches_all_accounts = highest_right >= Right::Accounts;
+    if admitted.right.is_of_account() && !reaches_all_accounts {
+        let account = account.ok_or_else(denied)?.parse()?;
+        admitted.check(&account)?;
     }
     Ok(())
 }

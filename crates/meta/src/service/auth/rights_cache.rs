@@ -9,8 +9,8 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    ContainerId, DocumentKind, Error, IdentityName, Limits, PartitionId, PoliciesBind, Session,
-    level,
+    AccessKey, AccessKeyId, ContainerId, DocumentKind, Error, IdentityName, Limits, PartitionId,
+    PoliciesBind, Session, level,
 };
 use parking_lot::Mutex;
 use s3::{
@@ -22,7 +22,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 use transport::{AccountTag, Cache, Claims, Interner};
 
-/// How long after its confirmation a replica may allow calls. A change of rights must hold within five seconds.
+/// How long a replica may allow calls after it was last known to have all acknowledged changes. A change of rights must
+/// hold within five seconds.
 pub(super) const MAX_AGE: Duration = Duration::from_secs(4);
 
 /// A leader that hangs is replaced after about this time. The client's retry then asks the successor.
@@ -38,8 +39,27 @@ const LIFETIME: Duration = Duration::from_secs(10);
 const KINDS: [DocumentKind; 3] =
     [DocumentKind::Policy, DocumentKind::PublicAccess, DocumentKind::Encryption];
 
-/// A bucket's incarnation, and the revisions of its [`KINDS`].
-type Revisions = (u64, [Option<u64>; 3]);
+/// Identifies the state of a bucket's settings.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct SettingsVersion {
+    /// Tells the bucket from an earlier one of the same name.
+    incarnation: u64,
+    /// The revision of each of the [`KINDS`] that the bucket has.
+    revisions: [Option<u64>; 3],
+}
+
+#[derive(Clone)]
+struct CachedBucket {
+    account: AccountTag,
+    version: SettingsVersion,
+    settings: Arc<BucketSettings>,
+}
+
+/// The access key with which a session was requested, and that key's user.
+struct SessionParent {
+    key: AccessKey,
+    user: Arc<ParsedPrincipal>,
+}
 
 /// The rights of a token.
 pub(super) struct ResolvedUser {
@@ -47,6 +67,7 @@ pub(super) struct ResolvedUser {
     /// The end of the user's ARN.
     pub(super) resource: String,
     pub(super) limits: Limits,
+    /// The APIs that bucket policies bind.
     pub(super) bind: PoliciesBind,
 }
 
@@ -64,7 +85,8 @@ pub(super) struct RightsCache {
     confirmed: Mutex<BTreeMap<(PartitionId, u64), Instant>>,
     principals: Cache<IdentityName, CachedPrincipal>,
     policies: Interner<Policy>,
-    buckets: Cache<ContainerId, (AccountTag, Revisions, Arc<BucketSettings>)>,
+    buckets: Cache<ContainerId, CachedBucket>,
+    /// Shared by all buckets that have none of the [`KINDS`].
     pub(super) no_settings: Arc<BucketSettings>,
 }
 
@@ -76,12 +98,9 @@ impl Default for RightsCache {
                 (AccountTag::of_account(name.account.as_ref()), cached.principal.bytes())
             }),
             policies: Interner::new("native_policies", MAX_PARSED_POLICY_BYTES),
-            buckets: Cache::new(
-                "native_buckets",
-                MAX_BYTES,
-                LIFETIME,
-                |_, (account, _, settings)| (*account, settings.bytes()),
-            ),
+            buckets: Cache::new("native_buckets", MAX_BYTES, LIFETIME, |_, cached| {
+                (cached.account, cached.settings.bytes())
+            }),
             no_settings: Arc::default(),
         }
     }
@@ -96,13 +115,15 @@ impl RightsCache {
         partition: &Partition,
         max_age: Duration,
     ) -> Result<bool, Error> {
-        let (id, started) = (partition.id(), Instant::now());
+        let id = partition.id();
+        let started = Instant::now();
         let replica = (id, partition.incarnation());
         if self.confirmed.lock().get(&replica).is_some_and(|at| at.elapsed() < max_age) {
             return Ok(true);
         }
-        let has_policies = node.partitions.values().any(|any| any.feature_level() >= level::IAM);
-        if !has_policies && !partition.is_leader() {
+        let policies_bind =
+            node.partitions.values().any(|local| local.feature_level() >= level::IAM);
+        if !policies_bind && !partition.is_leader() {
             return Ok(false);
         }
         let cause = match timeout(CONFIRM_TIMEOUT, Box::pin(node.catch_up(partition))).await {
@@ -140,42 +161,29 @@ impl RightsCache {
         claims: &Claims,
         session: Option<&Session>,
     ) -> Result<Option<ResolvedUser>, RequestError> {
-        let name = session.map_or_else(
-            || IdentityName::of_user(&claims.user),
-            |session| session.principal.clone(),
-        );
+        let name = match session {
+            Some(session) => session.principal.clone(),
+            None => IdentityName::of_user(&claims.user),
+        };
         let Some(CachedPrincipal { principal, bind, .. }) = self.principal(node, &name)? else {
             return Ok(None);
         };
         let now = node.time() / 1_000_000;
-        let mut parent_key = None;
-        let mut requester = None;
+        let mut parent = None;
         if let Some(session) = session
-            && let Some(id) = &session.parent_key
+            && let Some(key_id) = &session.parent_key
         {
-            let view = node.directory().local_view();
-            let key = match read::find_access_key(&*view, id)? {
-                // A key that is created again with the same ID revives no session.
-                Some((found, _))
-                    if found.denial(now).is_none()
-                        && found.key.created / 1_000_000 <= session.issued =>
-                {
-                    found.key
-                }
-                _ => return Ok(None),
-            };
-            let user = self.principal(node, &IdentityName::of_user(&key.user))?;
-            requester = user.map(|user| user.principal);
-            let generation = requester.as_ref().map(|user| user.identity.session_generation);
-            if generation.is_none_or(|generation| generation > session.parent_generation) {
+            parent = self.session_parent(node, session, key_id, now)?;
+            if parent.is_none() {
                 return Ok(None);
             }
-            parent_key = Some(key);
         }
-        let is_live =
-            |session: &Session| principal.has_session(session) && !session.is_expired(now);
-        if (principal.base_role, principal.credential_generation) != (claims.role, claims.revision)
-            || !session.is_none_or(is_live)
+        let is_token_outdated = principal.base_role != claims.role
+            || principal.credential_generation != claims.revision;
+        let has_ended =
+            |session: &Session| !principal.has_session(session) || session.is_expired(now);
+        if is_token_outdated
+            || session.is_some_and(has_ended)
             || principal.identity.suspension.is_some()
         {
             return Ok(None);
@@ -184,15 +192,42 @@ impl RightsCache {
         Ok(Some(ResolvedUser {
             caller: S3Caller::with_requester(
                 &principal,
-                parent_key.as_ref(),
+                parent.as_ref().map(|parent| &parent.key),
                 session,
-                requester.as_deref(),
+                parent.as_ref().map(|parent| &*parent.user),
                 &parse,
             )?,
             resource: arn::resource(&name, &principal.identity.path),
             limits: principal.identity.limits,
             bind,
         }))
+    }
+
+    /// `None` if the session has ended because its key no longer works, or the key's user has revoked their sessions.
+    fn session_parent(
+        &self,
+        node: &Node,
+        session: &Session,
+        key_id: &AccessKeyId,
+        now: u64,
+    ) -> Result<Option<SessionParent>, RequestError> {
+        let view = node.directory().local_view();
+        let Some((details, _secret)) = read::find_access_key(&*view, key_id)? else {
+            return Ok(None);
+        };
+        // A key that is created again with the same ID revives no session.
+        let is_newer_than_session = details.key.created / 1_000_000 > session.issued;
+        if details.denial(now).is_some() || is_newer_than_session {
+            return Ok(None);
+        }
+        let key = details.key;
+        let Some(user) = self.principal(node, &IdentityName::of_user(&key.user))? else {
+            return Ok(None);
+        };
+        if user.principal.identity.session_generation > session.parent_generation {
+            return Ok(None);
+        }
+        Ok(Some(SessionParent { key, user: user.principal }))
     }
 
     /// A user or IAM role in the local replica of the directory.
@@ -215,7 +250,7 @@ impl RightsCache {
         Ok(Some(cached))
     }
 
-    /// The principal's policies, for a decision about a request that is not made.
+    /// A user or IAM role with its parsed policies, for `CheckAccess`.
     pub(super) fn parsed_principal(
         &self,
         node: &Node,
@@ -243,13 +278,15 @@ impl RightsCache {
         let Some(bucket) = read::find_container(view, id)? else {
             return Ok(self.no_settings.clone());
         };
-        let kinds = KINDS.map(|kind| bucket.documents.get(&kind).copied());
-        if kinds.iter().all(Option::is_none) {
+        let revisions = KINDS.map(|kind| bucket.documents.get(&kind).copied());
+        if revisions.iter().all(Option::is_none) {
             return Ok(self.no_settings.clone());
         }
-        let revisions = (bucket.incarnation, kinds);
-        if let Some((.., settings)) = self.buckets.get(id).filter(|(_, of, _)| *of == revisions) {
-            return Ok(settings);
+        let version = SettingsVersion { incarnation: bucket.incarnation, revisions };
+        if let Some(cached) = self.buckets.get(id)
+            && cached.version == version
+        {
+            return Ok(cached.settings);
         }
         let mut settings = BucketSettings::default();
         for kind in KINDS {
@@ -259,7 +296,7 @@ impl RightsCache {
         }
         let settings = Arc::new(settings);
         let account = AccountTag::of(bucket.account.as_str());
-        self.buckets.insert(*id, (account, revisions, settings.clone()));
+        self.buckets.insert(*id, CachedBucket { account, version, settings: settings.clone() });
         Ok(settings)
     }
 }

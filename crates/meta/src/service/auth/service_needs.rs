@@ -1,4 +1,7 @@
-//! The actions of a call that concern no bucket: the RPC's own, and those that the IAM API has for the same effects.
+//! Decides the actions of a call that concern no bucket.
+//!
+//! A native call that reads or changes users, identities or keys has a `cairn:` action of its own. It also needs the
+//! actions that the IAM API or KMS has for the same effects, so that a policy holds whichever API a user takes.
 
 use super::{
     caller::{AuthorizedUser, denial},
@@ -40,7 +43,8 @@ impl ServiceNeeds {
 
     /// With `granted`, only a Deny rejects an action.
     fn check(&self, user: &AuthorizedUser, granted: bool) -> Result<(), Error> {
-        let (account, resource) = (self.account.as_ref(), self.resource.as_str());
+        let account = self.account.as_ref();
+        let resource = self.resource.as_str();
         for &action in &self.actions {
             let request =
                 ServiceRequest { context: user.context(), action, account, resource, granted };
@@ -76,19 +80,26 @@ pub(super) fn check_request(
         return Err(Error::new(model::ErrorKind::Denied, model::Subject::Request, text).into());
     }
     let is_operator = claims.role.reach() >= Right::Cluster;
+    // Some administrative RPCs are open to all users. Below the role operator, each equivalent action needs an Allow.
     let needs_allow = !is_operator && rpc.right == Right::Known && rpc.action.is_of(Service::Cairn);
-    if !(needs_allow || (is_operator && has_policies)) {
+    // An operator needs no Allow, but a Deny holds.
+    let may_be_denied = is_operator && has_policies;
+    if !needs_allow && !may_be_denied {
         return Ok(());
     }
     let view = node.directory().local_view();
     let equivalent = equivalent_needs(&*view, rpc.name, message)?;
-    let is_own = |needs: &ServiceNeeds| {
+    let is_in_own_account = |needs: &ServiceNeeds| {
         needs.account.is_some() && needs.account.as_ref() == claims.user.account()
     };
-    if needs_allow && (equivalent.is_empty() || !equivalent.iter().all(is_own)) {
+    let can_be_allowed = !equivalent.is_empty() && equivalent.iter().all(is_in_own_account);
+    if needs_allow && !can_be_allowed {
         return Err(denied().into());
     }
-    Ok(equivalent.iter().try_for_each(|needs| needs.check(user, is_operator))?)
+    for needs in &equivalent {
+        needs.check(user, is_operator)?;
+    }
+    Ok(())
 }
 
 /// A listing of identities has their policies, so the user must be allowed to read each.
@@ -96,21 +107,20 @@ pub(super) fn check_response(user: &AuthorizedUser, response: &dyn Any) -> Resul
     let Some(page) = response.downcast_ref::<v1::IdentityPage>() else { return Ok(()) };
     let Some(signer) = user.resolved.caller.signer() else { return Err(denied()) };
     let is_operator = signer.role.reach() >= Right::Cluster;
-    if user.call.rpc.name != "ListIdentities"
-        || (is_operator && !user.resolved.caller.has_policies())
-    {
+    let is_unrestricted = is_operator && !user.resolved.caller.has_policies();
+    if user.call.rpc.name != "ListIdentities" || is_unrestricted {
         return Ok(());
     }
     for message in &page.identities {
         let mut identity = Identity::new(message.name.clone().unwrap_or_default().try_into()?);
         identity.path.clone_from(&message.path);
-        to_read(&identity).check(user, is_operator)?;
+        needs_to_read(&identity).check(user, is_operator)?;
     }
     Ok(())
 }
 
-/// Users may always ask about themselves. Another principal must be in an account that the user reaches, and takes the
-/// role `admin` or an Allow.
+/// Decides whom a user may ask about with `CheckAccess`. Users may always ask about themselves. Another principal must
+/// be in an account that the user reaches, and the user needs the role `admin` or an Allow.
 fn check_access_query(
     node: &Node,
     user: &AuthorizedUser,
@@ -128,8 +138,10 @@ fn check_access_query(
     if account.is_some() && !reaches(account.as_ref()) {
         return Err(denied().into());
     }
-    if principal == IdentityName::of_user(name) && user.call.origin.session.is_none() {
-        // The answer for another address shows what a Deny hides from this one.
+    let asks_about_self =
+        principal == IdentityName::of_user(name) && user.call.origin.session.is_none();
+    if asks_about_self {
+        // The answer for another source address could reveal what a Deny hides from the user's real address.
         if message.source.is_some() {
             user.check_not_denied(user.call.rpc.action, None, "*")?;
         }
@@ -139,13 +151,13 @@ fn check_access_query(
         return Err(denied().into());
     }
     user.check_not_denied(user.call.rpc.action, None, "*")?;
-    let identity = stored(&*node.directory().local_view(), principal)?;
+    let identity = stored_or_empty(&*node.directory().local_view(), principal)?;
     let needs = ServiceNeeds::on_identity(&identity, &[Action::IamSimulatePrincipalPolicy]);
     Ok(needs.check(user, reach >= Right::Manage)?)
 }
 
 /// The stored identity, or an empty one with that name.
-fn stored(view: &dyn Read, name: IdentityName) -> Result<Identity, Failure> {
+fn stored_or_empty(view: &dyn Read, name: IdentityName) -> Result<Identity, Failure> {
     Ok(read::find_identity(view, &name)?.unwrap_or_else(|| Identity::new(name)))
 }
 
@@ -156,9 +168,12 @@ fn equivalent_needs(
     message: &dyn Any,
 ) -> Result<Vec<ServiceNeeds>, Failure> {
     let on_user = |name: &UserName, actions: &[Action]| -> Result<_, Failure> {
-        Ok(vec![ServiceNeeds::on_identity(&stored(view, IdentityName::of_user(name))?, actions)])
+        Ok(vec![ServiceNeeds::on_identity(
+            &stored_or_empty(view, IdentityName::of_user(name))?,
+            actions,
+        )])
     };
-    let on_owner = |key: &str, action: Action| -> Result<_, Failure> {
+    let on_key_owner = |key: &str, action: Action| -> Result<_, Failure> {
         match read::find_access_key(view, &key.parse()?)? {
             Some((found, _)) => on_user(&found.key.user, &[action]),
             None => Ok(vec![ServiceNeeds::on_account(None, action)]),
@@ -175,17 +190,17 @@ fn equivalent_needs(
                     ServiceNeeds::on_account(name.account, IdentityVerb::List.on(name.kind))
                 }
                 "ListHolders" if name.kind == IdentityKind::Policy => {
-                    ServiceNeeds::on_identity(&stored(view, name)?, &[Action::IamListEntitiesForPolicy])
+                    ServiceNeeds::on_identity(&stored_or_empty(view, name)?, &[Action::IamListEntitiesForPolicy])
                 }
-                _ => to_read(&stored(view, name)?),
+                _ => needs_to_read(&stored_or_empty(view, name)?),
             }])
         },
         PutIdentityRequest => {
             let new = Identity::try_from(m.identity.clone().unwrap_or_default())?;
-            to_write(view, &new)
+            needs_to_write(view, &new)
         },
         DeleteIdentityRequest => {
-            let identity = stored(view, m.name.clone().unwrap_or_default().try_into()?)?;
+            let identity = stored_or_empty(view, m.name.clone().unwrap_or_default().try_into()?)?;
             Ok(vec![ServiceNeeds::on_identity(&identity, &[IdentityVerb::Delete.on(identity.name.kind)])])
         },
         PutUserRequest => {
@@ -201,8 +216,8 @@ fn equivalent_needs(
         ListUsersRequest => on_account(m.account.as_deref(), Action::IamListUsers),
         CreateAccessKeyRequest => on_user(&m.user.parse()?, &[Action::IamCreateAccessKey]),
         SetSecretKeyRequest => on_user(&m.user.parse()?, &[Action::IamCreateAccessKey]),
-        UpdateAccessKeyRequest => on_owner(&m.id, Action::IamUpdateAccessKey),
-        DeleteAccessKeyRequest => on_owner(&m.id, Action::IamDeleteAccessKey),
+        UpdateAccessKeyRequest => on_key_owner(&m.id, Action::IamUpdateAccessKey),
+        DeleteAccessKeyRequest => on_key_owner(&m.id, Action::IamDeleteAccessKey),
         ListAccessKeysRequest => match &m.user {
             Some(user) => on_user(&user.parse()?, &[Action::IamListAccessKeys]),
             None => on_account(None, Action::IamListAccessKeys),
@@ -232,12 +247,13 @@ fn equivalent_needs(
     })
 }
 
+/// The actions whose condition holds.
 fn applying<const N: usize>(actions: [(bool, Action); N]) -> Vec<Action> {
     actions.into_iter().filter_map(|(applies, action)| applies.then_some(action)).collect()
 }
 
 /// A native call returns the whole identity, for which the IAM API has several calls.
-fn to_read(identity: &Identity) -> ServiceNeeds {
+fn needs_to_read(identity: &Identity) -> ServiceNeeds {
     let kind = identity.name.kind;
     let has_policies =
         matches!(kind, IdentityKind::User | IdentityKind::Group | IdentityKind::Role);
@@ -254,7 +270,27 @@ fn to_read(identity: &Identity) -> ServiceNeeds {
 /// The actions of IAM that turn an identity into `new`, apart from those on its groups.
 fn changing_actions(old: &Identity, new: &Identity, is_new: bool) -> Vec<Action> {
     let kind = new.name.kind;
-    let (before, after) = (&old.inline_policies, &new.inline_policies);
+    let puts_inline =
+        new.inline_policies.iter().any(|(name, text)| old.inline_policies.get(name) != Some(text));
+    let deletes_inline =
+        old.inline_policies.keys().any(|name| !new.inline_policies.contains_key(name));
+    let mut actions = applying([
+        (!new.policies.is_subset(&old.policies), IdentityVerb::Attach.on(kind)),
+        (!old.policies.is_subset(&new.policies), IdentityVerb::Detach.on(kind)),
+        (puts_inline, IdentityVerb::PutInline.on(kind)),
+        (deletes_inline, IdentityVerb::DeleteInline.on(kind)),
+    ]);
+    if is_new {
+        actions.push(IdentityVerb::Create.on(kind));
+    } else {
+        actions.extend(updating_actions(old, new));
+    }
+    actions
+}
+
+/// The actions for those changes of an existing identity that its creation would cover.
+fn updating_actions(old: &Identity, new: &Identity) -> Vec<Action> {
+    let kind = new.name.kind;
     let changes_settings = old.base_role != new.base_role
         || old.max_session_seconds != new.max_session_seconds
         || old.limits != new.limits
@@ -264,43 +300,26 @@ fn changing_actions(old: &Identity, new: &Identity, is_new: bool) -> Vec<Action>
         || old.thumbprints != new.thumbprints
         || old.login_profile != new.login_profile
         || old.session_generation != new.session_generation;
-    let mut actions = applying([
-        (!new.policies.is_subset(&old.policies), IdentityVerb::Attach.on(kind)),
-        (!old.policies.is_subset(&new.policies), IdentityVerb::Detach.on(kind)),
-        (
-            after.iter().any(|(name, text)| before.get(name) != Some(text)),
-            IdentityVerb::PutInline.on(kind),
-        ),
-        (before.keys().any(|name| !after.contains_key(name)), IdentityVerb::DeleteInline.on(kind)),
-    ]);
-    actions.extend(match is_new {
-        true => vec![IdentityVerb::Create.on(kind)],
-        false => applying([
-            (changes_settings, IdentityVerb::Update.on(kind)),
-            (
-                new.tags.iter().any(|(key, value)| old.tags.get(key) != Some(value)),
-                IdentityVerb::Tag.on(kind),
-            ),
-            (old.tags.keys().any(|key| !new.tags.contains_key(key)), IdentityVerb::Untag.on(kind)),
-            (old.trust_policy != new.trust_policy, Action::IamUpdateAssumeRolePolicy),
-            (old.versions != new.versions, Action::IamCreatePolicyVersion),
-            (old.default_version != new.default_version, Action::IamSetDefaultPolicyVersion),
-            (old.audiences != new.audiences, Action::IamAddClientIDToOpenIDConnectProvider),
-            (
-                old.audiences.iter().any(|audience| !new.audiences.contains(audience)),
-                Action::IamRemoveClientIDFromOpenIDConnectProvider,
-            ),
-            (old.thumbprints != new.thumbprints, Action::IamUpdateOpenIDConnectProviderThumbprint),
-            (
-                old.versions.keys().any(|id| !new.versions.contains_key(id)),
-                Action::IamDeletePolicyVersion,
-            ),
-        ]),
-    });
-    actions
+    let sets_tag = new.tags.iter().any(|(key, value)| old.tags.get(key) != Some(value));
+    let removes_tag = old.tags.keys().any(|key| !new.tags.contains_key(key));
+    let removes_audience = old.audiences.iter().any(|audience| !new.audiences.contains(audience));
+    let deletes_version = old.versions.keys().any(|id| !new.versions.contains_key(id));
+    applying([
+        (changes_settings, IdentityVerb::Update.on(kind)),
+        (sets_tag, IdentityVerb::Tag.on(kind)),
+        (removes_tag, IdentityVerb::Untag.on(kind)),
+        (old.trust_policy != new.trust_policy, Action::IamUpdateAssumeRolePolicy),
+        (old.versions != new.versions, Action::IamCreatePolicyVersion),
+        (old.default_version != new.default_version, Action::IamSetDefaultPolicyVersion),
+        (old.audiences != new.audiences, Action::IamAddClientIDToOpenIDConnectProvider),
+        (removes_audience, Action::IamRemoveClientIDFromOpenIDConnectProvider),
+        (old.thumbprints != new.thumbprints, Action::IamUpdateOpenIDConnectProviderThumbprint),
+        (deletes_version, Action::IamDeletePolicyVersion),
+    ])
 }
 
-fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failure> {
+/// The actions that storing `new` needs: on the identity, and on each group that it joins or leaves.
+fn needs_to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failure> {
     let old = read::find_identity(view, &new.name)?;
     let is_new = old.is_none();
     let old = old.unwrap_or_else(|| Identity::new(new.name.clone()));
@@ -312,7 +331,7 @@ fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failur
         } else {
             Action::IamRemoveUserFromGroup
         };
-        let group = stored(view, new.name.sibling(IdentityKind::Group, group))?;
+        let group = stored_or_empty(view, new.name.sibling(IdentityKind::Group, group))?;
         needs.push(ServiceNeeds::on_identity(&group, &[action]));
     }
     Ok(needs)

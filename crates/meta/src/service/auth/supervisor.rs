@@ -28,12 +28,14 @@ impl Node {
     pub fn gate(&self) -> Gate {
         let node = self.clone();
         // A node that is not admitted must still accept tokens, so that an operator can ask for its status.
-        let time = move || match node.admission.is_admitted() {
-            true => node.cluster_time(),
-            false => Some(node.time()),
+        let time = move || {
+            if node.admission.is_admitted() { node.cluster_time() } else { Some(node.time()) }
         };
-        let (cache, limits) = Default::default();
-        let supervisor = NodeSupervisor { node: self.clone(), cache, limits };
+        let supervisor = NodeSupervisor {
+            node: self.clone(),
+            cache: Arc::default(),
+            limits: RequestLimits::default(),
+        };
         Gate::new(&self.keys, Arc::new(move || Some(time()? / 1_000_000)), Arc::new(supervisor))
     }
 }
@@ -61,7 +63,9 @@ impl Supervisor for NodeSupervisor {
             return handler(request).await;
         }
         let message = (call.rpc.decode)(request.get_ref().clone())?;
-        let (node, cache, message) = (&self.node, &*self.cache, &*message);
+        let message = &*message;
+        let node = &self.node;
+        let cache = &*self.cache;
         let needs = &Needs::of(call.rpc, message, highest_right(&request));
         let mut audited = AuditedCall::new(&node.config.audit, call, message, &needs.actions);
         audited.changes = audit_changes::describe(node, message, request.metadata());
@@ -90,35 +94,41 @@ impl Supervisor for NodeSupervisor {
 }
 
 impl NodeSupervisor {
-    /// Rejects a status call that a policy denies. Such a call must work without a quorum, so the local replica decides,
-    /// whatever its age. Every client needs the cluster map.
+    /// Rejects a status call that a policy denies. Such a call must work without a quorum, so the local replica
+    /// decides, whatever its age.
     fn check_status_call(
         &self,
         call: &Arc<SupervisedCall>,
         extensions: &mut Extensions,
     ) -> Result<(), Error> {
         let Caller::User(claims) = &call.caller else { return Ok(()) };
+        // Every client needs the cluster map, so no policy can deny the calls that are open to all users.
         if call.rpc.right == Right::Known {
             return Ok(());
         }
         let resolved = self.cache.resolve(&self.node, claims, call.origin.session.as_ref())?;
-        // The gate lets an ended session pass, and an account's activity names objects.
-        if resolved.is_none() && call.rpc.right.is_of_account() {
-            return Err(transport::revoked());
-        }
-        // The gate has rejected a revoked token. This replica may not know a new user yet.
-        let Some(resolved) = resolved else { return Ok(()) };
+        let Some(resolved) = resolved else {
+            // The gate rejects a revoked token, but lets an ended session pass. Such a session must not see the
+            // activity of an account, which names objects.
+            if call.rpc.right.is_of_account() {
+                return Err(transport::revoked());
+            }
+            // The user may be so new that this replica does not know them yet.
+            return Ok(());
+        };
         let user =
             AuthorizedUser::new(call.clone(), Arc::new(resolved), self.node.time() / 1_000_000);
         user.check_not_denied(call.rpc.action, None, "*")?;
         if call.rpc.right.is_of_account() {
+            // The handler uses both to hide the names of objects that the user may not list.
             extensions.insert(user);
             extensions.insert(self.cache.clone());
         }
         Ok(())
     }
 
-    /// Returns the handler's result, unless the call is rejected.
+    /// Authorizes a user's call and runs its handler. The outer error is a rejection by the supervisor, and the inner
+    /// result is the handler's.
     async fn serve_user(
         &self,
         user_call: &UserCall<'_>,
@@ -133,7 +143,7 @@ impl NodeSupervisor {
         let mut max_age = if call.rpc.effect == Effect::Rights { Duration::ZERO } else { MAX_AGE };
         let user = loop {
             match user_call.authorize(resource.as_ref(), max_age).await {
-                // A replica may lack a new user or a new Allow.
+                // A replica may lack a new user or a new Allow, so decide a denial once more, with current replicas.
                 Err(RequestError::Failed(Error {
                     kind: ErrorKind::Denied | ErrorKind::Unauthenticated,
                     ..
@@ -142,20 +152,20 @@ impl NodeSupervisor {
             }
         };
         if let Some(progress) = progress
-            && let Some((owner, _)) = &resource
+            && let Some(resource) = &resource
         {
-            progress.set_owner(owner);
+            progress.set_owner(&resource.account);
         }
         // A gateway counts the requests that it delegates.
-        if let (Some(limit), Protocol::Native) =
-            (user.resolved.limits.requests, call.origin.protocol)
+        if call.origin.protocol == Protocol::Native
+            && let Some(limit) = user.resolved.limits.requests
+            && let Err(error) = self.limits.admit(&claims.user, limit)
         {
-            self.limits.admit(&claims.user, limit).inspect_err(|error| {
-                audited.record_denial(error);
-                if let Some(progress) = progress {
-                    progress.set_limited();
-                }
-            })?;
+            audited.record_denial(&error);
+            if let Some(progress) = progress {
+                progress.set_limited();
+            }
+            return Err(error.into());
         }
         let decides_again = user.depends_on_tags && call.rpc.effect == Effect::Read;
         request.extensions_mut().insert(user.clone());
@@ -165,7 +175,9 @@ impl NodeSupervisor {
             // The handler may have found a newer object than the decision did.
             user_call.authorize(resource.as_ref(), MAX_AGE).await?;
         }
-        if let (Effect::Read, Ok(response)) = (call.rpc.effect, &mut result) {
+        if call.rpc.effect == Effect::Read
+            && let Ok(response) = &mut result
+        {
             user_call.filter_response(&user, resource.as_ref(), &mut **response.get_mut()).await?;
         }
         Ok(result)
@@ -180,7 +192,8 @@ impl UserSupervisor for NodeSupervisor {
     fn is_misdated(&self, claims: &Claims, is_delegated: bool) -> bool {
         let lifetime = self.node.config.token_lifetime.as_secs();
         let now = self.node.time() / 1_000_000;
-        // The console's tokens last longer, and never leave the gateway. Below that level they look like any other.
+        // Only the token of a login is held to `lifetime`. The console's tokens last longer, and never leave the
+        // gateway. Below the feature level IAM, they cannot be told from the tokens of logins.
         let is_login = !is_delegated && self.node.directory().feature_level() >= model::level::IAM;
         let is_suspect = is_login && claims.outlasts(now, lifetime);
         let log_time_ahead = if is_suspect { self.node.log_time_ahead() } else { 0 };

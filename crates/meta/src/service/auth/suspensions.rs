@@ -37,11 +37,13 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    /// Rejects a misspelt name. Before its first container, an account may only have users.
+    /// Rejects a misspelt name. Before its first container, an account may be known only to the directory, through its
+    /// users. So the directory is asked first, and then the account's own partition.
     async fn check_account_is_known(&self, account: &AccountName) -> Result<(), RequestError> {
         let number = AccountNumber::of(account);
-        let numbered = read::account_of(&*self.node.directory().linearizable_view().await?, number);
-        if numbered?.as_ref() == Some(account) || self.is_suspended(account)? {
+        let name_in_directory =
+            read::account_of(&*self.node.directory().linearizable_view().await?, number)?;
+        if name_in_directory.as_ref() == Some(account) || self.is_suspended(account)? {
             return Ok(());
         }
         let reads = [PartitionRead::Account(account.clone())];

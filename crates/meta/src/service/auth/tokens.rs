@@ -1,4 +1,5 @@
-//! Single-use tokens. The directory stores only their hashes.
+//! Single-use tokens, with which a machine joins the cluster or a browser logs in to the console. The directory stores
+//! only their hashes.
 
 use crate::{
     consensus::partition::RequestError,
@@ -14,16 +15,27 @@ pub(crate) fn is_plaintext<T>(request: &Request<T>) -> bool {
     request.extensions().get::<transport::PlaintextMarker>().is_some()
 }
 
+/// The request id under which the log records a redemption. It is derived from the token, so that a retry gets the
+/// recorded result only if it presents the same token.
+fn redemption_id(
+    token_hash: &blake3::Hash,
+    message: &v1::RedeemTokenRequest,
+) -> Result<RequestId, Error> {
+    let mut input = vec![u8::from(message.console)];
+    input.extend_from_slice(&message.request_id);
+    let digest = blake3::keyed_hash(token_hash.as_bytes(), &input);
+    RequestId::try_from(&digest.as_bytes()[..16])
+}
+
 impl Services {
     pub(crate) async fn create_token(
         &self,
         message: v1::CreateTokenRequest,
     ) -> Result<v1::CreateTokenResponse, RequestError> {
-        let kind = message
-            .user
-            .map(|user| user.parse())
-            .transpose()?
-            .map_or(TokenKind::Machine, TokenKind::Console);
+        let kind = match message.user {
+            Some(user) => TokenKind::Console(user.parse()?),
+            None => TokenKind::Machine,
+        };
         let command = Command::PutToken {
             hash: Hash::try_from(&message.hash[..])?,
             kind,
@@ -41,23 +53,22 @@ impl Services {
         if is_plaintext && !message.console {
             return Err(Error::invalid("a join token can be redeemed only over TLS").into());
         }
-        let (directory, hash) = (self.node.directory(), blake3::hash(&message.secret));
-        // A retry gets the recorded result only if it presents the same token.
-        let request = blake3::keyed_hash(
-            hash.as_bytes(),
-            &[&[u8::from(message.console)], &message.request_id[..]].concat(),
-        );
-        let (request, hash) = (RequestId::try_from(&request.as_bytes()[..16])?, Hash(hash.into()));
+        let directory = self.node.directory();
+        let hash = blake3::hash(&message.secret);
+        let request = redemption_id(&hash, &message)?;
+        let hash = Hash(hash.into());
         // This call needs no authentication, so only a valid token may reach the log.
         let view = directory.linearizable_view().await?;
-        if read::recorded_reply(&*view, &request)?.is_none() {
+        let is_retry = read::recorded_reply(&*view, &request)?.is_some();
+        if !is_retry {
             let now = if directory.feature_level() >= model::level::DATES {
                 self.node.date()
             } else {
                 directory.time(self.node.now()).assumed_date()
             };
             let kind = read::token(&*view, &hash, now)?;
-            if message.console == (kind == TokenKind::Machine) {
+            let is_console_token = matches!(kind, TokenKind::Console(_));
+            if is_console_token != message.console {
                 return Err(read::invalid_token().into());
             }
         }

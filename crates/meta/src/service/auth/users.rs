@@ -23,7 +23,7 @@ const MAX_PAGE: u32 = 1000;
 /// The address and the API of a client that logs in.
 type LoginOrigin = (Option<IpAddr>, Protocol);
 
-/// The client that a gateway logs in, or else the caller.
+/// The origin of a login. A gateway names the client that it logs in. Any other caller is the client itself.
 pub(super) fn login_origin(call: &SupervisedCall, message: &v1::LoginRequest) -> LoginOrigin {
     let mut protocols = [Protocol::S3, Protocol::Swift, Protocol::Console].into_iter();
     match protocols.find(|protocol| protocol.as_str() == message.protocol) {
@@ -89,7 +89,8 @@ impl Services {
         Ok(v1::LoginResponse { token, seconds, user: Some(user.into()) })
     }
 
-    /// Whether `key` is the key of a user. Chosen keys can be guessed, so failures with those are throttled.
+    /// Whether `key` matches the `stored` hash of a user's key. A key that a person chose can be guessed, unlike a
+    /// generated one, so failed attempts with such keys are throttled.
     async fn check_key(
         &self,
         name: String,
@@ -97,13 +98,14 @@ impl Services {
         stored: Option<&KeyHash>,
         (source, protocol): LoginOrigin,
     ) -> Result<bool, Error> {
-        let (checker, logins) = (&self.node.key_checker, &self.node.logins);
+        let checker = &self.node.key_checker;
+        let logins = &self.node.logins;
         if key.is_generated() {
             return checker.check(&name, key, stored, ClientKind::Stranger).await;
         }
         let client = (name, source.map(transport::network));
         let fingerprint = checker.fingerprint(key, stored);
-        let kind = logins.begin(&client, fingerprint).map_err(|wait| {
+        let client_kind = logins.begin(&client, fingerprint).map_err(|wait| {
             metrics::counter!("cairn_logins_total", "outcome" => "throttled").increment(1);
             // Applications, and gateways of earlier releases, take *exhausted* for a lack of space.
             let kind = match protocol {
@@ -112,7 +114,8 @@ impl Services {
             };
             error_condition::login_throttled(kind, wait)
         })?;
-        let is_valid = checker.check(&client.0, key, stored, kind).await?;
+        let (name, _network) = &client;
+        let is_valid = checker.check(name, key, stored, client_kind).await?;
         logins.end(&client, fingerprint, is_valid);
         Ok(is_valid)
     }
@@ -161,7 +164,8 @@ impl Services {
     ) -> Result<v1::User, RequestError> {
         let name: UserName = message.name.parse()?;
         let view = self.node.directory().linearizable_view().await?;
-        // An older gateway would ignore the user's policies and suspension. It rejects the requests of a user whom it cannot find.
+        // An older gateway would ignore the user's policies and suspension. Hiding such a user makes the gateway reject
+        // the user's requests.
         if ignores_policies {
             let principal = state::read::resolve_principal(&*view, &IdentityName::of_user(&name));
             let is_restricted =
@@ -174,15 +178,16 @@ impl Services {
         }
         let record = state::read::find_user(&*view, &name)?;
         let not_found = || Error::not_found(Subject::User, format!("there is no user {name}"));
-        with_suspension(&*view, record.ok_or_else(not_found)?.0)
+        let (user, _key_hash) = record.ok_or_else(not_found)?;
+        with_suspension(&*view, user)
     }
 
     pub(crate) async fn list_users(
         &self,
         message: v1::ListUsersRequest,
     ) -> Result<v1::ListUsersResponse, RequestError> {
-        let account = message.account.map(|a| a.parse::<AccountName>()).transpose()?;
-        let after = message.after.map(|a| a.parse::<UserName>()).transpose()?;
+        let account = message.account.map(|name| name.parse::<AccountName>()).transpose()?;
+        let after = message.after.map(|name| name.parse::<UserName>()).transpose()?;
         let limit = if message.limit == 0 { MAX_PAGE } else { message.limit.min(MAX_PAGE) };
         let view = self.node.directory().linearizable_view().await?;
         let (users, truncated) =

@@ -1,4 +1,4 @@
-//! The values that requests set in the cluster.
+//! Describes, for the audit log, the values that requests set in the cluster: volumes, policies, workers and members.
 
 use super::Changes;
 use crate::service::auth::match_message;

@@ -1,4 +1,4 @@
-//! The values that requests set in accounts, buckets and objects.
+//! Describes, for the audit log, the values that requests set in accounts, buckets and objects.
 
 use super::Changes;
 use crate::{node::Node, service::auth::match_message};
@@ -104,7 +104,9 @@ impl Changes {
 
     fn add_mode(&mut self, mode: v1::CommitMode, delete_at: Option<u64>) {
         self.add_if(mode == v1::CommitMode::Append, "append");
-        self.0.extend(delete_at.is_some().then(|| describe::expiry(delete_at)));
+        if delete_at.is_some() {
+            self.add(describe::expiry(delete_at));
+        }
     }
 
     fn add_new_version(
@@ -134,7 +136,11 @@ impl Changes {
 
     /// Zero removes the expiry.
     fn add_expiry_change(&mut self, delete_at: Option<u64>) {
-        self.0.extend(delete_at.map(|at| describe::expiry((at > 0).then_some(at))));
+        match delete_at {
+            None => {}
+            Some(0) => self.add(describe::expiry(None)),
+            Some(at) => self.add(describe::expiry(Some(at))),
+        }
     }
 
     /// An empty policy and a quota of zero remove the setting.
@@ -163,6 +169,7 @@ impl Changes {
         self.add_properties(&changes.set);
     }
 
+    /// Adds a list of changes as one phrase of limited length.
     fn add_bounded(&mut self, changes: Vec<String>) {
         if !changes.is_empty() {
             self.add(describe::bounded(changes.join(", ")));

@@ -47,9 +47,10 @@ pub(super) struct BucketDecider<'a> {
 }
 
 impl BucketDecider<'_> {
+    /// Rejects a denied action. If no policy applies, the base role alone decides.
     pub(super) fn check(&self, need: &Need<'_>) -> Result<(), Error> {
         if has_policies(&self.user.context(), &self.bucket.settings) {
-            self.evaluate(need).map_err(|failure| RequestError::from(failure).into())
+            self.evaluate_policies(need).map_err(|failure| RequestError::from(failure).into())
         } else if self.reach < self.user.call.rpc.right {
             Err(transport::denied())
         } else {
@@ -57,16 +58,20 @@ impl BucketDecider<'_> {
         }
     }
 
-    fn evaluate(&self, need: &Need<'_>) -> Result<(), Failure> {
+    fn evaluate_policies(&self, need: &Need<'_>) -> Result<(), Failure> {
         if need.if_versioned && !self.is_versioned()? {
             return Ok(());
         }
         let settings = &*self.bucket.settings;
-        let stored =
+        // Conditions test the tags, lock and encryption of the new data. A rewrite takes them from the object, a part
+        // from its upload, and any other write from the request.
+        let inherited =
             if need.rewrites { self.object_data(need.scope)? } else { self.upload_data()? };
-        let data = stored.as_ref().unwrap_or(&self.needs.data);
+        let data = inherited.as_ref().unwrap_or(&self.needs.data);
         let headers = self.headers(data)?;
-        let (key, object): (ObjectName, Option<Object>);
+        // `request` borrows these two if the scope is one object.
+        let key: ObjectName;
+        let object: Option<Object>;
 
         let bucket = self.bucket.name.as_ref().map(|(_, name)| name);
         let mut request =
@@ -78,15 +83,13 @@ impl BucketDecider<'_> {
             _ => request.context.operation,
         };
         request.grant = (self.reach >= need.right).into();
-        (request.tags, request.lock) = (data.tags.as_ref(), data.lock);
+        request.tags = data.tags.as_ref();
+        request.lock = data.lock;
+        let is_on_account_acl =
+            bucket.is_none() && matches!(need.action, Action::GetBucketAcl | Action::PutBucketAcl);
         match need.scope {
             // An account's grants open all its buckets.
-            Scope::Bucket
-                if bucket.is_none()
-                    && matches!(need.action, Action::GetBucketAcl | Action::PutBucketAcl) =>
-            {
-                request.keys = Keys::All("")
-            }
+            Scope::Bucket if is_on_account_acl => request.keys = Keys::All(""),
             Scope::Bucket => {}
             Scope::Listing(prefix) => request.prefix = Some(prefix),
             Scope::All(prefix) => request.keys = Keys::All(prefix),
@@ -94,8 +97,10 @@ impl BucketDecider<'_> {
             Scope::Object(name, which) => {
                 key = name.parse()?;
                 let which = self.version(&key, which)?;
-                (request.key, request.which) = (Some(&key), which.unwrap_or_default());
-                if let Some(which) = which.filter(|_| needs_object_tags(&request.context, settings))
+                request.key = Some(&key);
+                request.which = which.unwrap_or_default();
+                if let Some(which) = which
+                    && needs_object_tags(&request.context, settings)
                 {
                     object = self.object(&key, which)?;
                     request.facts = object.as_ref().map_or(ObjectFacts::missing(), Into::into);
@@ -115,7 +120,8 @@ impl BucketDecider<'_> {
         Ok(container.is_some_and(|container| container.versioning.has_ids()))
     }
 
-    /// The library names the current version by its number once a read has begun, and GetObject is enough for that.
+    /// Whether GetObject allows a read that lacks GetObjectVersion, because the named version is the current one. Once
+    /// a read has begun, the client library names the current version by its number.
     fn may_read_as_current(&self, request: &AccessRequest<'_>) -> Result<bool, Failure> {
         let (Action::GetObjectVersion, Some(key), Which::Number(version)) =
             (request.action, request.key, request.which)
@@ -124,17 +130,20 @@ impl BucketDecider<'_> {
         };
         let allows =
             |request: AccessRequest<'_>| explain(&request, &self.bucket.settings).is_allowed();
-        // In the other calls the application may have named the version, so a Deny of GetObjectVersion holds.
+        // Only the library makes these two calls. In the others, the application may have named the version, so an
+        // explicit Deny of GetObjectVersion holds.
         let continues_read = matches!(self.user.call.rpc.name, "GetDataKey" | "LocateParts");
-        Ok((continues_read || allows(AccessRequest { grant: ApiGrant::Granted, ..*request }))
-            && allows(AccessRequest {
-                action: Action::GetObject,
-                which: Which::Current,
-                ..*request
-            })
-            && self
-                .object(key, Which::Current)?
-                .is_some_and(|current| current.entry.version == version))
+        let unless_denied = AccessRequest { grant: ApiGrant::Granted, ..*request };
+        if !continues_read && !allows(unless_denied) {
+            return Ok(false);
+        }
+        let as_current =
+            AccessRequest { action: Action::GetObject, which: Which::Current, ..*request };
+        if !allows(as_current) {
+            return Ok(false);
+        }
+        let current = self.object(key, Which::Current)?;
+        Ok(current.is_some_and(|current| current.entry.version == version))
     }
 
     /// The version that the call concerns; `None` if the call reads the parts of a version that is gone.
@@ -152,6 +161,7 @@ impl BucketDecider<'_> {
         if_found(read::show_object(&*self.bucket.view, id, key, lookup))
     }
 
+    /// The tags, lock and encryption of the stored object in `scope`.
     fn object_data(&self, scope: Scope<'_>) -> Result<Option<NewData>, Failure> {
         let Scope::Object(name, which) = scope else { return Ok(None) };
         Ok(self.object(&name.parse()?, which)?.map(|object| NewData {
@@ -161,28 +171,31 @@ impl BucketDecider<'_> {
         }))
     }
 
-    /// The storage class of the new data, unless that is the bucket's.
+    /// The storage class of the new data, or `None` for the bucket's standard class.
     fn storage_class(&self) -> Result<Option<HeaderValue>, Failure> {
         let Some((id, _)) = &self.bucket.name else { return Ok(None) };
         let Some(Ok(policy)) = self.needs.policy.map(str::parse::<PolicyName>) else {
             return Ok(None);
         };
-        let standard =
+        let standard_policy =
             read::find_container(&*self.bucket.view, id)?.and_then(|bucket| bucket.policy);
         let (map, goals) = self.node.registry.map_and_goals()?;
         let classes = StorageClasses { map, goals };
-        Ok(match classes.class_of(&policy, u64::MAX, standard.as_ref()) {
+        Ok(match classes.class_of(&policy, u64::MAX, standard_policy.as_ref()) {
             STANDARD => None,
             class => HeaderValue::from_str(class).ok(),
         })
     }
 
+    /// The tags, lock and encryption of the multipart upload that the call continues.
     fn upload_data(&self) -> Result<Option<NewData>, Failure> {
         let (Some(upload), Some((id, _))) = (self.needs.continued_upload, &self.bucket.name) else {
             return Ok(None);
         };
-        let (key, upload) = (upload.object.parse()?, UploadId::try_from(&upload.id[..])?);
-        let page = if_found(read::list_parts(&*self.bucket.view, id, &key, &upload, 0, 0))?;
+        let key = upload.object.parse()?;
+        let upload_id = UploadId::try_from(&upload.id[..])?;
+        // Every page of parts has the upload's record.
+        let page = if_found(read::list_parts(&*self.bucket.view, id, &key, &upload_id, 0, 0))?;
         Ok(page.map(|page| NewData {
             tags: Some(page.upload.description.tags),
             lock: Some(page.upload.lock).filter(|lock| !lock.is_empty()),

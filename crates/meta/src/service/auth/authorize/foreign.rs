@@ -1,6 +1,7 @@
-//! Reads a bucket whose leader does not serve the call: a Swift archive, or the bucket of a data key.
+//! Reads a bucket for a decision, although this node need not hold the bucket's partition. That concerns the container
+//! in which Swift archives the versions of another, and the calls for data keys, which the directory's leader serves.
 
-use super::{UserCall, bucket::BucketView};
+use super::{Replica, UserCall, bucket::BucketView};
 use crate::{
     consensus::partition::RequestError,
     node::foreign::{Freshness, PartitionRead},
@@ -10,6 +11,7 @@ use model::{AccountName, ContainerId, ContainerName, Error, Lookup, UploadId, Wh
 use std::time::Duration;
 
 impl UserCall<'_> {
+    /// Reads a bucket from the local replica if there is one, and otherwise from the replica set that has the bucket.
     pub(super) async fn bucket_in_any_set(
         &self,
         account: &AccountName,
@@ -19,7 +21,7 @@ impl UserCall<'_> {
         let id = ContainerId::of(account, &name);
         let partition = self.node.partition_id(id.slot())?;
         if self.node.readable(partition).is_some() {
-            return self.bucket(account, Some(name), false, max_age).await;
+            return self.local_bucket(account, Some(name), Replica::Any, max_age).await;
         }
         let reads = self.reads_of_decision(id)?;
         let view = self.node.read_partition(partition, &reads, Freshness::Confirmed).await?.view;
@@ -27,7 +29,7 @@ impl UserCall<'_> {
         Ok(BucketView { name: Some((id, name)), settings, view })
     }
 
-    /// What `BucketDecider` may read for such a call. Any other read fails the call.
+    /// The records to fetch from another replica set. If `BucketDecider` reads any other record, the call fails.
     fn reads_of_decision(&self, id: ContainerId) -> Result<Vec<PartitionRead>, Error> {
         let mut reads = vec![PartitionRead::Bucket(id)];
         for need in &self.needs.actions {

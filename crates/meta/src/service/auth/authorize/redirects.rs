@@ -19,18 +19,16 @@ use state::PropertyChanges;
 use std::any::Any;
 
 impl BucketDecider<'_> {
+    /// Demands that right if the request changes the properties that point a manifest or symlink at other objects.
     pub(super) fn check_redirects(&self, request: &dyn Any) -> Result<(), Error> {
         if !has_policies(&self.user.context(), &self.bucket.settings) {
             return Ok(());
         }
         let Some((name, which, changes)) = property_changes(request)? else { return Ok(()) };
-        let object = self.object(&name.parse()?, which);
-        let Some(object) = object.map_err(|failure| Error::from(RequestError::from(failure)))?
-        else {
-            return Ok(());
-        };
-        let after = changes.apply_to(object.properties.clone());
-        if redirects_of(&after) == redirects_of(&object.properties) {
+        let found = self.object(&name.parse()?, which).map_err(RequestError::from)?;
+        let Some(object) = found else { return Ok(()) };
+        let new_properties = changes.apply_to(object.properties.clone());
+        if redirects_of(&new_properties) == redirects_of(&object.properties) {
             return Ok(());
         }
         let need = Need::new(Action::DeleteObjectVersion, Scope::Object(name, which));
@@ -38,7 +36,7 @@ impl BucketDecider<'_> {
     }
 }
 
-/// The version whose properties a request changes, and the changes.
+/// The object and the version whose properties a request changes, and the changes. `None` for any other request.
 fn property_changes(request: &dyn Any) -> Result<Option<(&str, Which, PropertyChanges)>, Error> {
     if let Some(update) = request.downcast_ref::<v1::UpdateObjectRequest>() {
         let changes = property_changes_from(update.properties.clone())?;

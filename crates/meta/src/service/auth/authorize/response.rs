@@ -1,10 +1,7 @@
 //! Decides what a response shows. S3 has an action each for the tags, the ACL and the lock of a version; a native call
 //! returns them with the version, and leaves out those that a policy denies.
 
-use super::{
-    UserCall,
-    bucket::{BucketDecider, BucketView},
-};
+use super::{CallResource, Replica, UserCall, bucket::BucketDecider};
 use crate::{
     consensus::partition::RequestError,
     service::auth::{
@@ -14,23 +11,25 @@ use crate::{
         service_needs,
     },
 };
-use model::{AccountName, Action, ContainerName, Error, Which};
+use model::{Action, Error, Which};
 use proto::v1::{self, listed_object, listed_upload};
 use s3::access::swift::action_to_read;
-use std::any::Any;
+use std::{any::Any, collections::BTreeSet};
 
-/// The fields of a response that have actions of their own, as far as they are set.
+/// The tags, ACLs and locks in a response. Fields without a value are left out.
 #[derive(Default)]
-struct Guarded<'a> {
+struct GuardedFields<'a> {
     tags: Vec<&'a mut Vec<v1::Property>>,
     grants: Vec<&'a mut Option<v1::Grants>>,
     locks: Vec<&'a mut v1::Lock>,
     /// Whether the response is about a version that is not the newest.
     is_old_version: bool,
+    /// The flag that tells the client that tags were removed, if the response has such a flag.
     hides_tags: Option<&'a mut bool>,
 }
 
-impl<'a> Guarded<'a> {
+impl<'a> GuardedFields<'a> {
+    /// `None` if the response has nothing that a policy could hide.
     fn of(response: &'a mut dyn Any) -> Option<Self> {
         let mut guarded = Self::default();
         if response.is::<v1::Object>() {
@@ -79,79 +78,78 @@ impl<'a> Guarded<'a> {
 }
 
 impl UserCall<'_> {
-    /// Removes from a response what the user may not see, or rejects the call if that is the response's subject.
+    /// Removes the fields that the user may not see from a response. A container or a page of identities cannot be
+    /// shown in part, so a denial then rejects the call.
     pub(in crate::service::auth) async fn filter_response(
         &self,
         user: &AuthorizedUser,
-        resource: Option<&(AccountName, Option<ContainerName>)>,
+        resource: Option<&CallResource>,
         response: &mut (dyn Any + Send),
     ) -> Result<(), RequestError> {
-        let Some((account, name)) = resource else {
+        let Some(CallResource { account, bucket: name }) = resource else {
             return Ok(service_needs::check_response(user, &*response)?);
         };
         if let Some(container) = response.downcast_mut::<v1::Container>() {
-            let bucket = self.bucket(account, name.clone(), false, MAX_AGE).await?;
+            let bucket = self.local_bucket(account, name.clone(), Replica::Any, MAX_AGE).await?;
             return Ok(check_container(&self.decider(user, account, &bucket), container)?);
         }
-        let Some(mut guarded) = Guarded::of(response) else { return Ok(()) };
+        let Some(guarded) = GuardedFields::of(response) else { return Ok(()) };
         let scope = match self.needs.actions.first().map(|need| need.scope) {
             Some(scope @ Scope::Object(..)) => scope,
             Some(Scope::Listing(prefix)) => Scope::All(prefix),
             _ => Scope::All(""),
         };
-        let bucket = self.bucket(account, name.clone(), false, MAX_AGE).await?;
+        let bucket = self.local_bucket(account, name.clone(), Replica::Any, MAX_AGE).await?;
         let decider = self.decider(user, account, &bucket);
-        if !s3::access::has_policies(&user.context(), &bucket.settings) {
-            return Ok(());
-        }
-        let denies = |action| decider.check(&Need::not_denied(action, scope)).is_err();
-        // The library also names the current version by its number.
-        let is_current =
-            !guarded.is_old_version || matches!(scope, Scope::Object(_, Which::Current));
-        let is_named = !matches!(scope, Scope::Object(_, Which::Current));
-        let denies_either =
-            |current, named| (is_current && denies(current)) || (is_named && denies(named));
-
-        if !guarded.tags.is_empty()
-            && denies_either(Action::GetObjectTagging, Action::GetObjectVersionTagging)
-        {
-            guarded.tags.iter_mut().for_each(|tags| tags.clear());
-            if let Some(hides_tags) = guarded.hides_tags {
-                *hides_tags = true;
-            }
-        }
-        if !guarded.grants.is_empty()
-            && denies_either(Action::GetObjectAcl, Action::GetObjectVersionAcl)
-        {
-            guarded.grants.iter_mut().for_each(|grants| **grants = None);
-        }
-        if !guarded.locks.is_empty() && denies(Action::GetObjectRetention) {
-            guarded.locks.iter_mut().for_each(|lock| lock.retention = None);
-        }
-        if !guarded.locks.is_empty() && denies(Action::GetObjectLegalHold) {
-            guarded.locks.iter_mut().for_each(|lock| lock.hold = false);
+        if s3::access::has_policies(&user.context(), &bucket.settings) {
+            hide_denied(guarded, &decider, scope);
         }
         Ok(())
     }
+}
 
-    fn decider<'a>(
-        &'a self,
-        user: &'a AuthorizedUser,
-        account: &'a AccountName,
-        bucket: &'a BucketView,
-    ) -> BucketDecider<'a> {
-        let reach = self.claims.role.reach();
-        BucketDecider { node: self.node, user, reach, needs: self.needs, account, bucket }
+/// Clears the fields whose action a policy denies on the objects in `scope`.
+fn hide_denied(mut guarded: GuardedFields<'_>, decider: &BucketDecider<'_>, scope: Scope<'_>) {
+    let denies = |action| decider.check(&Need::not_denied(action, scope)).is_err();
+    // S3 has one action for the current version, and one for a version that the request names. The client library also
+    // names the current version by its number, and a Deny of either action then holds.
+    let asks_for_current = matches!(scope, Scope::Object(_, Which::Current));
+    let shows_current = asks_for_current || !guarded.is_old_version;
+    let denies_either = |on_current, on_named| {
+        (shows_current && denies(on_current)) || (!asks_for_current && denies(on_named))
+    };
+
+    if !guarded.tags.is_empty()
+        && denies_either(Action::GetObjectTagging, Action::GetObjectVersionTagging)
+    {
+        guarded.tags.iter_mut().for_each(|tags| tags.clear());
+        if let Some(hides_tags) = guarded.hides_tags {
+            *hides_tags = true;
+        }
+    }
+    if !guarded.grants.is_empty()
+        && denies_either(Action::GetObjectAcl, Action::GetObjectVersionAcl)
+    {
+        guarded.grants.iter_mut().for_each(|grants| **grants = None);
+    }
+    if !guarded.locks.is_empty() && denies(Action::GetObjectRetention) {
+        guarded.locks.iter_mut().for_each(|lock| lock.retention = None);
+    }
+    if !guarded.locks.is_empty() && denies(Action::GetObjectLegalHold) {
+        guarded.locks.iter_mut().for_each(|lock| lock.hold = false);
     }
 }
 
 /// Rejects showing a container if a policy denies one of its settings. A response cannot say that a setting is hidden,
 /// and callers act on what they see.
 fn check_container(decider: &BucketDecider<'_>, container: &v1::Container) -> Result<(), Error> {
-    let of_properties = container.properties.iter().filter_map(|it| action_to_read(&it.key));
-    let mut actions = std::collections::BTreeSet::from_iter(of_properties);
-    actions.extend([Action::GetBucketVersioning, Action::GetBucketObjectLockConfiguration]);
-    actions
-        .into_iter()
-        .try_for_each(|action| decider.check(&Need::not_denied(action, Scope::Bucket)))
+    let mut actions =
+        BTreeSet::from([Action::GetBucketVersioning, Action::GetBucketObjectLockConfiguration]);
+    for property in &container.properties {
+        actions.extend(action_to_read(&property.key));
+    }
+    for action in actions {
+        decider.check(&Need::not_denied(action, Scope::Bucket))?;
+    }
+    Ok(())
 }

@@ -1,11 +1,11 @@
-//! The rules and denials of the APIs that the table of actions does not have. `tests/rights/test_check.py` compares
-//! the answers with the APIs.
+//! For `CheckAccess`: the rules of the APIs that are not in the table of actions, and the denials that they lead to.
+//! `tests/rights/test_check.py` compares these answers with those of the APIs.
 
 use super::denied_because;
 use model::{Action, Protocol, Right};
 use proto::{Rpc, v1};
 
-/// Users do these on their own keys without an Allow, except through the IAM API.
+/// Users need no Allow for these actions on their own access keys, except through the IAM API.
 pub(super) const KEY_ACTIONS: [Action; 4] = [
     Action::IamCreateAccessKey,
     Action::IamUpdateAccessKey,
@@ -15,11 +15,15 @@ pub(super) const KEY_ACTIONS: [Action; 4] = [
 
 /// The base role that the RPC of a `cairn:` action needs.
 pub(super) fn cluster_right(action: Action) -> Right {
-    let right = Rpc::all().find(|rpc| rpc.action == action).map(|rpc| rpc.right);
-    // With `Known`, the actions of IAM decide for all but operators.
-    right.filter(|right| *right > Right::Known).unwrap_or(Right::Cluster)
+    match Rpc::all().find(|rpc| rpc.action == action) {
+        Some(rpc) if rpc.right > Right::Known => rpc.right,
+        // An RPC that is open to all users honours its `cairn:` action only for operators. For other users, the
+        // actions of IAM decide.
+        _ => Right::Cluster,
+    }
 }
 
+/// The denial of an action that the protocol does not offer.
 pub(super) fn no_request(protocol: Protocol, action: Action) -> v1::CheckAccessResponse {
     denied_because(&format!(
         "no request of the protocol {} has the action {action}",
@@ -27,6 +31,7 @@ pub(super) fn no_request(protocol: Protocol, action: Action) -> v1::CheckAccessR
     ))
 }
 
+/// The denial of an action that needs a base role with `right`.
 pub(super) fn needs_role(right: Right) -> v1::CheckAccessResponse {
     let role = match right {
         Right::Anyone | Right::Known | Right::Read => "reader",

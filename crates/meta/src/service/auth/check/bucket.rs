@@ -1,4 +1,5 @@
-//! Decides an action in an account, as one of the APIs does.
+//! The part of `CheckAccess` that decides an action on an account, a bucket or an object, as S3, Swift, the console or
+//! the native API would.
 
 use super::{
     Asker,
@@ -27,6 +28,7 @@ use s3::{
 };
 use state::{Failure, read};
 
+/// The warning for an asker who may not read the object in question.
 const OBJECT_DENIED: &str = "a policy denies you the object, so the decision ignores its tags, owner, ACL \
                              and KMS key: repeat as that user, or with --secret-file";
 
@@ -49,6 +51,7 @@ struct Records {
 }
 
 impl Services {
+    /// Decides for the principal in `context`. `resource` is `BUCKET`, `BUCKET/KEY`, or for a listing `BUCKET/PREFIX`.
     pub(super) async fn check_in_account(
         &self,
         context: ConditionContext<'_>,
@@ -61,25 +64,28 @@ impl Services {
         let mut account =
             account.ok_or_else(|| Error::invalid("name the bucket's account with --account"))?;
         if action.rules().resource == Resource::Account {
-            let records = self.records(context.protocol, &account, None, None).await?;
+            let records = self.read_records(context.protocol, &account, None, None).await?;
             return Ok(decide(AccessRequest::new(context, action, &account, None), &records));
         }
         let resource = resource
             .ok_or_else(|| Error::invalid(format!("{action} needs BUCKET or BUCKET/KEY")))?;
         let resource = resource.trim_start_matches("arn:aws:s3:::").trim_start_matches("s3://");
-        let (bucket, rest) = resource.split_once('/').unwrap_or((resource, ""));
+        let (bucket, key_or_prefix) = resource.split_once('/').unwrap_or((resource, ""));
         let bucket: ContainerName = bucket.parse()?;
         let is_on_object = action.is_on_object();
-        let key =
-            (is_on_object && !rest.is_empty()).then(|| rest.parse::<ObjectName>()).transpose()?;
-        let looked_up = key.as_ref().filter(|_| !action.ignores_existing_object());
+        let names_object = is_on_object && !key_or_prefix.is_empty();
+        let key = if names_object { Some(key_or_prefix.parse::<ObjectName>()?) } else { None };
+        let key_to_read = key.as_ref().filter(|_| !action.ignores_existing_object());
 
         let mut records =
-            self.records(context.protocol, &account, Some(&bucket), looked_up).await?;
+            self.read_records(context.protocol, &account, Some(&bucket), key_to_read).await?;
+        // In S3, a bucket's name alone may lead to another account.
         let may_be_foreign = named_account.is_none() && context.protocol == Protocol::S3;
         if records.container.is_none() && may_be_foreign {
             let claim = self.confirmed_owner_of_name(&bucket).await?;
-            if let Some(claim) = claim.filter(|claim| claim.account != account) {
+            if let Some(claim) = claim
+                && claim.account != account
+            {
                 if asker.reach() < Right::Accounts {
                     let why = format!(
                         "bucket {bucket} belongs to another account: ask an operator to check it"
@@ -87,8 +93,9 @@ impl Services {
                     return Err(Error::new(ErrorKind::Denied, model::Subject::Request, why).into());
                 }
                 account = claim.account;
-                records =
-                    self.records(context.protocol, &account, Some(&bucket), looked_up).await?;
+                records = self
+                    .read_records(context.protocol, &account, Some(&bucket), key_to_read)
+                    .await?;
             }
         }
         let is_stranger = context.caller.account_in(&account) != Some(&account);
@@ -101,15 +108,15 @@ impl Services {
         request.key = key.as_ref();
         let mut notes = Vec::new();
         if !is_on_object {
-            request.prefix = action.is_listing().then_some(rest);
+            request.prefix = action.is_listing().then_some(key_or_prefix);
         } else if key.is_none() {
             notes.push(
                 "without a key, the action must be allowed on every key of the bucket".to_owned(),
             );
             request.keys = Keys::All("");
         }
-        let is_incomplete = looked_up.is_some() && !may_see_object(asker, &request, &records);
-        if is_incomplete {
+        let hides_object = key_to_read.is_some() && !may_see_object(asker, &request, &records);
+        if hides_object {
             records.object = None;
         }
         if key.is_some() {
@@ -127,11 +134,11 @@ impl Services {
                 result = denied_because(&cause);
             }
         }
-        let incomplete = is_incomplete.then(|| OBJECT_DENIED.to_owned());
+        let incomplete = hides_object.then(|| OBJECT_DENIED.to_owned());
         Ok(CheckAccessResponse { notes, incomplete, ..result })
     }
 
-    async fn records(
+    async fn read_records(
         &self,
         protocol: Protocol,
         account: &AccountName,
@@ -139,7 +146,7 @@ impl Services {
         key: Option<&ObjectName>,
     ) -> Result<Records, RequestError> {
         let mut records = Records::default();
-        // Only Swift has an ACL of the account, whose replica set may be absent.
+        // Only Swift has an ACL of the account. The other APIs work even if the account's replica set is down.
         if protocol == Protocol::Swift {
             let reads = [PartitionRead::Account(account.clone())];
             let view = self.read_slot(account.slot(), &reads).await?.view;
@@ -173,8 +180,8 @@ fn if_found<T>(result: Result<T, Failure>) -> Result<Option<T>, RequestError> {
     }
 }
 
-/// A decision shows something of the object. Users learn that about their own requests by making them, but about those
-/// of others only if they may read the object.
+/// Whether the asker may learn what a decision reveals about the object, such as its tags. Users who ask about
+/// themselves could learn that by making the request. Users who ask about others must be allowed to read the object.
 fn may_see_object(asker: &Asker, request: &AccessRequest<'_>, records: &Records) -> bool {
     let Some(user) = &asker.user else { return true };
     let read = AccessRequest {
@@ -183,8 +190,8 @@ fn may_see_object(asker: &Asker, request: &AccessRequest<'_>, records: &Records)
         facts: records.object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from),
         ..*request
     };
-    user.resolved.caller.user() == request.context.caller.user()
-        || access::explain(&read, &records.settings).is_allowed()
+    let asks_about_self = user.resolved.caller.user() == request.context.caller.user();
+    asks_about_self || access::explain(&read, &records.settings).is_allowed()
 }
 
 fn decide(request: AccessRequest<'_>, records: &Records) -> CheckAccessResponse {
@@ -219,12 +226,11 @@ fn decide_native(request: AccessRequest<'_>, records: &Records) -> CheckAccessRe
         NativeRule::Role(_) | NativeRule::RoleOfRpc => ApiGrant::Granted,
         NativeRule::RoleOrAllow(right) => (reach >= right).into(),
         NativeRule::AsInS3 => ApiGrant::BaseRole,
-        NativeRule::FilteredFrom(action) => {
-            let whole = decide_native(AccessRequest { action, ..request }, records);
-            let part = access::explain(
-                &AccessRequest { grant: ApiGrant::Granted, ..request },
-                &records.settings,
-            );
+        // The value is a part of the response to `whole_action`, and is shown unless a policy denies it.
+        NativeRule::FilteredFrom(whole_action) => {
+            let whole = decide_native(AccessRequest { action: whole_action, ..request }, records);
+            let unless_denied = AccessRequest { grant: ApiGrant::Granted, ..request };
+            let part = access::explain(&unless_denied, &records.settings);
             return if part.is_allowed() { whole } else { response(part) };
         }
     };
@@ -247,10 +253,11 @@ fn decide_swift(request: AccessRequest<'_>, records: &Records) -> CheckAccessRes
     let targets_object = action.is_on_object();
     let property =
         |properties: &Properties, name: &str| properties.get(&format!("swift:{name}")).cloned();
-    let container_acl = (records.container.as_ref())
-        .zip(swift::acl_property(&method, targets_object))
-        .and_then(|(container, name)| property(&container.properties, name))
-        .map(|text| ContainerAcl::parse(&text));
+    let container_acl = match (&records.container, swift::acl_property(&method, targets_object)) {
+        (Some(container), Some(name)) => property(&container.properties, name),
+        _ => None,
+    };
+    let container_acl = container_acl.map(|text| ContainerAcl::parse(&text));
     let account_acl = property(&records.account_properties, swift::ACCOUNT_ACL)
         .and_then(|text| AccountAcl::parse(&text).ok());
     let swift_request = SwiftAccessRequest {
@@ -282,20 +289,21 @@ fn kms_obstacle(
     request: &AccessRequest<'_>,
     records: &Records,
 ) -> Result<Option<String>, Failure> {
-    let sealed = records.object.as_ref().and_then(|object| object.encryption.as_ref());
-    let (action, key) =
-        match (request.action, sealed.map(KeyId::of), records.settings.default_kms_key()) {
-            (
-                Action::GetObject | Action::GetObjectVersion,
-                Some(KeyId::Kms { account, number, .. }),
-                _,
-            ) => (Action::KmsDecrypt, numbered_key(directory, account, number)?),
-            (Action::PutObject, _, Some(name)) => {
-                let name = KmsKeyRef::Name(name.to_owned());
-                (Action::KmsGenerateDataKey, read::find_kms_key(directory, request.account, &name)?)
-            }
-            _ => return Ok(None),
-        };
+    let encryption = records.object.as_ref().and_then(|object| object.encryption.as_ref());
+    let (action, key) = match request.action {
+        Action::GetObject | Action::GetObjectVersion => {
+            let Some(KeyId::Kms { account, number, .. }) = encryption.map(KeyId::of) else {
+                return Ok(None);
+            };
+            (Action::KmsDecrypt, numbered_key(directory, account, number)?)
+        }
+        Action::PutObject => {
+            let Some(name) = records.settings.default_kms_key() else { return Ok(None) };
+            let name = KmsKeyRef::Name(name.to_owned());
+            (Action::KmsGenerateDataKey, read::find_kms_key(directory, request.account, &name)?)
+        }
+        _ => return Ok(None),
+    };
     let Some(key) = key else { return Ok(Some("the KMS key does not exist".to_owned())) };
     let context = request.context;
     let account = Some(&key.account);

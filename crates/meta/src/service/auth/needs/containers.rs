@@ -1,4 +1,4 @@
-//! The needs of requests about accounts and whole containers.
+//! The policy actions that requests about accounts and whole containers need, depending on their fields.
 
 use super::{Need, Needs, Scope};
 use crate::service::auth::{
@@ -12,28 +12,26 @@ use proto::{
 };
 use std::any::Any;
 
-const PROPERTY_ACTIONS: [Action; 4] = [
-    Action::PutBucketTagging,
-    Action::PutBucketVersioning,
-    Action::PutBucketWebsite,
-    Action::PutBucketCORS,
-];
+/// The actions of the properties that configure a feature. All other plain properties count as tags.
+const FEATURE_ACTIONS: [Action; 3] =
+    [Action::PutBucketVersioning, Action::PutBucketWebsite, Action::PutBucketCORS];
 const DELETIONS: &[Action] = &[Action::DeleteObjectVersion, Action::DeleteObject];
 
 impl<'a> Needs<'a> {
-    /// Returns false if the request is none of these.
+    /// Adds the needs of a request about an account or a container. Returns false if the request has no case here.
     pub(super) fn add_for_containers(
         &mut self,
         message: &'a dyn Any,
         highest_right: Right,
     ) -> bool {
-        // For lower roles, the clearing of all properties spares the grants.
+        // The clearing of all properties spares the grants and quotas that the caller's role may not change.
         let changes_grants = |changes: &v1::PropertyChanges| {
-            (changes.clear && highest_right >= Right::Manage) || keys(changes).any(is_private)
+            (changes.clear && highest_right >= Right::Manage)
+                || changed_keys(changes).any(is_private)
         };
         let changes_quota = |changes: &v1::PropertyChanges, owner: PropertyOwner| {
             (changes.clear && highest_right >= owner.right_to_set_quota())
-                || keys(changes).any(|key| owner.is_quota(key))
+                || changed_keys(changes).any(|key| owner.is_quota(key))
         };
         if message.is::<v1::FlushContainerRequest>() {
             self.add_all(DELETIONS, Scope::All(""));
@@ -45,28 +43,12 @@ impl<'a> Needs<'a> {
             self.add(Action::ListBucketVersions, Scope::Listing(""));
             return true;
         }
-        // The session will remove versions in spite of holds and governance retentions, and set the bucket's versioning and
-        // default retention.
         if message.is::<v1::AcceptReplicaRequest>() {
-            self.add(Action::PutReplicationConfiguration, Scope::Bucket);
-            let settings = [Action::PutBucketVersioning, Action::PutBucketObjectLockConfiguration];
-            self.actions.extend(settings.map(|action| Need::not_denied(action, Scope::Bucket)));
-            self.add_all(
-                &[
-                    Action::DeleteObjectVersion,
-                    Action::DeleteObject,
-                    Action::BypassGovernanceRetention,
-                ],
-                Scope::All(""),
-            );
-            self.actions.push(Need {
-                right: Right::Manage,
-                ..Need::new(Action::PutObjectLegalHold, Scope::All(""))
-            });
+            self.add_for_accept_replica();
             return true;
         }
         match_message!(message as m {
-            ListObjectsRequest => self.list(m.query.as_ref()),
+            ListObjectsRequest => self.add_for_list(m.query.as_ref()),
             ListUploadsRequest => {
                 self.add(Action::ListBucketMultipartUploads, Scope::Listing(&m.prefix));
             },
@@ -76,7 +58,7 @@ impl<'a> Needs<'a> {
                 self.add_if(is_snapshot, &[Action::GetObjectVersion, Action::GetObject], Scope::All(""));
             },
             CreateAccountRequest => {
-                self.initial_grants(&m.properties);
+                self.add_for_initial_grants(&m.properties);
                 let has_quota = m.properties.iter().any(|p| PropertyOwner::Account.is_quota(&p.key));
                 self.add_if(has_quota, &[Action::CairnSetAccountQuota], Scope::Bucket);
             },
@@ -86,31 +68,31 @@ impl<'a> Needs<'a> {
                 self.add_if(sets_quota, &[Action::CairnSetAccountQuota], Scope::Bucket);
             },
             CreateContainerRequest => {
-                self.create(m.versioning, &m.properties);
-                self.storage(m.policy.is_some(), m.quota.is_some());
+                self.add_for_create(m.versioning, &m.properties);
+                self.add_for_storage(m.policy.is_some(), m.quota.is_some());
             },
             CreateSnapshotRequest => match &m.source {
                 Some(source) => {
                     let versioning = source.exact_versioning.unwrap_or(source.versioning);
-                    self.create(Some(versioning), &source.properties);
-                    self.storage(source.policy.is_some(), source.quota.is_some());
+                    self.add_for_create(Some(versioning), &source.properties);
+                    self.add_for_storage(source.policy.is_some(), source.quota.is_some());
                 }
                 None => return false,
             },
             LockContainerRequest => {
                 if let Some(new) = &m.create {
-                    self.create(new.versioning, &new.properties);
-                    self.storage(new.policy.is_some(), new.quota.is_some());
+                    self.add_for_create(new.versioning, &new.properties);
+                    self.add_for_storage(new.policy.is_some(), new.quota.is_some());
                 }
                 self.add(Action::PutBucketObjectLockConfiguration, Scope::Bucket);
             },
             UpdateContainerRequest => {
                 self.add_if(m.properties.iter().any(changes_grants), &[Action::PutBucketAcl], Scope::Bucket);
-                self.versioning(m.versioning);
-                m.properties.iter().for_each(|changes| self.change_properties(changes));
+                self.add_for_versioning(m.versioning);
+                m.properties.iter().for_each(|changes| self.add_for_property_changes(changes));
                 let sets_quota = m.quota.is_some()
                     || m.properties.iter().any(|c| changes_quota(c, PropertyOwner::Container));
-                self.storage(m.policy.is_some(), sets_quota);
+                self.add_for_storage(m.policy.is_some(), sets_quota);
                 self.base_role = m.policy.is_some();
                 if self.actions.is_empty() {
                     // Even a request without changes touches the bucket, and shows that it exists.
@@ -133,68 +115,85 @@ impl<'a> Needs<'a> {
         true
     }
 
-    fn list(&mut self, query: Option<&'a v1::ListQuery>) {
+    /// The replication session will set the bucket's versioning and default retention, and remove versions in spite of
+    /// holds and governance retentions.
+    fn add_for_accept_replica(&mut self) {
+        self.add(Action::PutReplicationConfiguration, Scope::Bucket);
+        let settings = [Action::PutBucketVersioning, Action::PutBucketObjectLockConfiguration];
+        self.actions.extend(settings.map(|action| Need::not_denied(action, Scope::Bucket)));
+        self.add_all(DELETIONS, Scope::All(""));
+        self.add(Action::BypassGovernanceRetention, Scope::All(""));
+        let release_holds = Need::new(Action::PutObjectLegalHold, Scope::All(""));
+        self.actions.push(Need { right: Right::Manage, ..release_holds });
+    }
+
+    fn add_for_list(&mut self, query: Option<&'a v1::ListQuery>) {
         let Some(query) = query else { return self.add(Action::ListBucket, Scope::Listing("")) };
-        let versions = query.versions || query.deleted || query.with_deleted;
-        let action = if versions { Action::ListBucketVersions } else { Action::ListBucket };
+        let lists_versions = query.versions || query.deleted || query.with_deleted;
+        let action = if lists_versions { Action::ListBucketVersions } else { Action::ListBucket };
         self.add(action, Scope::Listing(&query.prefix));
-        let reads: &[_] = if versions {
-            &[Action::GetObject, Action::GetObjectVersion]
-        } else {
-            &[Action::GetObject]
-        };
-        self.add_if(query.properties || query.tags, reads, Scope::All(&query.prefix));
+        // A listing with properties or tags shows what otherwise only a read of each object does.
+        let objects = Scope::All(&query.prefix);
+        if query.properties || query.tags {
+            self.add(Action::GetObject, objects);
+            self.add_if(lists_versions, &[Action::GetObjectVersion], objects);
+        }
         if query.tags {
-            let scope = Scope::All(&query.prefix);
-            self.actions.push(Need::not_denied(Action::GetObjectTagging, scope));
-            self.actions
-                .extend(versions.then(|| Need::not_denied(Action::GetObjectVersionTagging, scope)));
+            self.actions.push(Need::not_denied(Action::GetObjectTagging, objects));
+            if lists_versions {
+                self.actions.push(Need::not_denied(Action::GetObjectVersionTagging, objects));
+            }
         }
     }
 
-    fn storage(&mut self, sets_policy: bool, sets_quota: bool) {
+    fn add_for_storage(&mut self, sets_policy: bool, sets_quota: bool) {
         self.add_if(sets_policy, &[Action::CairnSetStoragePolicy], Scope::Bucket);
         self.add_if(sets_quota, &[Action::CairnSetQuota], Scope::Bucket);
     }
 
-    fn create(&mut self, versioning: Option<i64>, properties: &'a [v1::Property]) {
+    fn add_for_create(&mut self, versioning: Option<i64>, properties: &'a [v1::Property]) {
         self.add(Action::CreateBucket, Scope::Bucket);
-        self.initial_grants(properties);
-        self.versioning(versioning.filter(|number| *number != Versioning::OFF.number()));
-        // CreateBucket covers the first plain properties.
-        for &action in &PROPERTY_ACTIONS[1..] {
+        self.add_for_initial_grants(properties);
+        self.add_for_versioning(versioning.filter(|number| *number != Versioning::OFF.number()));
+        // CreateBucket covers the tags of a new bucket, but not its features.
+        for action in FEATURE_ACTIONS {
             let applies =
                 properties.iter().any(|property| action_of(&property.key) == Some(action));
             self.add_if(applies, &[action], Scope::Bucket);
         }
-        self.storage(false, properties.iter().any(|p| PropertyOwner::Container.is_quota(&p.key)));
-        self.set_properties(properties);
+        let sets_quota =
+            properties.iter().any(|property| PropertyOwner::Container.is_quota(&property.key));
+        self.add_if(sets_quota, &[Action::CairnSetQuota], Scope::Bucket);
+        self.add_for_property_values(properties);
     }
 
-    fn initial_grants(&mut self, properties: &[v1::Property]) {
+    fn add_for_initial_grants(&mut self, properties: &[v1::Property]) {
         let grants = properties.iter().any(|property| is_private(&property.key));
         self.add_if(grants, &[Action::PutBucketAcl], Scope::Bucket);
     }
 
-    fn versioning(&mut self, number: Option<i64>) {
+    fn add_for_versioning(&mut self, number: Option<i64>) {
         let Some(number) = number else { return };
         self.add(Action::PutBucketVersioning, Scope::Bucket);
-        let deletes =
+        let deletes_old_versions =
             matches!(versioning_from(number), Ok(Versioning::Keep(_) | Versioning::Newest(_)));
-        self.add_if(deletes, DELETIONS, Scope::All(""));
+        self.add_if(deletes_old_versions, DELETIONS, Scope::All(""));
     }
 
-    fn change_properties(&mut self, changes: &'a v1::PropertyChanges) {
-        for action in PROPERTY_ACTIONS {
-            let applies = changes.clear || keys(changes).any(|key| action_of(key) == Some(action));
+    fn add_for_property_changes(&mut self, changes: &'a v1::PropertyChanges) {
+        for action in [Action::PutBucketTagging].into_iter().chain(FEATURE_ACTIONS) {
+            let applies =
+                changes.clear || changed_keys(changes).any(|key| action_of(key) == Some(action));
             self.add_if(applies, &[action], Scope::Bucket);
         }
-        self.set_properties(&changes.set);
+        self.add_for_property_values(&changes.set);
     }
 
-    fn set_properties(&mut self, properties: &'a [v1::Property]) {
+    /// Adds what the new values of properties need: they may open the container, or name a Swift archive for it.
+    fn add_for_property_values(&mut self, properties: &'a [v1::Property]) {
         self.publishes = properties.iter().any(is_public);
         for key in s3::archive::LOCATION_KEYS {
+            // If a key is repeated, its last value counts.
             let archive = properties.iter().rfind(|property| property.key == key);
             let archive = archive.map(|property| property.value.as_str());
             if archive.is_some_and(|name| name.parse::<ContainerName>().is_ok()) {
@@ -214,7 +213,7 @@ impl<'a> Needs<'a> {
     }
 }
 
-fn keys(changes: &v1::PropertyChanges) -> impl Iterator<Item = &str> {
+fn changed_keys(changes: &v1::PropertyChanges) -> impl Iterator<Item = &str> {
     let set = changes.set.iter().map(|property| &property.key);
     set.chain(&changes.remove).map(String::as_str)
 }
@@ -234,6 +233,7 @@ fn action_of(key: &str) -> Option<Action> {
 
 /// Whether a property opens a container to everybody, through Swift or the CDN.
 fn is_public(property: &v1::Property) -> bool {
+    // In Swift's ACLs, `*:*` is every user, `.r:` admits anonymous callers by referrer, and `.r:-` excludes a referrer.
     let admits_all = |entry: &str| {
         let decoded = entry.to_ascii_uppercase().replace("%2A", "*").replace("%3A", ":");
         decoded == "*:*" || (entry.starts_with(".r:") && !entry.starts_with(".r:-"))

@@ -1,4 +1,4 @@
-//! The needs of requests about objects.
+//! The policy actions that requests about objects need, depending on their fields.
 
 use super::{Need, Needs, Scope};
 use crate::service::{
@@ -13,12 +13,22 @@ use proto::{
 };
 use std::any::Any;
 
+/// For the requests that cannot bypass a governance retention.
+const NO_BYPASS: bool = false;
+
+/// The version of an object that a request selects; by default the current one.
 fn selected(name: &str, which: Option<v1::Which>) -> Scope<'_> {
     Scope::Object(name, which_from(which).unwrap_or_default())
 }
 
+/// The version of an object with this number, or else the current one.
 fn numbered(name: &str, version: Option<u64>) -> Scope<'_> {
     Scope::Object(name, version.map(Version).into())
+}
+
+/// Whether a change of `delete_at` sets an expiry. Zero removes the expiry.
+fn sets_expiry(delete_at: Option<u64>) -> bool {
+    delete_at.is_some_and(|at| at > 0)
 }
 
 /// Chooses between the action on the current version and the action on a named one.
@@ -27,9 +37,10 @@ fn by_version(scope: Scope<'_>, current: Action, named: Action) -> Action {
 }
 
 impl<'a> Needs<'a> {
-    /// Returns false if the request is none of these.
+    /// Adds the needs of a request about objects. Returns false if the request has no arm here.
     pub(super) fn add_for_objects(&mut self, request: &'a dyn ResourceNames) -> bool {
-        let (name, message): (_, &'a dyn Any) = (request.object().unwrap_or_default(), request);
+        let name = request.object().unwrap_or_default();
+        let message: &'a dyn Any = request;
         let current = Scope::Object(name, Which::Current);
         match_message!(message as m {
             LocateRequest => {
@@ -43,21 +54,23 @@ impl<'a> Needs<'a> {
             },
             PrepareRequest => {
                 self.add(Action::PutObject, Scope::Any);
-                // The commit decides. This only spares the client the writing of chunks.
-                self.stores_data = !m.encrypted && m.blob.is_empty() && m.blobs == 0 && !m.shrinks;
+                // The commit checks the bucket's encryption settings in any case. Checking the start of a plaintext
+                // upload too only spares the client the writing of chunks.
+                let starts_upload = m.blob.is_empty() && m.blobs == 0;
+                self.stores_data = starts_upload && !m.encrypted && !m.shrinks;
             },
             CommitRequest => {
-                self.put(current, m.delete_at.is_some());
-                self.append(current, m.mode());
-                self.precondition(m.precondition.as_ref());
+                self.add_for_put(current, m.delete_at.is_some());
+                self.add_for_append(current, m.mode());
+                self.note_precondition(m.precondition.as_ref());
                 self.stores_data = true;
                 self.policy = Some(&m.policy);
             },
-            StoreObjectRequest => self.store(m),
-            StoreSmallRequest => m.object.iter().for_each(|object| self.store(object)),
+            StoreObjectRequest => self.add_for_store(m),
+            StoreSmallRequest => m.object.iter().for_each(|object| self.add_for_store(object)),
             CreateUploadRequest => {
                 self.add(Action::PutObject, current);
-                self.new_object(current, m.description.as_ref(), m.lock, m.protection.as_ref());
+                self.add_for_new_object(current, m.description.as_ref(), m.lock, m.protection.as_ref());
                 self.stores_data = m.job.is_none();
                 self.policy = m.policy.as_deref();
             },
@@ -66,44 +79,44 @@ impl<'a> Needs<'a> {
                 self.continued_upload = m.upload.as_ref();
             },
             CompleteUploadRequest => {
-                self.put(current, m.delete_at.is_some());
-                self.conditions(&m.conditions);
+                self.add_for_put(current, m.delete_at.is_some());
+                self.note_conditions(&m.conditions);
                 self.continued_upload = m.upload.as_ref();
             },
-            ImportVersionRequest => self.import(m),
-            ImportSmallRequest => m.version.iter().for_each(|version| self.import(version)),
-            UpdateObjectRequest => self.put(numbered(name, m.version), m.delete_at > Some(0)),
-            DescribeObjectRequest => self.describe(m),
-            LockObjectRequest => self.lock(m),
+            ImportVersionRequest => self.add_for_import(m),
+            ImportSmallRequest => m.version.iter().for_each(|version| self.add_for_import(version)),
+            UpdateObjectRequest => self.add_for_put(numbered(name, m.version), sets_expiry(m.delete_at)),
+            DescribeObjectRequest => self.add_for_describe(m),
+            LockObjectRequest => self.add_for_lock(m),
             MakeCurrentRequest => {
                 self.add(Action::PutObject, current);
                 // The call makes an old version readable with GetObject, as a copy of that version would.
                 self.add(Action::GetObjectVersion, numbered(name, Some(m.version)));
                 self.add_if(m.until.is_some(), &[Action::DeleteObject], current);
-                self.conditions(&m.conditions);
+                self.note_conditions(&m.conditions);
             },
-            TruncateObjectRequest => self.discard_data(numbered(name, m.version)),
-            DrainObjectRequest => self.discard_data(numbered(name, m.version)),
+            TruncateObjectRequest => self.add_for_discard_data(numbered(name, m.version)),
+            DrainObjectRequest => self.add_for_discard_data(numbered(name, m.version)),
             DeleteObjectRequest => {
-                self.remove(numbered(name, m.version), false, None);
-                // Such a marker records an expiry, and a rewind cannot get past that.
+                self.add_for_remove(numbered(name, m.version), NO_BYPASS, None);
+                // A silent delete marker records an expiry. A rewind cannot restore the versions below such a marker.
                 if m.silent {
                     self.actions.push(Need { if_versioned: true, ..Need::new(Action::DeleteObjectVersion, current) });
                 }
-                self.precondition(m.precondition.as_ref());
+                self.note_precondition(m.precondition.as_ref());
             },
             RemoveObjectRequest => {
-                self.remove(selected(name, m.which), m.bypass, None);
-                self.conditions(&m.conditions);
+                self.add_for_remove(selected(name, m.which), m.bypass, None);
+                self.note_conditions(&m.conditions);
             },
             // The handlers reject a longer list as a whole.
             DeleteObjectsRequest => for (item, name) in (0..MAX_OBJECTS).zip(&m.objects) {
-                self.remove(numbered(name, None), false, Some(item));
+                self.add_for_remove(numbered(name, None), NO_BYPASS, Some(item));
             },
             RemoveObjectsRequest => for (item, named) in (0..MAX_OBJECTS).zip(&m.items) {
-                self.remove(selected(&named.object, named.which), m.bypass, Some(item));
+                self.add_for_remove(selected(&named.object, named.which), m.bypass, Some(item));
             },
-            ChangePoliciesRequest => self.change_policies(m),
+            ChangePoliciesRequest => self.add_for_change_policies(m),
             ShowPolicyChangeRequest => {
                 self.add(Action::CairnShowPolicyChange, numbered(name, Some(m.version)));
                 self.actions.push(Need::not_denied(Action::GetObject, current));
@@ -118,13 +131,14 @@ impl<'a> Needs<'a> {
         true
     }
 
-    fn put(&mut self, scope: Scope<'a>, sets_expiry: bool) {
+    /// An expiry deletes the object later, so a write that sets one also needs the right to delete.
+    fn add_for_put(&mut self, scope: Scope<'a>, with_expiry: bool) {
         self.add(Action::PutObject, scope);
-        self.add_if(sets_expiry, &[Action::DeleteObject, Action::DeleteObjectVersion], scope);
+        self.add_if(with_expiry, &[Action::DeleteObject, Action::DeleteObjectVersion], scope);
     }
 
     /// An append changes a version in place, so the earlier state is lost as if the version were deleted.
-    fn append(&mut self, scope: Scope<'a>, mode: v1::CommitMode) {
+    fn add_for_append(&mut self, scope: Scope<'a>, mode: v1::CommitMode) {
         if mode == v1::CommitMode::Append {
             self.actions
                 .push(Need { if_versioned: true, ..Need::new(Action::DeleteObjectVersion, scope) });
@@ -132,7 +146,7 @@ impl<'a> Needs<'a> {
     }
 
     /// The response shows which objects exist, and the change stores them again, as a copy onto itself does in S3.
-    fn change_policies(&mut self, m: &'a v1::ChangePoliciesRequest) {
+    fn add_for_change_policies(&mut self, m: &'a v1::ChangePoliciesRequest) {
         self.policy = Some(&m.policy);
         for (item, named) in (0..MAX_VERSIONS).zip(&m.items) {
             let scope = selected(&named.object, named.which);
@@ -145,37 +159,41 @@ impl<'a> Needs<'a> {
         }
     }
 
-    fn discard_data(&mut self, scope: Scope<'a>) {
+    fn add_for_discard_data(&mut self, scope: Scope<'a>) {
         self.add_all(
             &[Action::DeleteObjectVersion, Action::DeleteObject, Action::PutObject],
             scope,
         );
     }
 
-    fn remove(&mut self, scope: Scope<'a>, bypass: bool, item: Option<usize>) {
-        let actions = [by_version(scope, Action::DeleteObject, Action::DeleteObjectVersion)]
-            .into_iter()
-            .chain(bypass.then_some(Action::BypassGovernanceRetention));
-        self.actions.extend(actions.map(|action| Need { item, ..Need::new(action, scope) }));
+    /// `item` is the position in a request for many objects.
+    fn add_for_remove(&mut self, scope: Scope<'a>, bypass: bool, item: Option<usize>) {
+        let delete = by_version(scope, Action::DeleteObject, Action::DeleteObjectVersion);
+        self.actions.push(Need { item, ..Need::new(delete, scope) });
+        if bypass {
+            self.actions.push(Need { item, ..Need::new(Action::BypassGovernanceRetention, scope) });
+        }
     }
 
-    fn store(&mut self, m: &'a v1::StoreObjectRequest) {
+    fn add_for_store(&mut self, m: &'a v1::StoreObjectRequest) {
         let scope = numbered(&m.object, None);
-        self.put(scope, m.delete_at.is_some());
-        self.new_object(scope, m.description.as_ref(), m.lock, m.protection.as_ref());
-        self.conditions(&m.conditions);
+        self.add_for_put(scope, m.delete_at.is_some());
+        self.add_for_new_object(scope, m.description.as_ref(), m.lock, m.protection.as_ref());
+        self.note_conditions(&m.conditions);
         self.stores_data = true;
         self.policy = Some(&m.policy);
     }
 
-    fn new_object(
+    fn add_for_new_object(
         &mut self,
         scope: Scope<'a>,
         description: Option<&v1::Description>,
         lock: Option<v1::Lock>,
         protection: Option<&v1::Protection>,
     ) {
-        description.iter().for_each(|description| self.tags(scope, &description.tags));
+        if let Some(description) = description {
+            self.add_for_tags(scope, &description.tags);
+        }
         let lock = lock_from(lock).unwrap_or_default();
         self.add_if(lock.retention.is_some(), &[Action::PutObjectRetention], scope);
         self.add_if(lock.hold, &[Action::PutObjectLegalHold], scope);
@@ -186,16 +204,18 @@ impl<'a> Needs<'a> {
         }
     }
 
-    fn import(&mut self, m: &'a v1::ImportVersionRequest) {
+    fn add_for_import(&mut self, m: &'a v1::ImportVersionRequest) {
         let Some(entry) = &m.entry else { return };
         let scope = numbered(&entry.name, None);
-        self.put(scope, entry.delete_at.is_some());
+        self.add_for_put(scope, entry.delete_at.is_some());
         self.policy = Some(&entry.policy);
-        entry.tags.iter().for_each(|tags| self.tags(scope, &tags.list));
+        if let Some(tags) = &entry.tags {
+            self.add_for_tags(scope, &tags.list);
+        }
         self.data.encryption = m.encryption.clone().map(Into::into);
     }
 
-    fn tags(&mut self, scope: Scope<'a>, tags: &[v1::Property]) {
+    fn add_for_tags(&mut self, scope: Scope<'a>, tags: &[v1::Property]) {
         if !tags.is_empty() {
             self.add(
                 by_version(scope, Action::PutObjectTagging, Action::PutObjectVersionTagging),
@@ -206,32 +226,33 @@ impl<'a> Needs<'a> {
         }
     }
 
-    fn describe(&mut self, m: &'a v1::DescribeObjectRequest) {
+    fn add_for_describe(&mut self, m: &'a v1::DescribeObjectRequest) {
         let scope = selected(&m.object, m.which);
         let mut changes = m.changes.clone().unwrap_or_default();
         let tags = changes.tags.take();
-        if tags.is_none() || m.delete_at.is_some() || changes != v1::DescriptionChanges::default() {
-            self.put(scope, m.delete_at > Some(0));
+        let changes_only_tags =
+            tags.is_some() && m.delete_at.is_none() && changes == v1::DescriptionChanges::default();
+        if !changes_only_tags {
+            self.add_for_put(scope, sets_expiry(m.delete_at));
         }
         if let Some(tags) = tags {
             let untag =
                 by_version(scope, Action::DeleteObjectTagging, Action::DeleteObjectVersionTagging);
             self.add_if(tags.list.is_empty(), &[untag], scope);
-            self.tags(scope, &tags.list);
+            self.add_for_tags(scope, &tags.list);
         }
         let put_acl = by_version(scope, Action::PutObjectAcl, Action::PutObjectVersionAcl);
         self.add_if(m.grants.is_some(), &[put_acl], scope);
-        self.conditions(&m.conditions);
+        self.note_conditions(&m.conditions);
     }
 
-    fn lock(&mut self, m: &'a v1::LockObjectRequest) {
+    fn add_for_lock(&mut self, m: &'a v1::LockObjectRequest) {
         let scope = selected(&m.object, m.which);
-        self.add_if(
-            m.retention.is_some() || m.hold.is_none(),
-            &[Action::PutObjectRetention],
-            scope,
-        );
+        // A request without any change also needs this action, so that no request is without one.
+        let changes_only_hold = m.hold.is_some() && m.retention.is_none();
+        self.add_if(!changes_only_hold, &[Action::PutObjectRetention], scope);
         if let Some(hold) = m.hold {
+            // Without an Allow, a writer may set a legal hold, but only an admin may release one.
             let right = if hold { Right::Write } else { Right::Manage };
             self.actions.push(Need { right, ..Need::new(Action::PutObjectLegalHold, scope) });
         }
@@ -240,18 +261,18 @@ impl<'a> Needs<'a> {
         self.data.lock = lock_from(Some(v1::Lock { retention, hold: m.hold == Some(true) })).ok();
     }
 
-    fn conditions(&mut self, conditions: &'a [v1::Condition]) {
+    fn note_conditions(&mut self, conditions: &'a [v1::Condition]) {
         for condition in conditions {
             match &condition.kind {
                 Some(Kind::Absent(_)) => self.preconditions.push(("if-none-match", "*")),
                 Some(Kind::Etag(etag)) => self.preconditions.push(("if-match", etag)),
-                Some(Kind::Latest(precondition)) => self.precondition(Some(precondition)),
+                Some(Kind::Latest(precondition)) => self.note_precondition(Some(precondition)),
                 _ => {}
             }
         }
     }
 
-    fn precondition(&mut self, precondition: Option<&'a v1::Precondition>) {
+    fn note_precondition(&mut self, precondition: Option<&'a v1::Precondition>) {
         match precondition.and_then(|precondition| precondition.condition.as_ref()) {
             Some(Condition::Absent(true)) => self.preconditions.push(("if-none-match", "*")),
             Some(Condition::Etag(etag)) => self.preconditions.push(("if-match", etag)),
