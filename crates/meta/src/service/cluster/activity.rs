@@ -1,4 +1,5 @@
-//! The calls that report, show and trace requests.
+//! The calls with which gateways report their requests, and users see or trace the requests in the cluster. Their
+//! payloads are JSON.
 
 use crate::{
     consensus::partition::RequestError,
@@ -55,6 +56,7 @@ impl Services {
         let prefix = filter.prefix.clone();
         let mut batch = match self.node.poll_watch(Watch { id: message.id, filter })? {
             Some(batch) => batch,
+            // The client continues a trace that this node does not know, so this node's requests are missing from it.
             None if message.continues => TraceBatch {
                 missing_nodes: vec![self.node.config.address.clone()],
                 ..Default::default()
@@ -63,7 +65,7 @@ impl Services {
         };
         let records = batch.requests.iter_mut().collect();
         object_names::hide_denied(&self.node, &extensions, records).await;
-        // A match would reveal the beginning of a hidden name.
+        // Drop the records whose name was just hidden. That they matched the filter would reveal how the name begins.
         batch.requests.retain(|record| record.object.starts_with(&prefix));
         respond(&batch)
     }

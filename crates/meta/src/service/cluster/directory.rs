@@ -1,4 +1,5 @@
-//! The `Directory` service.
+//! The `Directory` service: the registration and the heartbeats of volumes, storage policies, feature levels, the
+//! cluster map, and a node's status.
 
 use crate::{
     consensus::partition::RequestError,
@@ -8,14 +9,28 @@ use crate::{
 };
 use model::{
     Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy, SetId,
-    Subject, Vitals, VolumeId, VolumeReport, Worker, error_condition::cluster_needs_level, level,
+    Subject, Vitals, Volume, VolumeId, VolumeReport, Worker, error_condition::cluster_needs_level,
+    level,
 };
-use proto::v1::{self, heartbeat_response::Noted};
+use proto::v1::{self, heartbeat_request::Report, heartbeat_response::Noted};
 use state::{Command, CommandResponse, OpenVolume, RegisterVolume, VolumeMark};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// A chunk server whose clock is off by more than this is reported.
 const CLOCK_SLACK_SECONDS: i64 = 5;
+
+/// What the response to a heartbeat says about the server's volumes.
+#[derive(Default)]
+struct VolumeReplies {
+    /// Whether any of the volumes is registered in this cluster.
+    has_registered_volume: bool,
+    /// The volumes that must register again.
+    unknown: Vec<u32>,
+    /// The sleeping volumes that must wake up.
+    wake: Vec<u32>,
+    /// The damaged chunks that need not be reported again.
+    noted: Vec<Noted>,
+}
 
 impl Services {
     pub(super) async fn latest_map(&self) -> Result<Arc<ClusterMap>, RequestError> {
@@ -35,56 +50,20 @@ impl Services {
         message: v1::RegisterVolumeRequest,
     ) -> Result<v1::RegisterVolumeResponse, RequestError> {
         let map = self.latest_map().await?;
-        if !message.cluster.is_empty() {
-            let cluster = ClusterId::try_from(&message.cluster[..])?;
-            if cluster != map.cluster {
-                return Err(Error::new(
-                    ErrorKind::Conflict,
-                    Subject::Volume,
-                    format!(
-                        "the volume belongs to cluster {cluster}, but this is cluster {}",
-                        map.cluster
-                    ),
-                )
-                .into());
-            }
+        self.check_registration(&map, &message)?;
+        let known = map.volumes.iter().find(|volume| volume.identity == message.identity);
+        if let Some(known) = known {
+            self.check_not_active_elsewhere(known, &message.address)?;
         }
-        if message.era != self.node.registry.generation()? {
-            self.node.note_unsettled_server(&message.address);
-            let why = "the cluster was restored, and the volume belongs to another generation: see \
-             `cairn recovery show`";
-            return Err(Error::new(ErrorKind::Unavailable, Subject::Volume, why).into());
-        }
-        if message.identity.len() != 32 || !message.identity.bytes().all(|b| b.is_ascii_hexdigit())
+        // After a restore, chunk maps may name the volume by a number that the directory did not know. A placeholder
+        // has kept that number for the volume.
+        if known.is_none()
+            && let Some(former) = map.volume(VolumeId(message.former_id))
+            && former.is_placeholder()
+            && former.exists()
         {
-            return Err(Error::invalid("a volume's identity must be 32 hexadecimal digits").into());
-        }
-        // A volume that sends heartbeats from another address cannot also be at this one, unless its disk was copied.
-        let known = map.volumes.iter().find(|v| v.identity == message.identity);
-        // Only heartbeats count, not the state in the log: after a chunk server restarts at another address, the log
-        // still shows its volumes as up at the former one.
-        let is_active_elsewhere = known.is_some_and(|v| {
-            v.address != message.address && self.node.registry.has_heartbeat(v.id)
-        });
-        if is_active_elsewhere {
-            let other_address = known.map_or("", |v| &v.address);
-            // The error is retryable: a server that crashed and came back at a new address still has a recent
-            // heartbeat from the old one. A copied disk is never accepted.
-            return Err(Error::new(
-                ErrorKind::Unavailable,
-                Subject::Volume,
-                format!(
-                    "the volume recently sent a heartbeat from {other_address}; it can register here \
-                     once those heartbeats stop. Never run two copies of a volume"
-                ),
-            )
-            .into());
-        }
-        // After a restore, chunk maps may name the volume by a number that the directory did not know.
-        let former = map.volume(VolumeId(message.former_id)).filter(|_| known.is_none());
-        if let Some(place) = former.filter(|v| v.is_placeholder() && v.exists()) {
             let mark = VolumeMark::Identify(message.identity.clone());
-            let command = Command::MarkVolume { volume: place.id, mark };
+            let command = Command::MarkVolume { volume: former.id, mark };
             self.propose(self.node.directory(), &self.new_request_id(), command).await?;
         }
         let volume = RegisterVolume {
@@ -97,19 +76,17 @@ impl Services {
             take_over: true,
         };
         let kind = message.kind.map(model::VolumeKind::try_from).transpose()?;
-        let kind = kind.filter(|kind| {
-            kind.class.is_some() || known.is_some_and(|known| known.class().is_some())
-        });
+        // The kind is recorded only if it gives the volume a class, or takes one away.
+        let had_class = known.is_some_and(|known| known.class().is_some());
+        let kind = kind.filter(|kind| kind.class.is_some() || had_class);
         let volume = Box::new(OpenVolume {
             volume,
             starts: message.starts,
             drive: message.drive.map(Into::into),
         });
         // A remote volume reports with its first heartbeat whether it accepts chunks.
-        let error = kind
-            .as_ref()
-            .is_some_and(|kind| kind.remote)
-            .then(|| "its server has just started".to_owned());
+        let is_remote = kind.as_ref().is_some_and(|kind| kind.remote);
+        let trouble = is_remote.then(|| "its server has just started".to_owned());
         let command = match kind {
             Some(kind) => Command::OpenKind { volume, kind },
             None if self.node.directory().feature_level() >= level::MAINTENANCE => {
@@ -123,12 +100,59 @@ impl Services {
             id,
             capacity: message.capacity,
             free: message.free,
-            score: if error.is_some() { 0 } else { 100 },
+            score: if is_remote { 0 } else { 100 },
             failed: None,
-            vitals: Vitals { trouble: error, ..Vitals::default() },
+            vitals: Vitals { trouble, ..Vitals::default() },
         };
-        self.node.registry.record_heartbeat(report, std::time::Duration::ZERO);
+        self.node.registry.record_heartbeat(report, Duration::ZERO);
         Ok(v1::RegisterVolumeResponse { id: id.0, cluster: map.cluster.0.to_vec() })
+    }
+
+    /// Rejects a volume of another cluster or generation, or with a malformed identity.
+    fn check_registration(
+        &self,
+        map: &ClusterMap,
+        message: &v1::RegisterVolumeRequest,
+    ) -> Result<(), RequestError> {
+        if !message.cluster.is_empty() {
+            let cluster = ClusterId::try_from(&message.cluster[..])?;
+            if cluster != map.cluster {
+                let why = format!(
+                    "the volume belongs to cluster {cluster}, but this is cluster {}",
+                    map.cluster
+                );
+                return Err(Error::new(ErrorKind::Conflict, Subject::Volume, why).into());
+            }
+        }
+        if message.era != self.node.registry.generation()? {
+            self.node.note_unsettled_server(&message.address);
+            let why = "the cluster was restored, and the volume belongs to another generation: see \
+                       `cairn recovery show`";
+            return Err(Error::new(ErrorKind::Unavailable, Subject::Volume, why).into());
+        }
+        if message.identity.len() != 32 || !message.identity.bytes().all(|b| b.is_ascii_hexdigit())
+        {
+            return Err(Error::invalid("a volume's identity must be 32 hexadecimal digits").into());
+        }
+        Ok(())
+    }
+
+    /// Rejects a volume that sends heartbeats from another address. It cannot also be at `address`, unless its disk was
+    /// copied.
+    fn check_not_active_elsewhere(&self, volume: &Volume, address: &str) -> Result<(), Error> {
+        // Only heartbeats count, not the state in the log: after a chunk server restarts at another address, the log
+        // still shows its volumes as up at the former one.
+        if volume.address == address || !self.node.registry.has_heartbeat(volume.id) {
+            return Ok(());
+        }
+        // The error is retryable: a server that crashed and came back at a new address still has a recent heartbeat
+        // from the old one. A copied disk is never accepted.
+        let why = format!(
+            "the volume recently sent a heartbeat from {}; it can register here once those \
+             heartbeats stop. Never run two copies of a volume",
+            volume.address
+        );
+        Err(Error::new(ErrorKind::Unavailable, Subject::Volume, why))
     }
 
     pub(crate) async fn heartbeat(
@@ -145,76 +169,43 @@ impl Services {
         if message.era != generation.number {
             return Ok(v1::HeartbeatResponse { era: Some(generation), ..Default::default() });
         }
-        let (mut unknown, mut noted, time) = (Vec::new(), Vec::new(), self.node.cluster_time());
+        let time = self.node.cluster_time();
         let mut vitals = message.volumes.iter().filter_map(|report| report.vitals.as_ref());
         let has_shortage = vitals.any(|vitals| vitals.shortage.is_some());
-        let mut wake = Vec::new();
         let lag = transport::load::reported_lag(message.lag_millis);
-        let mut has_own_volume = false;
+        let mut replies = VolumeReplies::default();
         for report in message.volumes {
-            let id = VolumeId(report.id);
-            let is_known = map.volume(id).is_some_and(|v| {
-                v.exists() && v.identity == report.identity && v.address == message.address
+            let registered = map.volume(VolumeId(report.id)).filter(|volume| {
+                volume.exists()
+                    && volume.identity == report.identity
+                    && volume.address == message.address
             });
-            if !is_known {
-                unknown.push(report.id);
-                continue;
+            match registered {
+                Some(volume) => {
+                    self.record_volume_report(volume, report, time, lag, &mut replies)?
+                }
+                None => replies.unknown.push(report.id),
             }
-            has_own_volume = true;
-            // A volume that registered before the cluster's upgrade has no recorded starts or drive. Reporting it as
-            // unknown makes it register again.
-            let lacks_drive_record = |volume: &model::Volume| volume.standing.drive.is_none();
-            if report.clock > 0
-                && self.node.directory().feature_level() >= level::MAINTENANCE
-                && map.volume(id).is_some_and(lacks_drive_record)
-            {
-                unknown.push(report.id);
-            }
-            let mut vitals: Vitals = report.vitals.map(Into::into).unwrap_or_default();
-            let ahead = time
-                .filter(|_| report.clock > 0)
-                .map_or(0, |time| report.clock.wrapping_sub(time) as i64);
-            vitals.clock_ahead_seconds = Some(ahead / 1_000_000)
-                .filter(|seconds| seconds.abs() > CLOCK_SLACK_SECONDS)
-                .unwrap_or(0);
-            let heartbeat = VolumeReport {
-                id,
-                capacity: report.capacity,
-                free: report.free,
-                score: report.score.min(100) as u8,
-                failed: (!report.failed.is_empty()).then_some(report.failed),
-                vitals,
-            };
-            self.node.registry.record_heartbeat(heartbeat, lag);
-            self.node.registry.note_unresponsive(id, report.unresponsive);
-            if self.node.registry.sleep.record(id, report.may_sleep, report.asleep) {
-                wake.push(id.0);
-            }
-            if !report.damaged.is_empty() {
-                self.node.workers.idle.note_activity();
-            }
-            let handled = self.accept_damage_reports(id, &report.damaged)?;
-            noted.extend(
-                handled.iter().map(|chunk| Noted { volume: id.0, chunk: chunk.to_string() }),
-            );
         }
         // Volumes that reject one large upload are full for only two heartbeats, so record the rejection now.
         if has_shortage && self.node.registry.map().is_ok_and(|map| map.is_full()) {
             self.node.space.note_rejection();
         }
-        // The volumes of another cluster remember other logs.
-        let rollback = match has_own_volume {
-            true => self.node.check_remembered(&message.remembered).await,
-            false => Default::default(),
+        // Volumes remember an entry of each log, which shows whether the metadata was rolled back. The volumes of
+        // another cluster remember other logs, and prove nothing.
+        let rollback = if replies.has_registered_volume {
+            self.node.check_remembered(&message.remembered).await
+        } else {
+            Default::default()
         };
         let scrub = self.node.registry.settings().of(Worker::Scrub);
         let scrub = Some(proto::convert::setting_to(Worker::Scrub, scrub));
         Ok(v1::HeartbeatResponse {
             epoch: map.epoch,
-            unknown,
+            unknown: replies.unknown,
             time: time.unwrap_or(0),
-            noted,
-            wake,
+            noted: replies.noted,
+            wake: replies.wake,
             wakes_disks: self.node.directory().feature_level() >= level::DISK_SLEEP,
             scrub,
             era: Some(generation),
@@ -222,6 +213,51 @@ impl Services {
             rolled_back: rollback.is_rolled_back,
             minority: !self.node.is_in_majority(),
         })
+    }
+
+    /// Records what a heartbeat reports about a registered volume, and adds to the replies.
+    fn record_volume_report(
+        &self,
+        volume: &Volume,
+        report: Report,
+        cluster_time: Option<u64>,
+        lag: Duration,
+        replies: &mut VolumeReplies,
+    ) -> Result<(), Error> {
+        let id = VolumeId(report.id);
+        replies.has_registered_volume = true;
+        // A volume that registered before the cluster's upgrade has no recorded starts or drive. Reporting it as
+        // unknown makes it register again. That helps only with an upgraded server, and only those send their clock.
+        let is_server_upgraded = report.clock > 0;
+        if is_server_upgraded
+            && self.node.directory().feature_level() >= level::MAINTENANCE
+            && volume.standing.drive.is_none()
+        {
+            replies.unknown.push(report.id);
+        }
+        let mut vitals: Vitals = report.vitals.map(Into::into).unwrap_or_default();
+        vitals.clock_ahead_seconds = clock_ahead_seconds(report.clock, cluster_time);
+        let heartbeat = VolumeReport {
+            id,
+            capacity: report.capacity,
+            free: report.free,
+            score: report.score.min(100) as u8,
+            failed: (!report.failed.is_empty()).then_some(report.failed),
+            vitals,
+        };
+        self.node.registry.record_heartbeat(heartbeat, lag);
+        self.node.registry.note_unresponsive(id, report.unresponsive);
+        let must_wake = self.node.registry.sleep.record(id, report.may_sleep, report.asleep);
+        if must_wake {
+            replies.wake.push(id.0);
+        }
+        if !report.damaged.is_empty() {
+            self.node.workers.idle.note_activity();
+        }
+        for chunk in self.accept_damage_reports(id, &report.damaged)? {
+            replies.noted.push(Noted { volume: id.0, chunk: chunk.to_string() });
+        }
+        Ok(())
     }
 
     /// Accepts a scrub's damage reports for the partitions that this node leads. Returns the chunks whose reports have
@@ -321,21 +357,18 @@ impl Services {
             .into());
         }
         let partition = self.node.partition(PartitionId(partition))?;
-        if partition.id() == PartitionId::DIRECTORY
+        let introduces_suspensions = partition.id() == PartitionId::DIRECTORY
             && level >= level::SUSPENSIONS
-            && partition.feature_level() < level::SUSPENSIONS
-        {
+            && partition.feature_level() < level::SUSPENSIONS;
+        if introduces_suspensions {
             partition.check_is_leader()?;
             self.suspend_grants_of_former_accounts().await?;
         }
         let data_dir = &self.node.config.data_dir;
         if partition.feature_level() < level && pre_upgrade_copy::copy_time(data_dir).is_some() {
             drop(partition.linearizable_view().await?);
-            pre_upgrade_copy::raise_copy_time(
-                data_dir,
-                partition.time(self.node.now()).as_micros(),
-            )
-            .map_err(|error| {
+            let log_time = partition.time(self.node.now()).as_micros();
+            pre_upgrade_copy::raise_copy_time(data_dir, log_time).map_err(|error| {
                 Error::invalid(format!(
                     "cannot set the time of the copy beside {}: {error}; make this server's \
                          user its owner",
@@ -373,7 +406,8 @@ impl Services {
         let view = self.node.directory().local_view();
         let level = state::read::status(&*view)?.feature_level;
         let bind = state::read::policies_bind(&*view)?;
-        // The list can be long, and the maps that daemons and clients keep fetching need none.
+        // The list of clock steps can be long. Daemons and clients keep fetching the map from any node, and do not need
+        // the list.
         let steps = if message.leader {
             self.node.directory().clock_steps(self.node.now())?
         } else {
@@ -381,7 +415,7 @@ impl Services {
         };
         let layout = self.node.registry.layout()?;
         let homes = layout.assignments.iter().map(|(id, assignment)| (*id, assignment.home.set));
-        let further = homes.filter(|(_, set)| *set != SetId::FIRST);
+        let outside_first_set = homes.filter(|(_, set)| *set != SetId::FIRST);
         let map = ClusterMap {
             volumes: if message.without_volumes { Vec::new() } else { map.volumes.clone() },
             nodes: map.nodes.clone(),
@@ -399,7 +433,7 @@ impl Services {
             small_bytes,
             goals,
             level,
-            partition_sets: further.map(|(id, set)| (id.0, set.0)).collect(),
+            partition_sets: outside_first_set.map(|(id, set)| (id.0, set.0)).collect(),
             policies_bind_all: bind == model::PoliciesBind::All,
             ..map.into()
         })
@@ -441,4 +475,15 @@ impl Services {
         message.offers_to_lead = self.node.offers_to_lead();
         Ok(message)
     }
+}
+
+/// By how many seconds a chunk server's clock is ahead of the cluster's time, or behind if negative. Zero if either
+/// time is unknown, or the difference is within [`CLOCK_SLACK_SECONDS`].
+fn clock_ahead_seconds(server_clock: u64, cluster_time: Option<u64>) -> i64 {
+    let Some(cluster_time) = cluster_time else { return 0 };
+    if server_clock == 0 {
+        return 0;
+    }
+    let seconds = server_clock.wrapping_sub(cluster_time) as i64 / 1_000_000;
+    if seconds.abs() > CLOCK_SLACK_SECONDS { seconds } else { 0 }
 }

@@ -1,4 +1,7 @@
-//! The step of an upgrade that suspends the grants to the accounts which earlier releases have deleted.
+//! A step of the upgrade to the feature level that introduces suspensions.
+//!
+//! Earlier releases deleted an account, but left the grants to its name in force. Whoever got that name next would
+//! inherit them. This step scans all partitions for such grants, and suspends them.
 
 use crate::{
     consensus::partition::RequestError,
@@ -15,21 +18,22 @@ use std::time::Duration;
 const MAX_WAIT: Duration = Duration::from_secs(3);
 
 impl Services {
-    /// Suspends the grants to names that have no account. In a large cluster, the caller must repeat this.
+    /// Suspends the grants to names that have no account. If the scan takes longer than [`MAX_WAIT`], the caller must
+    /// repeat the request, which then waits for the same scan.
     pub(super) async fn suspend_grants_of_former_accounts(&self) -> Result<(), RequestError> {
-        let finish = async {
-            let mut running = self.node.grant_scan.lock().await;
-            let task = running.get_or_insert_with(|| {
+        let wait_for_scan = async {
+            let mut running_scan = self.node.grant_scan.lock().await;
+            let task = running_scan.get_or_insert_with(|| {
                 let services = self.clone();
                 tokio::spawn(
                     scan_pool::WORKERS.run(async move { services.scan_and_suspend().await }),
                 )
             });
             let result = task.await;
-            *running = None;
+            *running_scan = None;
             result.map_err(|_| Error::unavailable("the metadata node is stopping"))?
         };
-        match tokio::time::timeout(MAX_WAIT, finish).await {
+        match tokio::time::timeout(MAX_WAIT, wait_for_scan).await {
             Ok(result) => result,
             Err(_) => Err(error_condition::upgrade_continues().into()),
         }
@@ -37,15 +41,15 @@ impl Services {
 
     async fn scan_and_suspend(&self) -> Result<(), RequestError> {
         self.node.catch_up_data(|_| true).await?;
-        let mut named = Accounts::new();
+        let mut accounts = Accounts::new();
         for partition in self.node.data_partitions() {
             let mut next = Some(GrantScan::START);
             while let Some(scan) = next {
-                next = scan.step(&*partition.local_view(), &mut named)?;
+                next = scan.step(&*partition.local_view(), &mut accounts)?;
                 tokio::task::yield_now().await;
             }
         }
-        for command in grant_scan::suspensions(named) {
+        for command in grant_scan::suspensions(accounts) {
             self.propose(self.node.directory(), &self.new_request_id(), command).await?;
         }
         Ok(())

@@ -1,4 +1,5 @@
-//! Sets a redundancy goal. The caller chooses the code; the leader checks that the cluster can meet the goal with it.
+//! Sets a redundancy goal: the failures of hosts and disks that a storage policy must survive. The caller chooses the
+//! erasure code, and the leader checks that the cluster can meet the goal with that code.
 
 use crate::{consensus::partition::RequestError, service::Services};
 use model::{
@@ -23,7 +24,8 @@ impl Services {
         }
         let class: Option<Class> = message.class.map(|class| class.parse()).transpose()?;
         let map = self.latest_map().await?;
-        // With an earlier epoch, the state machine rejects the command, or repeats its reply to an earlier attempt.
+        // A goal that was planned with an older map needs no check. The state machine rejects it, or, for a retry,
+        // repeats the reply to the earlier attempt.
         if epoch >= map.epoch {
             check_volumes(&map, class.as_ref(), failures, policy.method)?;
             check_voters(&*self.node.registry.layout()?, failures)?;
@@ -56,25 +58,28 @@ fn check_volumes(
     failures: Failures,
     method: Method,
 ) -> Result<(), Error> {
-    let stays = |volume: &&Volume| {
+    let is_in_service = |volume: &&Volume| {
         volume.class() == class
             && matches!(volume.administrative, Administrative::In | Administrative::Locked)
     };
-    let volumes: Vec<_> = map.volumes.iter().filter(stays).collect();
-    placement::assess_code(&volumes, failures, method).map(drop).ok_or_else(|| {
-        Error::invalid(format!(
+    let volumes: Vec<_> = map.volumes.iter().filter(is_in_service).collect();
+    if placement::assess_code(&volumes, failures, method).is_none() {
+        return Err(Error::invalid(format!(
             "{method} cannot survive the loss of {failures} on the {} volumes in service; \
              `cairn redundancy set --plan` recommends a goal",
             volumes.len()
-        ))
-    })
+        )));
+    }
+    Ok(())
 }
 
 fn check_voters(layout: &SetLayout, failures: Failures) -> Result<(), Error> {
-    let (needed, most) = (failures.voters(), Failures::MAX_HOSTS);
+    let needed = failures.voters();
+    let most = Failures::MAX_HOSTS;
     if failures.hosts > most {
         return Err(Error::invalid(format!("a goal can cover the loss of {most} hosts at most")));
     }
+    // The set with the fewest voters decides. Tuples compare by their first field, the number of voters.
     let formed = layout.sets.iter().filter(|(_, set)| set.is_formed());
     let (voters, set) =
         formed.map(|(id, set)| (set.members.voters.len(), *id)).min().unwrap_or_default();

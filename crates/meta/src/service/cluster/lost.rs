@@ -1,7 +1,7 @@
 //! Objects that have too few chunks left to be read.
 //!
-//! The census and the repairs only name suspects. Operators delete what this list names, so the chunk servers verify the
-//! remaining chunks of each suspect first.
+//! The census and the repairs only name suspects. Operators delete what this list names, so the chunk servers verify
+//! the remaining chunks of each suspect first.
 
 use crate::{
     consensus::partition::RequestError,
@@ -73,18 +73,10 @@ impl Services {
             Some(after) => Some((BlobId::try_from(&after.blob[..])?, after.metachunk)),
             None => None,
         };
-        let metachunks = match message.counted {
-            true => {
-                let last_census = self.node.workers.census.last(partition.id());
-                let from = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-                last_census
-                    .iter()
-                    .flat_map(|census| census.lost.range(from))
-                    .take(PAGE_SIZE)
-                    .copied()
-                    .collect()
-            }
-            false => self.node.repairs.progress(partition.id()).unreadable(after, PAGE_SIZE),
+        let metachunks = if message.counted {
+            self.lost_in_last_census(partition.id(), after)
+        } else {
+            self.node.repairs.progress(partition.id()).unreadable(after, PAGE_SIZE)
         };
         let mut page = v1::ListLostObjectsResponse::default();
         for (count, (blob, metachunk)) in (1..).zip(metachunks) {
@@ -97,16 +89,25 @@ impl Services {
                     page.objects.extend(self.unreadable_objects_of(suspect, &map).await);
                 }
             }
-            if count == PAGE_SIZE
-                || page.objects.len() >= PAGE_SIZE
-                || started.elapsed() > PAGE_TIME
-            {
+            let is_full = count == PAGE_SIZE || page.objects.len() >= PAGE_SIZE;
+            if is_full || started.elapsed() > PAGE_TIME {
                 page.next = Some(v1::LostMetachunk { blob: blob.0.to_vec(), metachunk });
                 break;
             }
         }
         page.objects.dedup();
         Ok(page)
+    }
+
+    /// A page of the metachunks that the last census found unreadable, each as its blob and its index in the blob.
+    fn lost_in_last_census(
+        &self,
+        partition: PartitionId,
+        after: Option<(BlobId, u32)>,
+    ) -> Vec<(BlobId, u32)> {
+        let Some(census) = self.node.workers.census.last(partition) else { return Vec::new() };
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        census.lost.range((start, Bound::Unbounded)).take(PAGE_SIZE).copied().collect()
     }
 
     async fn unreadable_objects_of(&self, suspect: Suspect, map: &ClusterMap) -> Vec<Object> {
@@ -147,7 +148,9 @@ impl Services {
         let serving = |id| map.volume(id).filter(|volume| volume.liveness == Liveness::Up);
         let volumes: Vec<_> = locations.volumes.iter().map(|id| id.and_then(serving)).collect();
         let is_pack = suspect.objects.iter().any(|object| object.range.is_some());
-        if !is_pack && volumes.iter().flatten().count() < method.data() {
+        // Without enough chunks to decode, only the objects of a pack can still be readable.
+        let has_enough_volumes = volumes.iter().flatten().count() >= method.data();
+        if !is_pack && !has_enough_volumes {
             return vec![ChunkState::Unavailable; volumes.len()];
         }
         let checks = (0u8..).zip(volumes).map(|(position, volume)| async move {
@@ -185,9 +188,10 @@ fn find_suspect(
     index: u32,
     from_census: bool,
 ) -> Result<Option<Suspect>, Failure> {
-    let entry = match from_census {
-        true => read::entry_for(view, blob, index)?,
-        false => read::queued_repair(view, &blob, index)?,
+    let entry = if from_census {
+        read::entry_for(view, blob, index)?
+    } else {
+        read::queued_repair(view, &blob, index)?
     };
     let Some(entry) = entry else { return Ok(None) };
     let Some(metachunk) = read::metachunk_of_repair(view, &entry)? else { return Ok(None) };
@@ -208,6 +212,7 @@ fn objects_in_metachunk(
             .map(|object| SuspectObject { object, range: None })
             .collect());
     };
+    // The blob is a pack. Its objects count if they overlap the metachunk's bytes, `start..end`.
     let offset_of = |index: u32| -> u64 {
         pack.extent.metachunks.iter().take(index as usize).map(|earlier| earlier.length).sum()
     };

@@ -28,7 +28,8 @@ impl Services {
         Ok(read::set_layout(&*view).map(Arc::new)?)
     }
 
-    /// An upgrade raises the directory last, so all partitions have its level.
+    /// Rejects a call that needs a higher feature level. An upgrade raises the directory last, so all partitions have
+    /// at least the directory's level.
     pub(super) fn check_cluster_level(&self, needed: u32) -> Result<(), Error> {
         let level = self.node.directory().feature_level();
         if level >= needed {
@@ -79,14 +80,17 @@ impl Services {
         self.check_joiner(&joiner)?;
         let set = SetId(joiner.set);
         let v1::JoinRequest { id, address, .. } = joiner;
-        if self.node.identify(&address).await.ok().is_none_or(|responder| responder.id != id) {
+        let is_reachable =
+            self.node.identify(&address).await.is_ok_and(|responder| responder.id == id);
+        if !is_reachable {
             let why = format!(
                 "cannot reach the new node at {address}: check its --advertise, and \
                  firewalls"
             );
             return Err(Error::unavailable(why).into());
         }
-        // A takeover from a copy would forget this node's votes.
+        // A single node keeps copies of its metadata on the volumes. They must be erased before it gets a peer: a node
+        // that took over from such a copy would forget this node's votes.
         let _without_copies = self.node.copies.pause().await?;
         self.update_members(set, |layout, members| match layout.set_of(NodeId(id)) {
             Some(known) if known == set => Ok(()),
@@ -107,7 +111,8 @@ impl Services {
     }
 
     fn check_joiner(&self, joiner: &v1::JoinRequest) -> Result<(), Error> {
-        let (config, level) = (&self.node.config, self.node.directory().feature_level());
+        let config = &self.node.config;
+        let level = self.node.directory().feature_level();
         if is_loopback(&joiner.address) != is_loopback(&config.address) {
             return Err(Error::invalid(format!(
                 "{} and {} cannot reach each other, because one is a loopback address: \
@@ -147,11 +152,9 @@ impl Services {
             .update_members(set, |layout, members| {
                 if request.replace {
                     check_majority(layout, set, members, &report)?;
-                    request
-                        .nodes
-                        .iter()
-                        .try_for_each(|name| members.replace(name))
-                        .map_err(|error| with_set_flag(error, set))?;
+                    for name in &request.nodes {
+                        members.replace(name).map_err(|error| with_set_flag(error, set))?;
+                    }
                 } else {
                     members.remove(&request.nodes, &ready)?;
                 }
@@ -174,8 +177,8 @@ impl Services {
 
 /// Checks that a set other than set 0 can get a node now. The node retries after these errors.
 fn check_accepts_nodes(layout: &SetLayout, set: SetId, members: &Members) -> Result<(), Error> {
-    let first = layout.directory_members();
-    let voters = first.voters.len().min(first.size as usize);
+    let first_set = layout.directory_members();
+    let voters = first_set.voters.len().min(first_set.size as usize);
     if ![MIN_VOTERS, MAX_VOTERS].contains(&voters) {
         return Err(Error::unavailable(format!(
             "set {set} can form once set 0 has three or five voters, and set 0 has {voters}: see \
@@ -189,7 +192,8 @@ fn check_accepts_nodes(layout: &SetLayout, set: SetId, members: &Members) -> Res
     Ok(())
 }
 
-/// Rejects a replacement that the partitions of a set could not commit. Set 0 has a majority if this code runs.
+/// Rejects a replacement that the partitions of a set could not commit. Set 0 needs no check: without its majority,
+/// the call would not have come this far.
 fn check_majority(
     layout: &SetLayout,
     set: SetId,
@@ -202,7 +206,8 @@ fn check_majority(
         .any(|assignment| assignment.home.set == set || assignment.voting().set == set);
     let voters = report.nodes.iter().filter(|node| members.voters.contains(&node.member.id));
     let working = voters.filter(|node| node.trouble.is_none()).count();
-    if set == SetId::FIRST || !has_partitions || 2 * working > members.voters.len() {
+    let has_majority = 2 * working > members.voters.len();
+    if set == SetId::FIRST || !has_partitions || has_majority {
         return Ok(());
     }
     let steps = SetOutage::steps_for(&report.nodes, |id| members.voters.contains(&id));
@@ -223,11 +228,11 @@ fn set_of_nodes(layout: &SetLayout, names: &[String]) -> Result<SetId, Error> {
     if !layout.has_sets() {
         return Ok(SetId::FIRST);
     }
-    let mut all = layout.directory_members();
-    all.voters.extend(layout.sets.values().flat_map(|set| &set.members.voters));
+    let mut all_members = layout.directory_members();
+    all_members.voters.extend(layout.sets.values().flat_map(|set| &set.members.voters));
     let mut sets = BTreeSet::new();
     for name in names {
-        sets.extend(layout.set_of(all.find_by_name(name)?.id));
+        sets.extend(layout.set_of(all_members.find_by_name(name)?.id));
     }
     if sets.len() > 1 {
         return Err(Error::invalid("the nodes belong to different sets: change one set at a time"));

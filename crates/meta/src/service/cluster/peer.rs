@@ -67,8 +67,9 @@ impl Services {
         }
     }
 
-    /// The replica that the sender's membership names. No other incarnation may respond in its place: an empty log would
-    /// grant any vote, and a former member could then lead a second group.
+    /// The local replica that a Raft message is addressed to. Only the incarnation that the sender's membership names
+    /// may respond. A later one has an empty log and would grant any vote, so a former member could lead a second
+    /// group.
     fn replica(&self, partition: u32, target: u64, incarnation: u64) -> Result<&Partition, Error> {
         if !self.node.admission.is_admitted() {
             return Err(Error::unavailable(format!(
@@ -91,25 +92,41 @@ impl Services {
         }
     }
 
-    /// A node that cannot read its directory sends epoch 0, which any other response overrides.
+    /// The voters of the requester's replica set, as the local replica of the directory has them. A node that cannot
+    /// read that replica sends epoch 0, so that the requester prefers any other response.
     fn local_set_voters(&self, requester: u64) -> SetVoters {
         let layout = self.node.registry.layout().unwrap_or_default();
         SetVoters::of(&layout, model::NodeId(requester))
     }
 
-    /// A directory goes back in a power cut. So its voter tells a learner either the current voters, or epoch 0.
+    /// As [`Self::local_set_voters`], for a requester that is not admitted yet.
+    ///
+    /// After a power cut, the local replica of the directory may be behind. So a voter of the directory catches up
+    /// before it answers a node that is no such voter, and sends epoch 0 if it cannot.
     async fn set_voters_for_admission(&self, requester: u64) -> SetVoters {
         let voters = self.node.peer_set().voters();
         if voters.contains(&self.node.id().0) && !voters.contains(&requester) {
             let catch_up = self.node.catch_up(self.node.directory());
-            if !matches!(tokio::time::timeout(ADMIT_TIMEOUT / 2, catch_up).await, Ok(Ok(()))) {
+            let is_current =
+                matches!(tokio::time::timeout(ADMIT_TIMEOUT / 2, catch_up).await, Ok(Ok(())));
+            if !is_current {
                 return SetVoters::default();
             }
         }
         self.local_set_voters(requester)
     }
 
-    /// A single node rejects all entries, but they may show that its directory is an older copy.
+    /// The record of this node's current boot, once its peers have admitted that boot.
+    fn admitted_boot_record(&self) -> Option<PeerRecord> {
+        let record = self.node.identity.lock().boot.clone()?;
+        if !record.admitted {
+            return None;
+        }
+        Some(PeerRecord { boot: record.boot, found: record.found, synced: record.found })
+    }
+
+    /// A node that runs alone rejects the log entries of any other leader. But such entries may show that the node was
+    /// started from an older copy of its data directory.
     fn note_rejected_entries(&self, message: &v1::RaftMessage) {
         if self.node.is_single()
             && let Ok(replica) =
@@ -182,10 +199,10 @@ impl v1::peer_server::Peer for Services {
         };
         let admission = &self.node.admission;
         self.node.adopt_peer_set(message.circle);
-        let (peer_set, is_bootstrapped) =
-            (self.node.peer_set(), !self.node.directory().peer_set().nodes.is_empty());
+        let peer_set = self.node.peer_set();
+        let is_bootstrapped = !self.node.directory().peer_set().nodes.is_empty();
         let members: Vec<u64> =
-            peer_set.nodes.keys().copied().filter(|_| is_bootstrapped).collect();
+            if is_bootstrapped { peer_set.nodes.keys().copied().collect() } else { Vec::new() };
         let response = v1::AdmitResponse {
             id: self.node.id().0,
             members,
@@ -197,7 +214,8 @@ impl v1::peer_server::Peer for Services {
                 .unreachable_for(&self.node.config.address, ADMISSION_GRACE),
             ..Default::default()
         };
-        if is_bootstrapped && !response.members.contains(&message.id) {
+        let is_stranger = is_bootstrapped && !response.members.contains(&message.id);
+        if is_stranger {
             if message.is_removed {
                 self.node.former_members.record_report(&message.address);
             }
@@ -212,6 +230,7 @@ impl v1::peer_server::Peer for Services {
                 .check_address(admission_request.node, admission_request.boot, &message.address)
                 .await
                 .map_err(error_status)?;
+            // The boot is recorded only once enough members have agreed to it. Until then it is only checked.
             if message.takes_part {
                 let admitted = admission.admit(&admission_request).await;
                 verdict = admitted.map_err(|e| error_status(Error::unavailable(e.to_string())))?;
@@ -221,19 +240,8 @@ impl v1::peer_server::Peer for Services {
             tracing::error!(node = message.id, %why, "rejected a metadata node's request for admission");
         }
         // A joining node has no other source for this node's boot record.
-        let own_record = self
-            .node
-            .identity
-            .lock()
-            .boot
-            .clone()
-            .filter(|record| record.admitted && is_bootstrapped);
-        let own_record = own_record.map(|record| {
-            (
-                response.id,
-                PeerRecord { boot: record.boot, found: record.found, synced: record.found },
-            )
-        });
+        let own_record = self.admitted_boot_record().filter(|_| is_bootstrapped);
+        let own_record = own_record.map(|record| (response.id, record));
         let seen =
             admission.peer_records().into_iter().chain(own_record).map(record_to_proto).collect();
         let set_voters = if message.takes_part {
@@ -316,11 +324,13 @@ impl v1::peer_server::Peer for Services {
         request: Request<v1::RaftMessage>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let message = request.into_inner();
-        let leader = message.sender.filter(|_| message.partition == PartitionId::DIRECTORY.0);
+        // The cluster's time is that of the directory's leader.
+        let is_for_directory = message.partition == PartitionId::DIRECTORY.0;
+        let directory_leader = if is_for_directory { message.sender } else { None };
         let is_pipelined = message.pipelined;
         let append = async |replica: Partition, request: AppendEntriesRequest<TypeConfig>| {
             replica.note_leader_message();
-            if let Some(leader) = &leader {
+            if let Some(leader) = &directory_leader {
                 self.node.admission.adopt_leader_time(leader);
             }
             if is_pipelined {
@@ -385,7 +395,7 @@ impl v1::peer_server::Peer for Services {
         let file = snapshots.receive().map_err(failed)?;
         let mut offset = 0;
         while let Some(part) = next_part(&mut parts).await? {
-            // A cancelled move ends the transfer.
+            // If the partition's move to this node was cancelled, the replica is gone, and the transfer ends.
             self.replica(first.partition, first.target, first.incarnation).map_err(error_status)?;
             self.node.space.check_growth().await.map_err(error_status)?;
             let len = part.data.len() as u64;
@@ -421,7 +431,8 @@ impl v1::peer_server::Peer for Services {
         let partition =
             self.node.partition(PartitionId(message.partition)).map_err(error_status)?;
         let states = message.states.into_iter().map(state_from).collect::<Result<_, _>>();
-        let (source, states) = (PartitionId(message.source), states.map_err(error_status)?);
+        let states = states.map_err(error_status)?;
+        let source = PartitionId(message.source);
         let command =
             state::Command::apply_container_states(partition.feature_level(), source, states);
         partition.propose(self.node.now(), None, command).await.map_err(error_status)?;

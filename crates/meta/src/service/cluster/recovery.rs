@@ -1,4 +1,8 @@
-//! The `Recoveries` service.
+//! The `Recoveries` service: backups of the metadata, and the recovery after a restore.
+//!
+//! Restored metadata is older than the chunks on the volumes. During the recovery, each partition searches the volumes
+//! in *passes*. An operator then salvages the *unclaimed* blobs, which the metadata does not know, drops the versions
+//! whose data is lost, and finishes the recovery, which enables garbage collection again.
 
 use crate::{
     consensus::partition::RequestError,
@@ -35,6 +39,13 @@ const PAGE_CHUNKS: usize = 1000;
 const MAX_CONCURRENT_REMOVALS: usize = 128;
 
 pub(crate) type BackupStream = BoxStream<'static, Result<v1::BackupPart, Status>>;
+
+/// Whether a call drops the lost versions, or only reports what it would drop.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum DropMode {
+    Plan,
+    Apply,
+}
 
 impl Services {
     pub(crate) async fn backup(&self, _: v1::Empty) -> Result<BackupStream, RequestError> {
@@ -97,7 +108,8 @@ impl Services {
             return Ok(v1::Empty {});
         }
         self.propose(partition, &message.request_id, Command::FinishRecovery).await?;
-        // The directory is the last. The stored backups are from before the restore, so the cluster has none.
+        // The directory finishes last, so the whole recovery ends here. All stored backups are from before the restore,
+        // so the cluster needs a new one.
         if is_in_progress
             && partition.id() == PartitionId::DIRECTORY
             && let Err(error) = self.node.request_backup().await
@@ -108,14 +120,14 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    /// Rejects what destroys data or metadata while a disk may have more than the recovery has found.
+    /// Rejects a step that destroys data or metadata, while a disk may hold chunks that the recovery has not seen.
     async fn check_searched(
         &self,
         id: PartitionId,
         recovery: &Recovery,
     ) -> Result<(), RequestError> {
         self.node.catch_up(self.node.directory()).await?;
-        // The servers come first: a volume that registers meanwhile is then in the map.
+        // Check the servers before reading the map, so that a volume which registers meanwhile is in the map.
         if let Some(server) = self.node.unregistered_servers().await?.first() {
             let why = format!("not every disk has been searched yet: {}", server.text());
             return Err(conflict(why).into());
@@ -146,20 +158,21 @@ impl Services {
         &self,
         message: v1::DropLostRequest,
     ) -> Result<v1::DropLostResponse, RequestError> {
-        self.lost_page(message, false).await
+        self.lost_page(message, DropMode::Plan).await
     }
 
     pub(crate) async fn drop_lost(
         &self,
         message: v1::DropLostRequest,
     ) -> Result<v1::DropLostResponse, RequestError> {
-        self.lost_page(message, true).await
+        self.lost_page(message, DropMode::Apply).await
     }
 
+    /// Finds a page of the versions and uploads whose data is lost, with a verdict on whether each can be dropped.
     async fn lost_page(
         &self,
         message: v1::DropLostRequest,
-        applies: bool,
+        mode: DropMode,
     ) -> Result<v1::DropLostResponse, RequestError> {
         let id = PartitionId(message.partition);
         if id == PartitionId::DIRECTORY {
@@ -174,22 +187,31 @@ impl Services {
         let partition = self.node.partition(id)?.clone();
         let leader = PartitionLeader { node: self.node.clone(), partition };
         let has_unread = recovery.pass.as_ref().is_some_and(|pass| pass.unread_packs > 0);
+        // Without `force`, versions are kept if their data may be in a blob that could not be read.
+        let spares_unread = has_unread && !message.force;
         let from = first_blob(&message.from)?;
         let map = self.node.registry.map()?;
-        let page = leader.find_lost(&map, &recovery, has_unread && !message.force, from).await?;
+        let page = leader.find_lost(&map, &recovery, spares_unread, from).await?;
 
         let leader = &leader;
         let settle = |(owner, verdict): (DataOwner, Verdict)| async move {
-            let is_dropped = applies && verdict == Verdict::Dropped;
+            let is_dropped = mode == DropMode::Apply && verdict == Verdict::Dropped;
             let verdict = if is_dropped { leader.drop_lost(&owner).await? } else { verdict };
             Ok::<_, RequestError>(entry_to_proto(owner, verdict))
         };
         let settled = Vec::from_iter(page.entries.into_iter().map(settle));
         let entries: Vec<Entry> =
             stream::iter(settled).buffered(MAX_CONCURRENT_REMOVALS).try_collect().await?;
-        let kept = entries.iter().map(Entry::verdict).filter(|it| *it != Verdict::Dropped);
-        let left = kept.map(losses_of).fold(message.left().into(), Losses::max);
-        if applies && page.next.is_none() {
+        // The losses that remain after this page and the earlier ones. The maximum is the kind that an operator must
+        // deal with first.
+        let mut left: Losses = message.left().into();
+        for entry in &entries {
+            if entry.verdict() != Verdict::Dropped {
+                left = left.max(losses_of(entry.verdict()));
+            }
+        }
+        let is_last_page = page.next.is_none();
+        if mode == DropMode::Apply && is_last_page {
             leader.note_losses(&recovery, left).await?;
         }
         Ok(v1::DropLostResponse {
@@ -244,9 +266,8 @@ impl Services {
         }
         let read::ReconcileResult { mut strays, mut next, .. } =
             leader.reconcile_listing(listing.clone()).await?;
-        if let Some(end) = (PAGE_CHUNKS..strays.len())
-            .find(|at| strays[at - 1].chunk.blob != strays[*at].chunk.blob)
-        {
+        let starts_blob = |index: &usize| strays[index - 1].chunk.blob != strays[*index].chunk.blob;
+        if let Some(end) = (PAGE_CHUNKS..strays.len()).find(starts_blob) {
             next = Some(strays[end].chunk.blob);
             strays.truncate(end);
         }
@@ -307,7 +328,8 @@ fn check_volumes(map: &ClusterMap, recovery: &Recovery) -> Result<(), String> {
     Ok(())
 }
 
-/// Rejects a listing that lacks a searched volume. A salvage would miss its objects, and the finish delete them.
+/// Rejects a listing that lacks a searched volume. A salvage would miss the objects on that volume, and
+/// finishing the recovery would then delete them.
 fn check_listed(
     map: &ClusterMap,
     recovery: &Recovery,
@@ -328,20 +350,21 @@ fn check_listed(
 
 /// Rejects finishing a recovery, which enables garbage collection, while some of the garbage may still be needed.
 fn check_finish(recovery: &Recovery, force: bool) -> Result<(), String> {
-    let pass = recovery.pass.clone().unwrap_or_default();
-    match (pass.unread_packs, pass.locked) {
-        (1.., _) if !force => Err(
-            "some unclaimed packs or re-encoded blobs cannot be used, but may hold objects of the \
-             backup: bring their volumes back, or abandon them with --force"
-                .to_owned(),
-        ),
-        (_, 1..) if !force => {
-            Err("some unclaimed chunks belong to buckets with object lock: salvage their objects \
-             with `cairn recovery put-back` or `cairn recovery claim BUCKET`, then finish with --force"
-                .to_owned())
-        }
-        _ => Ok(()),
+    if force {
+        return Ok(());
     }
+    let pass = recovery.pass.clone().unwrap_or_default();
+    if pass.unread_packs > 0 {
+        let why = "some unclaimed packs or re-encoded blobs cannot be used, but may hold objects of the \
+                   backup: bring their volumes back, or abandon them with --force";
+        return Err(why.to_owned());
+    }
+    if pass.locked > 0 {
+        let why = "some unclaimed chunks belong to buckets with object lock: salvage their objects \
+                   with `cairn recovery put-back` or `cairn recovery claim BUCKET`, then finish with --force";
+        return Err(why.to_owned());
+    }
+    Ok(())
 }
 
 fn never_restored() -> Error {

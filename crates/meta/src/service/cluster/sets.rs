@@ -9,6 +9,7 @@ impl Services {
         Ok(self.node.report_sets(&self.latest_layout().await?).await?.into())
     }
 
+    /// Changes the sets, and reports the result. With `plan`, only reports what the change would lead to.
     pub(crate) async fn change_sets(
         &self,
         request: v1::ChangeSetsRequest,
@@ -19,13 +20,13 @@ impl Services {
         let guard = self.node.workers.membership_lock.lock().await;
         let layout = self.latest_layout().await?;
         self.check_cluster_level(level::SETS)?;
-        let next = if request.plan {
+        let new_layout = if request.plan {
             self.node.plan_order(&layout, order).await?
         } else {
             self.node.execute_order(&layout, order).await?;
             self.latest_layout().await?
         };
         drop(guard);
-        Ok(self.node.report_sets(&next).await?.into())
+        Ok(self.node.report_sets(&new_layout).await?.into())
     }
 }

@@ -17,6 +17,9 @@ use state::{Command, SetWorker, VolumeMark, read::ChunkVerdict};
 /// A page of garbage ends with the blob that brings it to this many chunks.
 const GARBAGE_PAGE: usize = 100;
 
+/// How many chunks of a page their server is asked to describe at once.
+const CONCURRENT_DESCRIPTIONS: usize = 16;
+
 impl Services {
     pub(crate) async fn report_vault(
         &self,
@@ -37,7 +40,7 @@ impl Services {
         message: v1::GatewayStatus,
     ) -> Result<v1::Empty, RequestError> {
         if message.stalled || message.cut_off {
-            // The gauges of health would otherwise follow only after their pause on an idle node.
+            // An idle node updates its health gauges rarely. Wake it, so that they show the trouble at once.
             self.node.workers.idle.note_activity();
         }
         self.node.reports.gateways.record(message)?;
@@ -111,10 +114,8 @@ impl Services {
         }
         if count {
             for PartitionLeader { partition, .. } in self.node.led_partitions() {
-                self.node
-                    .workers
-                    .census
-                    .request(partition.id(), *partition.watch_applied().borrow());
+                let census = &self.node.workers.census;
+                census.request(partition.id(), *partition.watch_applied().borrow());
             }
         }
         let waking = registry.map().is_ok_and(|map| registry.sleep.is_waking(&map));
@@ -132,10 +133,15 @@ impl Services {
             period_seconds: message.period_seconds.map(|period| period.value),
             run: message.run,
         };
-        let settings = worker.released().map_or(change, |worker| change.of_settings(worker));
-        let command = Command::SetWorker(SetWorker { worker, change: settings });
+        // A request to run the backup has a record of its own, and is not stored in the worker's settings.
+        let stored_change = match worker.released() {
+            Some(worker) => change.of_settings(worker),
+            None => change,
+        };
+        let command = Command::SetWorker(SetWorker { worker, change: stored_change });
         self.propose(self.node.directory(), &message.request_id, command).await?;
-        if change.run && !settings.run {
+        let requests_backup = change.run && !stored_change.run;
+        if requests_backup {
             self.node.request_backup().await?;
         }
         let view = self.node.directory().local_view();
@@ -156,14 +162,15 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    /// Lists a page of the chunks in a volume's trash, or of its orphans: the chunks that no metadata refers to.
     pub(crate) async fn list_garbage(
         &self,
         message: v1::ListGarbageRequest,
     ) -> Result<v1::ListGarbageResponse, RequestError> {
         let partition = self.node.partition(PartitionId(message.partition))?.clone();
         partition.check_is_leader()?;
-        let (leader, map) =
-            (PartitionLeader { node: self.node.clone(), partition }, self.node.registry.map()?);
+        let leader = PartitionLeader { node: self.node.clone(), partition };
+        let map = self.node.registry.map()?;
         let volume = find_volume(&map, VolumeId(message.volume))?;
         let from = if message.from.is_empty() {
             BlobId::NONE
@@ -192,18 +199,15 @@ impl Services {
                 (orphans.map(|stray| stray.chunk).collect(), reconciled.next)
             }
         };
-        if let Some(end) =
-            (GARBAGE_PAGE..chunks.len()).find(|at| chunks[at - 1].blob != chunks[*at].blob)
-        {
+        let starts_blob = |index: &usize| chunks[index - 1].blob != chunks[*index].blob;
+        if let Some(end) = (GARBAGE_PAGE..chunks.len()).find(starts_blob) {
             next = Some(chunks[end].blob);
             chunks.truncate(end);
         }
         let mut descriptions = Vec::new();
-        for batch in chunks.chunks(16) {
-            descriptions.extend(
-                try_join_all(batch.iter().map(|chunk| self.describe_garbage_chunk(volume, *chunk)))
-                    .await?,
-            );
+        for batch in chunks.chunks(CONCURRENT_DESCRIPTIONS) {
+            let calls = batch.iter().map(|chunk| self.describe_garbage_chunk(volume, *chunk));
+            descriptions.extend(try_join_all(calls).await?);
         }
         let next = next.map(|blob| blob.0.to_vec()).unwrap_or_default();
         Ok(v1::ListGarbageResponse { chunks: descriptions.into_iter().flatten().collect(), next })
@@ -220,11 +224,11 @@ impl Services {
             chunk: chunk.to_string(),
             origin: vec![],
         };
-        match self
+        let described = self
             .node
             .call_volume(volume, |mut server| async move { server.describe_chunk(request).await })
-            .await
-        {
+            .await;
+        match described {
             Ok(v1::DescribeChunkResponse { bytes, written_for, .. }) => {
                 Ok(Some(Chunk { chunk: chunk.to_string(), bytes, written_for }))
             }
