@@ -49,7 +49,7 @@ impl CallMetrics {
     }
 }
 
-/// Awaits a handler, in a scan pool if its call is marked.
+/// Awaits a handler. The handler of a call that is marked `#[scans]` or `#[lists]` runs in a scan pool.
 macro_rules! run_handler {
     ($message:ident, $handler:expr) => {
         $handler.await
@@ -69,11 +69,16 @@ macro_rules! run_handler {
     };
 }
 
-/// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
+/// Implements a service. Each line has the form `#[mark] method: Request => Response with fact, fact;`, where the mark
+/// and the facts are optional.
+///
+/// A *fact* is a function that reads something from the request's headers or extensions, such as `is_daemon`. The
+/// handler `Services::method` gets the message, and then the result of each fact.
+///
 /// Each call that reads a range of keys beyond one object must be marked: with `#[lists]` if it proposes no command and
 /// takes no lock or permit, and otherwise with `#[scans]`. The scans of a command need no mark: see `scan_ahead`.
 macro_rules! calls {
-    ($service:path: $($(#[$scans:ident])? $name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
+    ($service:path: $($(#[$mark:ident])? $name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
         #[tonic::async_trait]
         impl $service for Services {
             $(
@@ -91,7 +96,7 @@ macro_rules! calls {
                         self.check_legacy_request(legacy_request).await.map_err(error_status)?;
                     }
                     let handler = services.clone();
-                    let result = run_handler!(message, Services::$name(&handler, message $($(, $fact)+)?) $(, $scans)?);
+                    let result = run_handler!(message, Services::$name(&handler, message $($(, $fact)+)?) $(, $mark)?);
                     static METRICS: CallMetrics = CallMetrics::new(stringify!($name));
                     METRICS.record(started.elapsed(), result.is_ok());
                     result.map(Response::new).map_err(|error| services.with_clock(error_status(error)))

@@ -1,4 +1,8 @@
-//! Attempts that expire. A request that the network has delayed must not overwrite what its client has written since.
+//! Lets the attempts of a call expire, so that a request which the network has delayed cannot overwrite what its client
+//! has written since.
+//!
+//! A client sends each attempt with an expiry, by its estimate of the node's clock. After that time, the attempt's
+//! command no longer enters the log.
 
 use super::{Services, scan_ahead::scan_ahead, sender::Sender};
 use crate::consensus::partition::{Partition, RequestError};
@@ -10,11 +14,12 @@ use tonic::{Request, Status};
 /// By how many microseconds a client's estimate of this node's clock may be ahead.
 const MAX_CLOCK_ERROR: u64 = 1_000_000;
 
-/// The longest lifetime of a forwarded call, in microseconds. It is valid at a node whose clock is 5 s off either way.
+/// The longest lifetime of a forwarded call, in microseconds. With this lifetime, the receiving node accepts the call
+/// even if its clock is 5 s ahead or behind.
 const MAX_FORWARDED_LIFETIME: u64 = 6_000_000;
 
 impl Services {
-    /// A clone for one call.
+    /// A clone that serves one call, and knows the call's expiry and sender.
     pub(super) fn for_call<T>(&self, request: &Request<T>) -> Self {
         let header = request.metadata().get(EXPIRES_HEADER);
         let expires = header.and_then(|value| value.to_str().ok()?.parse().ok());
@@ -22,7 +27,7 @@ impl Services {
         Self { node: self.node.clone(), expires, accepts_recent, sender: Sender::of(request) }
     }
 
-    /// Adds the node's clock to the error of an attempt that expires, so that the next attempt has the right time.
+    /// Adds the node's clock to an error, so that the client can correct the expiry of its next attempt.
     pub(super) fn with_clock(&self, mut status: Status) -> Status {
         if self.expires.is_some() {
             status.metadata_mut().insert(CLOCK_TRAILER, self.node.now().into());
@@ -61,7 +66,8 @@ impl Services {
     }
 }
 
-/// Whether a command overwrites nothing of a client. All but the abort follow a scan that can outlast any attempt.
+/// Whether a command may be proposed after its call has expired, because it overwrites nothing that a client wrote.
+/// Except for `Abort`, these commands are proposed after a scan, which can take longer than an attempt lives.
 fn may_be_late(command: &Command) -> bool {
     matches!(
         command,
@@ -76,11 +82,12 @@ fn may_be_late(command: &Command) -> bool {
 /// The microseconds until an attempt expires. An expiry that is too far ahead would be no bound, and is rejected too.
 fn remaining_lifetime(expires: u64, clock: u64) -> Result<u64, Error> {
     let longest = ATTEMPT_LIFETIME.as_micros() as u64 + MAX_CLOCK_ERROR;
-    expires.checked_sub(clock).filter(|remaining| *remaining <= longest).ok_or_else(|| {
-        Error::unavailable(format!(
+    match expires.checked_sub(clock) {
+        Some(remaining) if remaining <= longest => Ok(remaining),
+        _ => Err(Error::unavailable(format!(
             "the request took more than {} s to reach the log, or the node's clock has changed: check the \
              network and the load of the metadata nodes",
             ATTEMPT_LIFETIME.as_secs()
-        ))
-    })
+        ))),
+    }
 }

@@ -15,35 +15,37 @@ const PAGE_BYTES: usize = 1 << 20;
 
 fn get_identity(view: &dyn Read, name: v1::IdentityName) -> Result<v1::IdentityPage, Failure> {
     let identity = read::find_identity(view, &name.try_into()?)?;
-    Ok(v1::IdentityPage { identities: convert(identity), truncated: false })
+    Ok(v1::IdentityPage { identities: to_messages(identity), truncated: false })
 }
 
 fn list_identities(view: &dyn Read, after: v1::IdentityName) -> Result<v1::IdentityPage, Failure> {
     let (identities, truncated) = read::list_identities(view, &after.try_into()?)?;
-    Ok(v1::IdentityPage { identities: convert(identities), truncated })
+    Ok(v1::IdentityPage { identities: to_messages(identities), truncated })
 }
 
+/// Lists identities with only their names and paths. Those are small, so several pages of records fit in a response.
 fn list_identity_names(
     view: &dyn Read,
     mut after: v1::IdentityName,
 ) -> Result<v1::IdentityPage, Failure> {
-    let (mut identities, mut bytes) = (Vec::new(), 0);
+    let mut identities = Vec::new();
+    let mut bytes_read = 0;
     loop {
         let (page, truncated) = read::list_identities(view, &after.clone().try_into()?)?;
         for identity in page {
             after.name.clone_from(&identity.name.name);
             let path = identity.path.clone();
-            bytes += v1::Identity::from(identity).encoded_len();
+            bytes_read += v1::Identity::from(identity).encoded_len();
             identities.push(v1::Identity { name: Some(after.clone()), path, ..Default::default() });
         }
-        if !truncated || identities.len() >= PAGE_NAMES || bytes >= PAGE_BYTES {
+        if !truncated || identities.len() >= PAGE_NAMES || bytes_read >= PAGE_BYTES {
             return Ok(v1::IdentityPage { identities, truncated });
         }
     }
 }
 
 fn list_holders(view: &dyn Read, name: v1::IdentityName) -> Result<v1::IdentityNames, Failure> {
-    Ok(v1::IdentityNames { names: convert(read::holders(view, &name.try_into()?)?) })
+    Ok(v1::IdentityNames { names: to_messages(read::holders(view, &name.try_into()?)?) })
 }
 
 fn list_name_page(
@@ -55,7 +57,7 @@ fn list_name_page(
         Some(target) => read::holder_names(view, &target.try_into()?, &first, message.limit)?,
         None => read::identity_names(view, &first, &message.path_prefix, message.limit)?,
     };
-    Ok(v1::NamePage { names: convert(names), next: next.map(Into::into) })
+    Ok(v1::NamePage { names: to_messages(names), next: next.map(Into::into) })
 }
 
 fn list_numbered_accounts(
@@ -70,7 +72,7 @@ fn list_numbered_accounts(
 fn get_kms_key(view: &dyn Read, message: v1::GetKmsKeyRequest) -> Result<v1::KmsKeyPage, Failure> {
     let which = message.name.map_or(KmsKeyRef::Number(message.number), KmsKeyRef::Name);
     let key = read::find_kms_key(view, &message.account.parse()?, &which)?;
-    Ok(v1::KmsKeyPage { keys: convert(key), truncated: false })
+    Ok(v1::KmsKeyPage { keys: to_messages(key), truncated: false })
 }
 
 fn list_kms_keys(
@@ -80,10 +82,10 @@ fn list_kms_keys(
     let account = message.account.map(|account| account.parse::<AccountName>()).transpose()?;
     let after = message.after.map(KmsKey::try_from).transpose()?;
     let (keys, truncated) = read::list_kms_keys(view, account.as_ref(), after.as_ref())?;
-    Ok(v1::KmsKeyPage { keys: convert(keys), truncated })
+    Ok(v1::KmsKeyPage { keys: to_messages(keys), truncated })
 }
 
-fn convert<T>(items: impl IntoIterator<Item: Into<T>>) -> Vec<T> {
+fn to_messages<T>(items: impl IntoIterator<Item: Into<T>>) -> Vec<T> {
     items.into_iter().map(Into::into).collect()
 }
 
@@ -101,6 +103,7 @@ impl Services {
         self.check_trust_policy(&identity).await?;
         let mut new_user = None;
         if message.create_user {
+            // The new user gets a random key that nobody learns, and so cannot log in until a key is set.
             let not_a_user = || Error::invalid("only the identity of a user can create a user");
             let user = identity.name.user_name().ok_or_else(not_a_user)?;
             user.check_new()?;
@@ -182,40 +185,40 @@ impl Services {
         &self,
         message: v1::IdentityName,
     ) -> Result<v1::IdentityPage, RequestError> {
-        get_identity(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(RequestError::from)
+        let view = self.node.directory().linearizable_view().await?;
+        Ok(get_identity(&*view, message)?)
     }
 
     pub(crate) async fn list_identities(
         &self,
         message: v1::IdentityName,
     ) -> Result<v1::IdentityPage, RequestError> {
-        list_identities(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(RequestError::from)
+        let view = self.node.directory().linearizable_view().await?;
+        Ok(list_identities(&*view, message)?)
     }
 
     pub(crate) async fn list_identity_names(
         &self,
         message: v1::IdentityName,
     ) -> Result<v1::IdentityPage, RequestError> {
-        list_identity_names(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(RequestError::from)
+        let view = self.node.directory().linearizable_view().await?;
+        Ok(list_identity_names(&*view, message)?)
     }
 
     pub(crate) async fn list_holders(
         &self,
         message: v1::IdentityName,
     ) -> Result<v1::IdentityNames, RequestError> {
-        list_holders(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(RequestError::from)
+        let view = self.node.directory().linearizable_view().await?;
+        Ok(list_holders(&*view, message)?)
     }
 
     pub(crate) async fn list_name_page(
         &self,
         message: v1::ListNamePageRequest,
     ) -> Result<v1::NamePage, RequestError> {
-        list_name_page(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(RequestError::from)
+        let view = self.node.directory().linearizable_view().await?;
+        Ok(list_name_page(&*view, message)?)
     }
 
     pub(crate) async fn resolve_principal(
@@ -225,9 +228,12 @@ impl Services {
     ) -> Result<v1::ResolvePrincipalResponse, RequestError> {
         let view = self.lookup_view(self.node.directory()).await?;
         let principal = read::resolve_principal(&*view, &message.try_into()?)?;
-        // An older gateway rejects the requests of a principal that it cannot find.
-        let principal =
-            principal.filter(|found| !ignores_suspensions || found.identity.suspension.is_none());
+        let is_suspended =
+            principal.as_ref().is_some_and(|found| found.identity.suspension.is_some());
+        // An older gateway would ignore the suspension, but rejects the requests of a principal that it cannot find.
+        if is_suspended && ignores_suspensions {
+            return Ok(v1::ResolvePrincipalResponse { principal: None });
+        }
         Ok(v1::ResolvePrincipalResponse { principal: principal.map(Into::into) })
     }
 
@@ -235,23 +241,23 @@ impl Services {
         &self,
         message: v1::ListNumberedAccountsRequest,
     ) -> Result<v1::ListAccountsResponse, RequestError> {
-        list_numbered_accounts(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(RequestError::from)
+        let view = self.node.directory().linearizable_view().await?;
+        Ok(list_numbered_accounts(&*view, message)?)
     }
 
     pub(crate) async fn get_kms_key(
         &self,
         message: v1::GetKmsKeyRequest,
     ) -> Result<v1::KmsKeyPage, RequestError> {
-        get_kms_key(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(RequestError::from)
+        let view = self.node.directory().linearizable_view().await?;
+        Ok(get_kms_key(&*view, message)?)
     }
 
     pub(crate) async fn list_kms_keys(
         &self,
         message: v1::ListKmsKeysRequest,
     ) -> Result<v1::KmsKeyPage, RequestError> {
-        list_kms_keys(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(RequestError::from)
+        let view = self.node.directory().linearizable_view().await?;
+        Ok(list_kms_keys(&*view, message)?)
     }
 }

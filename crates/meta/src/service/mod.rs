@@ -79,7 +79,7 @@ impl Services {
             )
     }
 
-    /// The view for a look-up that gateways cache.
+    /// The view for a look-up whose result gateways cache. It may be slightly old if the call accepts that.
     async fn lookup_view(
         &self,
         partition: &Partition,
@@ -92,14 +92,12 @@ impl Services {
         partition.linearizable_view().await
     }
 
-    /// Waits until the local replica of a partition has all acknowledged changes, for a call that another one serves.
+    /// Waits until the local replica of a partition has all acknowledged changes. This is for a call that reads the
+    /// partition, but is served by the leader of another partition.
     async fn catch_up(&self, partition: &Partition) -> Result<(), RequestError> {
         // No command was proposed, so the error must not be *indeterminate*.
-        Ok(self
-            .node
-            .catch_up(partition)
-            .await
-            .map_err(|error| Error::unavailable(error.message))?)
+        self.node.catch_up(partition).await.map_err(|error| Error::unavailable(error.message))?;
+        Ok(())
     }
 
     /// Reads the partition of a slot with all acknowledged changes, in whichever replica set it is.
@@ -150,6 +148,7 @@ fn error_status(request_error: impl Into<RequestError>) -> Status {
         RequestError::Failed(error) => return proto::to_status(&error),
         RequestError::NotLeader { leader, proposed } => (leader, proposed),
     };
+    // A command that was proposed before the leadership was lost may still be committed.
     let kind = if proposed { ErrorKind::Indeterminate } else { ErrorKind::Unavailable };
     let message = match &leader {
         Some(leader) => format!("this node is not the partition's leader; try {leader}"),
@@ -172,7 +171,8 @@ fn parse_container(
     account: &str,
     container: &str,
 ) -> Result<(AccountName, ContainerName, ContainerId), Error> {
-    let (account, container) = (account.parse()?, container.parse()?);
+    let account = account.parse()?;
+    let container = container.parse()?;
     let id = ContainerId::of(&account, &container);
     Ok((account, container, id))
 }

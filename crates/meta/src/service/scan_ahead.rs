@@ -1,4 +1,7 @@
 //! Keeps long scans out of the state machine, where they would pause the whole partition.
+//!
+//! Some commands scan a container's keys when they are applied. After many deletions, such a scan passes a long run of
+//! tombstones. So each replica runs the same scan before the command is proposed, and its store can then skip that run.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -20,8 +23,8 @@ use transport::{AccountTag, Tenant};
 /// How long a call to a follower stays open. Scans that have begun outlast the call.
 const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Has each voter run the scans of a command in its scan pool, so that the command can skip the tombstones of deleted
-/// objects. The followers matter too: other partitions' leaders wait for them, to check a quota or a bucket's name.
+/// Has each voter run the scans of a command in its scan pool. The followers must not pause either: the leaders of
+/// other partitions read from them, to check a quota or a bucket's name.
 ///
 /// The scans continue if the call times out meanwhile, so its retry succeeds.
 pub(super) async fn scan_ahead(
@@ -36,7 +39,8 @@ pub(super) async fn scan_ahead(
     let began = Instant::now();
     let followers = ask_followers(node, partition.id(), command)?;
     run_scans(partition, command).await?;
-    // A follower that is down or slow at most doubles the time, and then passes the tombstones when it applies.
+    // Wait for the followers only as long again as the local scans took. A follower that is not done by then reads
+    // through the tombstones when it applies the command.
     let _ = timeout(began.elapsed(), followers).await;
     Ok(())
 }
@@ -49,7 +53,7 @@ pub(super) async fn serve(node: &Node, request: v1::ScanAheadRequest) -> Result<
     run_scans(node.partition(PartitionId(request.partition))?, &command).await
 }
 
-/// Failures are ignored: a follower applies the command correctly in any case.
+/// Starts the scans on the followers. Failures are ignored: a follower applies the command correctly in any case.
 fn ask_followers(node: &Node, id: PartitionId, command: &Command) -> Result<JoinHandle<()>, Error> {
     let command =
         postcard::to_allocvec(command).map_err(|error| Error::internal(error.to_string()))?;

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use tonic::{Request, metadata::MetadataMap};
 use transport::{AdmittedCall, Caller, Claims};
 
-/// Becomes a [`model::Writer`] only if the call writes, so that reads allocate nothing.
+/// Who sent a call. It becomes a [`model::Writer`] only if the call writes, so that reads allocate nothing.
 #[derive(Clone)]
 pub(super) enum Sender {
     User(Arc<Claims>),
     /// The client that a gateway acts for.
     Named(model::Writer),
+    /// A daemon that acts for no client.
     Cluster,
     Unknown,
 }

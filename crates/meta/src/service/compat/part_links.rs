@@ -1,8 +1,10 @@
 //! Keeps clients of release 0.2 from corrupting the link of a multipart object.
 //!
-//! After a missing chunk, such a client locates the part again, and copies the remaining positions without comparing
-//! blobs. If the part was re-encoded meanwhile, the link would mix the chunks of two codes. That lookup is the client's
-//! only one for a single position with chunk maps.
+//! A link copies the chunks of an object part by part. If a chunk is missing, such a client locates the part again, and
+//! copies the remaining chunks without checking that they belong to the same blob. If the part was re-encoded
+//! meanwhile, the link would mix the chunks of two codes.
+//!
+//! The second lookup is easy to recognize: in no other call does that client ask for the chunk map of a single part.
 
 use model::{Error, ErrorKind, Subject, level};
 use state::read::{LocatedPart, PartRange};
@@ -14,14 +16,13 @@ pub(crate) fn predates_reencoding<T>(request: &Request<T>) -> bool {
 
 /// Rejects an older client's second lookup of a re-encoded part.
 pub(crate) fn check_part_lookup(requested: &PartRange, parts: &[LocatedPart]) -> Result<(), Error> {
-    match (requested, parts) {
-        (PartRange::Ordinals(ordinals), [LocatedPart { part, extent: Some(extent), .. }])
-            if ordinals.len() == 1 && extent.blob != part.blob =>
-        {
-            let why = "the object may have been re-encoded while it was linked: try again, or use \
-                       the release that the cluster runs";
-            Err(Error::new(ErrorKind::Conflict, Subject::Object, why))
-        }
-        _ => Ok(()),
+    let PartRange::Ordinals(ordinals) = requested else { return Ok(()) };
+    let [LocatedPart { part, extent: Some(extent), .. }] = parts else { return Ok(()) };
+    let is_reencoded = extent.blob != part.blob;
+    if ordinals.len() == 1 && is_reencoded {
+        let why = "the object may have been re-encoded while it was linked: try again, or use \
+                   the release that the cluster runs";
+        return Err(Error::new(ErrorKind::Conflict, Subject::Object, why));
     }
+    Ok(())
 }

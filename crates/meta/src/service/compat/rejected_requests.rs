@@ -33,39 +33,58 @@ enum LegacyChange {
 }
 
 impl LegacyRequest {
+    /// `None` if the request comes from a later release, or is harmless in every container.
     pub(crate) fn of<T: Any>(request: &Request<T>) -> Option<Self> {
         if request.metadata().contains_key(proto::LEVEL_HEADER) {
             return None;
         }
         let message: &dyn Any = request.get_ref();
-        macro_rules! return_if {
-            ($request:ident, $change:ident) => {
-                return_if!($request, $change, |_| true)
-            };
-            ($request:ident, $change:ident, $applies:expr) => {
-                if let Some(m) = message.downcast_ref::<v1::$request>().filter($applies) {
-                    let (account, container) = (m.account.clone(), m.container.clone());
-                    return Some(Self { account, container, change: LegacyChange::$change });
-                }
-            };
+        if let Some(m) = message.downcast_ref::<v1::FlushContainerRequest>() {
+            return Some(Self::new(&m.account, &m.container, LegacyChange::Flush));
         }
-        return_if!(FlushContainerRequest, Flush);
-        if !matches!(request.extensions().get::<AdmittedCall>()?.caller, Caller::Daemon) {
+        let is_daemon =
+            matches!(request.extensions().get::<AdmittedCall>()?.caller, Caller::Daemon);
+        if !is_daemon {
             return None;
         }
-        let enables_versioning =
+        Self::of_object_change(message).or_else(|| Self::of_versioning_change(message))
+    }
+
+    fn of_object_change(message: &dyn Any) -> Option<Self> {
+        let (account, container) = if let Some(m) = message.downcast_ref::<v1::PrepareRequest>() {
+            (&m.account, &m.container)
+        } else if let Some(m) = message.downcast_ref::<v1::CommitRequest>() {
+            (&m.account, &m.container)
+        } else if let Some(m) = message.downcast_ref::<v1::UpdateObjectRequest>() {
+            (&m.account, &m.container)
+        } else if let Some(m) = message.downcast_ref::<v1::DeleteObjectRequest>() {
+            (&m.account, &m.container)
+        } else {
+            let m = message.downcast_ref::<v1::DeleteObjectsRequest>()?;
+            (&m.account, &m.container)
+        };
+        Some(Self::new(account, container, LegacyChange::Object))
+    }
+
+    fn of_versioning_change(message: &dyn Any) -> Option<Self> {
+        let sets_versioning =
             |set: &[v1::Property]| set.iter().any(|property| property.key == VERSIONS_ENABLED);
-        return_if!(PrepareRequest, Object);
-        return_if!(CommitRequest, Object);
-        return_if!(UpdateObjectRequest, Object);
-        return_if!(DeleteObjectRequest, Object);
-        return_if!(DeleteObjectsRequest, Object);
-        return_if!(CreateContainerRequest, Versioning, |m| enables_versioning(&m.properties));
-        return_if!(UpdateContainerRequest, Versioning, |m| m
-            .properties
-            .iter()
-            .any(|changes| enables_versioning(&changes.set)));
+        if let Some(m) = message.downcast_ref::<v1::CreateContainerRequest>()
+            && sets_versioning(&m.properties)
+        {
+            return Some(Self::new(&m.account, &m.container, LegacyChange::Versioning));
+        }
+        if let Some(m) = message.downcast_ref::<v1::UpdateContainerRequest>()
+            && let Some(changes) = &m.properties
+            && sets_versioning(&changes.set)
+        {
+            return Some(Self::new(&m.account, &m.container, LegacyChange::Versioning));
+        }
         None
+    }
+
+    fn new(account: &str, container: &str, change: LegacyChange) -> Self {
+        Self { account: account.to_owned(), container: container.to_owned(), change }
     }
 }
 
