@@ -11,8 +11,11 @@
 //! The directory comes last, so it lists every volume that the others use. A backup holds the hashes of
 //! users' keys, the encrypted S3 secret keys, and inline data that was not packed yet.
 //!
-//! Two records of a snapshot are not restored. The key `00 01` has the id of the last log entry. In an offline backup,
-//! whose partitions may differ in age, `00 10` has the partition's [`StateTimes`] in postcard's encoding.
+//! Two records of a snapshot only describe it, and are not restored:
+//!
+//! - Key `00 01` holds the id of the partition's last log entry.
+//! - Key `00 10` holds the partition's [`StateTimes`] in postcard's encoding. Only an offline backup has this record,
+//!   because its partitions may differ in age.
 
 mod agreement;
 mod export;
@@ -55,8 +58,9 @@ pub struct BackupHeader {
 
 impl BackupHeader {
     fn encode(&self) -> Vec<u8> {
-        let (time, level, partitions) =
-            (self.time.to_le_bytes(), self.level.to_le_bytes(), self.partitions.to_le_bytes());
+        let time = self.time.to_le_bytes();
+        let level = self.level.to_le_bytes();
+        let partitions = self.partitions.to_le_bytes();
         [&MAGIC[..], &self.cluster.0, &time, &level, &partitions].concat()
     }
 
@@ -82,7 +86,8 @@ impl BackupHeader {
     }
 }
 
-/// A restore gives every partition a new log, so a snapshot's header omits the old log position and membership.
+/// The encoder for one partition's snapshot. The snapshot's header omits the log position and the membership, because a
+/// restore gives every partition a new log.
 fn encoder() -> io::Result<SnapshotEncoder> {
     SnapshotEncoder::new(SnapshotFormat::Compressed, &Default::default())
 }
@@ -125,10 +130,13 @@ fn damaged(path: &Path, why: impl std::fmt::Display) -> Error {
     }
 }
 
+/// Reads the snapshots of a backup file one after the other.
 struct BackupReader {
     file: Arc<dyn File>,
     header: BackupHeader,
+    /// Where the next snapshot begins.
     offset: u64,
+    /// Covers the header and the snapshots read so far.
     hash: blake3::Hasher,
 }
 
@@ -136,7 +144,8 @@ impl BackupReader {
     fn open(disk: &dyn Disk, path: &Path) -> Result<Self, Error> {
         let io = |source| Error::Io { action: "read", path: path.into(), source };
         let rejected = |why: String| Error::Backup { path: path.into(), why };
-        let (file, mut bytes) = (disk.open(path, OpenMode::Read).map_err(io)?, [0; HEADER_BYTES]);
+        let file = disk.open(path, OpenMode::Read).map_err(io)?;
+        let mut bytes = [0; HEADER_BYTES];
         let read = file.read_at(&mut bytes, 0).map_err(io)?;
         let header = BackupHeader::decode(&bytes[..read]).ok_or_else(|| {
             rejected(
@@ -146,7 +155,8 @@ impl BackupReader {
             )
         })?;
         if header.level > level::HIGHEST {
-            let (level, highest) = (header.level, level::HIGHEST);
+            let level = header.level;
+            let highest = level::HIGHEST;
             return Err(rejected(format!(
                 "the backup has feature level {level}, but this program supports only levels \
                  up to {highest}: use the newer release"
@@ -187,6 +197,7 @@ impl BackupReader {
 
     /// Verifies the hash that follows the last partition. Returns the size of the file.
     fn verify_end(&self, path: &Path) -> Result<u64, Error> {
+        // The extra byte makes the comparison fail if anything follows the hash.
         let mut end = [0; blake3::OUT_LEN + 1];
         let read =
             self.file.read_at(&mut end, self.offset).map_err(|error| damaged(path, error))?;

@@ -1,7 +1,8 @@
 //! Edits the stores of a restore until its partitions agree with each other.
 //!
-//! The partitions may be days apart, in any order. Each mend loses no version, grants no right, and hands nobody another
-//! account's bucket. The table in the `DECISIONS.md` of the crate `recovery` lists all that crosses partitions.
+//! The partitions may come from different sources, so any of them may be days older than another. Each submodule mends
+//! one kind of record that refers to another partition. No mend loses a version, grants a right, or hands anybody
+//! another account's bucket. `DECISIONS.md` of the crate `recovery` has a table of all such records.
 
 mod accounts;
 mod editor;
@@ -24,7 +25,7 @@ impl StateEditor {
     /// Begins the recovery in every partition, with `node` as the only member, and makes the partitions agree. `times` has
     /// the date of each partition's state; a partition without one is empty.
     ///
-    /// Returns a sentence for each thing that was changed or cannot be mended.
+    /// Returns the messages for the operator, about what was changed and what cannot be mended.
     pub fn begin_recovery(
         &mut self,
         node: &Node,

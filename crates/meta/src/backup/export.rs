@@ -21,7 +21,7 @@ use std::{io, ops::Bound::Unbounded, sync::Arc, time::Duration};
 /// Timeout for receiving one part from another node.
 const PART_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The parts of a snapshot. The stream ends with an error, or with the only part that has the hash.
+/// The parts of a snapshot. Only the last part has the hash. A stream that does not reach that part ends with an error.
 pub(crate) type ExportStream = BoxStream<'static, Result<v1::ExportPart, Error>>;
 
 type Records = Box<dyn Iterator<Item = io::Result<Change>> + Send>;
@@ -57,7 +57,8 @@ impl Node {
     }
 }
 
-/// `None` if the store is incomplete, because a snapshot is being installed or the replica was discarded.
+/// Opens a scan of the whole store. `None` if the store is incomplete just before or just after the scan is opened,
+/// because a snapshot is being installed or the replica was discarded.
 fn all_records(partition: &Partition) -> Option<Records> {
     let is_complete = || applied_sequence(&*partition.local_view()).is_some();
     let was_complete = is_complete();
@@ -83,6 +84,7 @@ struct LocalExport {
 impl LocalExport {
     async fn next_part(mut self) -> Result<Option<(v1::ExportPart, Self)>, Error> {
         let disk = self.disk.clone();
+        // The closure runs on another thread, so it takes `self` and hands it back.
         let encode_block = move || (self.encoder.next(&mut self.records), self);
         let (data, export) = disk::offload(&*disk, encode_block).await;
         let Some(data) = data.map_err(encoding_failed)? else { return Ok(None) };
@@ -117,8 +119,9 @@ impl ReceivedExport {
             Err(_) => return Err(Error::unavailable("the node stopped responding")),
         };
         let damaged = || Error::unavailable("the snapshot does not match its hash");
-        // A snapshot ends with the hash of all its earlier bytes.
-        self.hasher.update(part.data.strip_suffix(&part.hash[..]).ok_or_else(damaged)?);
+        // The data of the last part ends with the hash of all earlier bytes. In the other parts, `hash` is empty.
+        let hashed_bytes = part.data.strip_suffix(&part.hash[..]).ok_or_else(damaged)?;
+        self.hasher.update(hashed_bytes);
         self.is_complete = !part.hash.is_empty();
         if self.is_complete && self.hasher.finalize().as_bytes()[..] != part.hash[..] {
             return Err(damaged());

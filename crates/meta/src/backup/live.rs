@@ -41,6 +41,7 @@ impl Node {
     }
 }
 
+/// Produces the bytes of a backup: the header, then each partition's snapshot, then the final hash.
 struct BackupWriter {
     node: Node,
     /// `None` once the header is written.
@@ -48,13 +49,15 @@ struct BackupWriter {
     remaining: VecDeque<PartitionId>,
     /// The partition that is being written.
     current: ExportStream,
-    /// Set from the header until the final hash is written.
+    /// The hasher for the final hash. `None` before the header is written, and again at the end of the backup.
     hash: Option<blake3::Hasher>,
 }
 
 impl BackupWriter {
+    /// The next bytes of the file, or `None` at its end.
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         if let Some(mut header) = self.header.take() {
+            // With replica sets, this node does not hold every partition, and must ask for the levels of the others.
             if self.node.has_sets() && !skips_silent_sets(&self.node) {
                 header.level = header.level.max(highest_level(&self.node).await?);
             }
@@ -96,7 +99,8 @@ async fn highest_level(node: &Node) -> Result<u32, Error> {
     }
 }
 
-/// Waits for an election, or for the end of a move, if necessary.
+/// Begins to export a partition. Retries until [`DEADLINE`], because the partition may be electing a leader or moving
+/// to another set.
 #[boxed]
 async fn begin_export(node: &Node, id: PartitionId) -> Result<ExportStream, Error> {
     let started = Instant::now();
@@ -110,11 +114,17 @@ async fn begin_export(node: &Node, id: PartitionId) -> Result<ExportStream, Erro
     }
 }
 
+/// Tries the local replica, and then the other nodes that hold the partition.
 async fn export_from_any_holder(node: &Node, id: PartitionId) -> Result<ExportStream, Error> {
-    let mut why = match node.export(id).await {
-        Err(error) if node.has_sets() && id != PartitionId::DIRECTORY => error.message,
-        local => return local,
+    let local_error = match node.export(id).await {
+        Ok(parts) => return Ok(parts),
+        Err(error) => error,
     };
+    let is_held_by_every_node = !node.has_sets() || id == PartitionId::DIRECTORY;
+    if is_held_by_every_node {
+        return Err(local_error);
+    }
+    let mut why = local_error.message;
     let mut holders = node.holders(id)?;
     holders.retain(|address| *address != node.config.address);
     for address in holders {
@@ -135,7 +145,8 @@ fn aborted(node: &Node, error: &Error) -> Error {
     ))
 }
 
-/// The planted fault: a partition whose set does not respond is written as empty.
+/// A deliberate bug, which the simulation turns on to prove that its checkers find it: a partition whose set does not
+/// respond is written as empty.
 async fn begin_export_or_skip(node: &Node, id: PartitionId) -> Result<ExportStream, Error> {
     match tokio::time::timeout(Duration::from_secs(1), begin_export(node, id)).await {
         Ok(result) => result,

@@ -1,5 +1,8 @@
-//! Reads backup files and the directories of stopped nodes, and writes a backup that takes each partition from one of
-//! them. The crate `recovery` chooses among them.
+//! Offline backups, which are assembled without a running cluster.
+//!
+//! A *source* is a backup file or the data directory of a stopped node. [`OfflineSource`] opens a source and summarizes
+//! how new each of its partitions is. The crate `recovery` compares the summaries and chooses a source for each
+//! partition, and [`write_backup`] copies the chosen partitions into one file.
 
 mod file;
 mod node;
@@ -21,7 +24,8 @@ use std::{collections::BTreeMap, path::Path};
 /// byte, it is not restored, so earlier releases ignore it.
 pub(super) const TIMES_KEY: &[u8] = &[0, 0x10];
 
-/// A running partition logs an entry every five minutes. So its last entry is never this old, in microseconds.
+/// An age, in microseconds, that the last log entry of a running partition never reaches: even an idle partition logs
+/// an entry every five minutes.
 pub const MAX_IDLE_TIME: u64 = 10 * 60 * 1_000_000;
 
 /// The age of a partition's state. Times are microseconds since 1970.
@@ -33,15 +37,21 @@ pub struct StateTimes {
     pub complete_until: u64,
 }
 
-/// How far a state has come in its generation's log. The order is Raft's: a later leader's log has every committed
-/// entry, also if an earlier leader's is longer.
+/// The position of a state's last entry in the partition's log. Of two states of one [`Generation`], the state with the
+/// greater position is the newer.
+///
+/// The derived `Ord` compares the fields from top to bottom, so their order matters. As in Raft, the term and the
+/// leader come first: a later leader's log has every committed entry, even if an earlier leader's log is longer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogPosition {
+    /// The Raft term of the entry.
     pub term: u64,
+    /// The id of the node that led in that term.
     pub leader: u64,
-    /// Never falls along a log. It precedes the index, because the offline backups of earlier releases have entries
-    /// beyond the index that they state.
+    /// The state's log time, which never decreases along a log. It is compared before `index`, because an offline
+    /// backup of an earlier release may state an index that is lower than that of its last entry.
     pub log_time: u64,
+    /// The log index of the entry.
     pub index: u64,
 }
 
@@ -50,7 +60,7 @@ pub struct LogPosition {
 pub struct PartitionState {
     pub position: LogPosition,
     pub times: StateTimes,
-    /// The time of the state with which this generation began; 0 if there was none.
+    /// The time of the backup from which the partition was last restored; 0 if there was no such backup.
     pub restored_from: u64,
     pub feature_level: u32,
     /// The users' buckets, each as `ACCOUNT/BUCKET`.
@@ -62,10 +72,11 @@ pub struct PartitionState {
 /// A stopped node's replica, as of the end of its log.
 #[derive(Debug, Clone, Default)]
 pub struct Replica {
+    /// Distinguishes the replica from the node's earlier replicas of the same partition.
     pub incarnation: u64,
     /// Whether the group's membership names this node with this incarnation.
     pub is_member: bool,
-    /// The voters of the group: two lists during a change, and otherwise one.
+    /// The voters of the group: one list, or the old and the new list during a change of membership.
     pub voters: Vec<Vec<Voter>>,
 }
 
@@ -77,7 +88,9 @@ pub struct Voter {
     pub incarnation: u64,
 }
 
-/// The restore that began a generation; the default for the first generation.
+/// The life of a cluster from one restore to the next. A cluster that was never restored has the default value.
+///
+/// A later generation is greater: the derived `Ord` compares `number`, and then `began`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Generation {
     pub number: u64,
@@ -97,13 +110,13 @@ pub struct SourceSummary {
     pub states: BTreeMap<PartitionId, PartitionState>,
 }
 
-/// What a source's state of the directory says about the cluster.
+/// What a source's copy of the directory partition says about the cluster.
 #[derive(Debug, Clone, Default)]
 pub struct DirectorySummary {
     pub generation: Generation,
     /// Whether the recovery after the generation's restore was still unfinished.
     pub is_recovering: bool,
-    /// Whether volumes have shown that the cluster was rolled back, and has run on without some changes.
+    /// Whether the metadata was once rolled back and then ran on, as volumes that were newer than the metadata showed.
     pub was_rolled_back: bool,
     pub layout: SetLayout,
     pub volumes: Vec<Volume>,
@@ -112,7 +125,7 @@ pub struct DirectorySummary {
 /// An open backup file, or the open directory of a stopped node.
 pub struct OfflineSource {
     pub summary: SourceSummary,
-    /// Why data partitions of a node are missing from the summary.
+    /// An error message for each data partition of a node that cannot be read. The summary omits those partitions.
     pub damage: Vec<String>,
     contents: Contents,
 }
@@ -136,8 +149,8 @@ impl OfflineSource {
         Ok(Self { summary, damage: Vec::new(), contents: Contents::File(file) })
     }
 
-    /// Opens a node's directory as a start does. The node can be started again after [`Self::close`]. Each partition
-    /// includes all entries of its log, whether they are known to be committed or not.
+    /// Opens a node's directory as a starting node would. The node can be started again after [`Self::close`]. Each
+    /// partition includes all entries of its log, whether they are known to be committed or not.
     ///
     /// # Errors
     /// The directory is in use, or is damaged.
@@ -148,12 +161,15 @@ impl OfflineSource {
             Ok((summary, damage)) => {
                 Ok(Self { summary, damage, contents: Contents::Node(Box::new(node)) })
             }
-            Err(error) => node.close().await.and(Err(error)),
+            Err(error) => {
+                node.close().await?;
+                Err(error)
+            }
         }
     }
 
-    /// Why a node's directory is known to lack changes that the node has acknowledged: by its own records, or by those
-    /// of `others`.
+    /// The evidence, if any, that a node's directory lacks changes that the node has acknowledged. The evidence comes
+    /// from the directory itself or from the nodes among `others`. Always `None` for a backup file.
     pub fn why_outdated(&self, others: &[&Self]) -> Option<String> {
         let peers = Vec::from_iter(others.iter().filter_map(|other| other.node()));
         self.node()?.why_outdated(&peers)
@@ -180,13 +196,17 @@ impl OfflineSource {
 }
 
 impl PartitionState {
-    fn read(view: &dyn Read, last: Option<LogId>, times: StateTimes) -> Result<Self, Failure> {
+    fn read(
+        view: &dyn Read,
+        last_entry: Option<LogId>,
+        times: StateTimes,
+    ) -> Result<Self, Failure> {
         let status = read::status(view)?;
         let position = LogPosition {
-            term: last.map_or(0, |last| last.leader_id.term),
-            leader: last.map_or(0, |last| last.leader_id.node_id),
+            term: last_entry.map_or(0, |entry| entry.leader_id.term),
+            leader: last_entry.map_or(0, |entry| entry.leader_id.node_id),
             log_time: status.log_time.as_micros(),
-            index: last.map_or(0, |last| last.index),
+            index: last_entry.map_or(0, |entry| entry.index),
         };
         Ok(Self {
             position,

@@ -40,8 +40,8 @@ pub struct RestoredNode {
     pub era: u64,
     /// The backup, if there was one.
     pub backup: Option<VerifiedBackup>,
-    /// Where partitions of different ages disagreed: what was changed or cannot be mended, each with its remedy. The
-    /// number of sentences is bounded.
+    /// Messages for the operator about partitions of different ages that disagreed. Each says what the restore changed
+    /// or could not mend, and gives a remedy. Their number is bounded.
     pub disagreements: Vec<String>,
 }
 
@@ -55,12 +55,16 @@ pub async fn restore(
     config: &Config,
     seams: &Seams,
 ) -> Result<RestoredNode, Error> {
-    let (disk, dir, now) = (&*seams.disk, &config.data_dir, (seams.clock)());
+    let disk = &*seams.disk;
+    let dir = &config.data_dir;
+    let now = (seams.clock)();
     let write_failed = |source| Error::Io { action: "write", path: dir.clone(), source };
     check_is_empty(disk, dir)?;
     let (cluster, backup) = match restore_source {
-        RestoreSource::Backup(path) => verify_backup_and_clock(path, seams)
-            .map(|backup| (backup.header.cluster, Some(backup)))?,
+        RestoreSource::Backup(path) => {
+            let backup = verify_backup_and_clock(path, seams)?;
+            (backup.header.cluster, Some(backup))
+        }
         RestoreSource::Nothing(cluster) => (cluster, None),
     };
     let partitions = backup.map_or(config.partitions, |backup| backup.header.partitions);
@@ -68,7 +72,9 @@ pub async fn restore(
         id: NodeId(u64::from_le_bytes(seams.random_bytes()).max(1)),
         address: config.address.clone(),
     };
-    let (all_stores, mut stores) = (seams.stores.open(&dir.join("state"))?, BTreeMap::new());
+
+    let all_stores = seams.stores.open(&dir.join("state"))?;
+    let mut stores = BTreeMap::new();
     for id in (0..=partitions).map(PartitionId) {
         stores.insert(id, all_stores.partition(&format!("p{id}"))?);
     }
@@ -78,23 +84,25 @@ pub async fn restore(
         }
         RestoreSource::Nothing(_) => stores.keys().map(|id| (*id, 0)).collect(),
     };
+
     let unusable =
         |failure: Failure| Error::Identity { path: dir.clone(), why: failure.to_string() };
     let mut editor = StateEditor::new(stores, now).map_err(unusable)?;
     if backup.is_none() {
-        let (policies, default_policy) = (config.all_policies(), config.default_policy.clone());
         let init = InitCluster {
             cluster,
             nodes: vec![node.clone()],
             partitions,
-            policies,
-            default_policy,
+            policies: config.all_policies(),
+            default_policy: config.default_policy.clone(),
         };
         editor.apply(PartitionId::DIRECTORY, Command::InitCluster(init)).map_err(unusable)?;
     }
     let disagreements = editor.begin_recovery(&node, &backup_times).map_err(unusable)?;
 
-    let (wal, index) = (open_log(config, seams).await?, editor.last_index());
+    // Each partition becomes a Raft group of one node, whose log continues after the editor's commands.
+    let wal = open_log(config, seams).await?;
+    let index = editor.last_index();
     for (id, store) in &editor.stores {
         let snapshots = SnapshotDir::open(seams.disk.clone(), dir.join(format!("snapshots/p{id}")))
             .map_err(write_failed)?;
@@ -133,6 +141,7 @@ fn fill_stores(
 ) -> io::Result<BTreeMap<PartitionId, u64>> {
     let mut times = BTreeMap::new();
     for id in reader.header.partitions_in_file_order() {
+        // In an offline backup, a record of the partition overrides the header's time.
         let mut time = reader.header.time;
         raft::fill_store(&*stores[&id], Vec::new(), |each| {
             reader.read_partition(&mut |key, value| {

@@ -22,6 +22,9 @@ use state::{AdvanceWorker, Command, Failure, read};
 /// How many backups to list. Only a few are kept.
 const LIST_LIMIT: u32 = 10;
 
+/// The epoch of a backup that is due by the schedule. A requested backup has a higher epoch.
+const SCHEDULED_EPOCH: u64 = 0;
+
 /// The record of the next backup.
 pub struct BackupSchedule {
     passes: Passes,
@@ -35,7 +38,7 @@ impl BackupSchedule {
 
     /// Whether an operator requested the backup.
     pub fn is_requested(&self) -> bool {
-        self.passes.current.as_ref().is_some_and(|pass| pass.epoch > 0)
+        self.passes.current.as_ref().is_some_and(|pass| pass.epoch > SCHEDULED_EPOCH)
     }
 }
 
@@ -51,11 +54,12 @@ impl Node {
     /// since `before` was read.
     #[boxed]
     pub async fn set_backup_due(&self, before: BackupSchedule, is_due: bool) -> Result<(), Error> {
-        Ok(self.record_due(before, is_due.then_some(0)).await?)
+        Ok(self.record_due(before, is_due.then_some(SCHEDULED_EPOCH)).await?)
     }
 
     /// Records an operator's request for a backup.
     pub(crate) async fn request_backup(&self) -> Result<(), RequestError> {
+        // Confirm leadership, so that the local reads below are up to date.
         drop(self.directory().linearizable_view().await?);
         if self.directory().recovery().is_some() {
             let why =
@@ -72,6 +76,7 @@ impl Node {
         }
     }
 
+    /// Records a backup with this `epoch` as due. With `None`, records that no backup is due.
     async fn record_due(
         &self,
         before: BackupSchedule,
@@ -102,7 +107,7 @@ impl Node {
         Ok(reports)
     }
 
-    /// The lowest version number of a backup that was stored after the last restore.
+    /// The version number at which the current generation begins. Backups with lower versions precede the last restore.
     #[boxed]
     pub async fn first_backup_version(&self) -> Result<Version, Error> {
         first_version_in(&*self.read_backups().await?)
@@ -134,10 +139,10 @@ fn last_backup_in(view: &dyn Read) -> Result<Option<u64>, Error> {
         Err(Failure::Rejected(_)) => return Ok(None),
         Err(failure) => return Err(internal_error(failure)),
     };
-    let first = first_version_in(view)?;
+    let first_since_restore = first_version_in(view)?;
     let backups = items.into_iter().filter_map(|item| item.entry());
-    let last = backups.max_by_key(|backup| backup.version);
-    Ok(last.filter(|backup| backup.version >= first).map(|backup| backup.created))
+    let Some(newest) = backups.max_by_key(|backup| backup.version) else { return Ok(None) };
+    Ok((newest.version >= first_since_restore).then_some(newest.created))
 }
 
 fn newest_backups() -> ListQuery {

@@ -1,4 +1,9 @@
-//! Accounts: their lists of containers, their numbers, and names that have passed to another tenant.
+//! Makes the accounts of a restore agree with their buckets and users.
+//!
+//! An account is spread over partitions, which may differ in age. Its record and its list of containers are in its
+//! *home* partition, its users in the directory, and its buckets anywhere. An account may also have been deleted and
+//! created again in between, for another *tenant*. If one tenant could then reach what belongs to the other, the
+//! account or the grants to it are suspended.
 
 use super::{editor::StateEditor, notes::Topic};
 use model::{
@@ -18,7 +23,7 @@ pub(super) struct Bucket {
     pub partition: PartitionId,
     pub incarnation: u64,
     pub created: u64,
-    /// Whether a newer list of its account shows that it was deleted after the state of its partition.
+    /// Whether the bucket was deleted after the restored state of its partition: its account's newer list lacks it.
     pub was_deleted: bool,
 }
 
@@ -34,11 +39,11 @@ fn home_of(map: &ClusterMap, account: &AccountName) -> PartitionId {
 }
 
 impl StateEditor {
-    /// Returns all containers.
+    /// Mends the lists, numbers and grants of all accounts. Returns the containers of all partitions.
     pub(super) fn mend_accounts(&mut self, map: &ClusterMap) -> Result<Vec<Bucket>, Failure> {
-        // Deliveries create accounts, so the records are read first.
+        // Delivering an outbox creates missing account records, so the restored records are read first.
         let records = self.account_records(map)?;
-        // After this, a difference between a list and a container is one of age.
+        // With no update in transit, a list differs from the containers only where partitions differ in age.
         self.deliver_outboxes(map)?;
         let buckets = self.buckets(map)?;
         self.refresh_lists(map, &buckets)?;
@@ -48,8 +53,8 @@ impl StateEditor {
             by_account.entry(&bucket.account).or_default().push(bucket);
         }
         by_account.retain(|account, _| account.as_str() != SYSTEM_ACCOUNT);
-        for (account, own) in &by_account {
-            self.mend_account(map, account, records.get(*account).copied(), own)?;
+        for (account, own_buckets) in &by_account {
+            self.mend_account(map, account, records.get(*account).copied(), own_buckets)?;
         }
         self.mend_grants(map, &records)?;
         Ok(buckets)
@@ -77,6 +82,7 @@ impl StateEditor {
         Ok(records)
     }
 
+    /// Applies the container states that wait in each partition's outbox to the lists of their accounts.
     fn deliver_outboxes(&mut self, map: &ClusterMap) -> Result<(), Failure> {
         for source in map.partitions.iter().map(|partition| partition.id) {
             let mut after = 0;
@@ -175,7 +181,7 @@ impl StateEditor {
         self.deliver_outboxes(map)
     }
 
-    /// `created` is the date in the account's record, if the source had one.
+    /// `created` is the date in the account's record, if the record was restored.
     fn mend_account(
         &mut self,
         map: &ClusterMap,
@@ -185,7 +191,8 @@ impl StateEditor {
     ) -> Result<(), Failure> {
         let directory = PartitionId::DIRECTORY;
         let word = shell_word(account.as_str());
-        // Within one backup, a new account's first bucket can precede the account's record.
+        // Within one backup, a new account's first bucket can precede the account's record. So a missing record is
+        // reported only if the partitions differ in age.
         let home = home_of(map, account);
         let has_other_age = |bucket: &&Bucket| {
             self.is_newer(bucket.partition, home) || self.is_newer(home, bucket.partition)
@@ -213,6 +220,32 @@ impl StateEditor {
         }
 
         let Some(first_identity) = self.first_active_identity(account)? else { return Ok(()) };
+        if self.suspend_if_tenants_mix(map, account, created, first_identity, buckets)? {
+            return Ok(());
+        }
+        // The users may belong to an earlier tenant. But usually the account just got its first bucket, and with it its
+        // record, after its users. So the operator is only warned.
+        let is_record_newer_than_users = created.is_some_and(|date| !self.reaches(directory, date));
+        if has_newer_bucket && is_record_newer_than_users {
+            let sentence = format!(
+                "account {account} was created after the state of its users: if another tenant had \
+                 that name before, run `cairn account set {word} --disable`, and replace the users"
+            );
+            self.notes.add(Topic::NewerAccounts, sentence);
+        }
+        Ok(())
+    }
+
+    /// Suspends an account if one of its buckets, or its record, is from an earlier tenant. Returns whether it did.
+    fn suspend_if_tenants_mix(
+        &mut self,
+        map: &ClusterMap,
+        account: &AccountName,
+        created: Option<u64>,
+        first_identity: u64,
+        buckets: &[&Bucket],
+    ) -> Result<bool, Failure> {
+        let word = shell_word(account.as_str());
         for bucket in buckets {
             let was_created_again = bucket.was_deleted
                 && created.is_some_and(|date| !self.reaches(bucket.partition, date));
@@ -227,10 +260,11 @@ impl StateEditor {
                     bucket.name
                 );
                 self.notes.add(Topic::SuspendedAccounts, sentence);
-                return Ok(());
+                return Ok(true);
             }
         }
         // The record's Swift ACL and keys would open the buckets of the later tenant.
+        let home = home_of(map, account);
         if created.is_some()
             && self.has_later_tenant(map, account, created, first_identity, home)?
         {
@@ -242,20 +276,12 @@ impl StateEditor {
                  `cairn account set {word} --enable`"
             );
             self.notes.add(Topic::SuspendedAccounts, sentence);
-            return Ok(());
+            return Ok(true);
         }
-        // Usually an account only got its first bucket after its users, so this is no reason for a suspension.
-        if has_newer_bucket && created.is_some_and(|date| !self.reaches(directory, date)) {
-            let sentence = format!(
-                "account {account} was created after the state of its users: if another tenant had \
-                 that name before, run `cairn account set {word} --disable`, and replace the users"
-            );
-            self.notes.add(Topic::NewerAccounts, sentence);
-        }
-        Ok(())
+        Ok(false)
     }
 
-    /// Keeps the grants in ACLs and bucket policies from a tenant that they were not meant for.
+    /// Suspends the grants in ACLs and bucket policies that could pass to a tenant that they were not meant for.
     fn mend_grants(
         &mut self,
         map: &ClusterMap,
@@ -267,7 +293,8 @@ impl StateEditor {
             records.keys().map(|name| AccountNumber::of(name).get()).collect();
         for partition in map.partitions.iter().map(|partition| partition.id) {
             let is_newer = self.is_newer(partition, directory);
-            if !is_newer && !self.is_newer(directory, partition) {
+            let has_age_of_directory = !is_newer && !self.is_newer(directory, partition);
+            if has_age_of_directory {
                 continue;
             }
             for grantee in self.grantees(partition)? {
@@ -301,8 +328,11 @@ impl StateEditor {
         Ok(())
     }
 
-    /// Whether the users of an account may belong to a later tenant of its name than a partition knows. The directory
-    /// does not date a deletion, but a deletion suspends all users: only later ones are active.
+    /// Whether an account may have been deleted and created again since the restored state of `partition`.
+    ///
+    /// The directory records that an account was deleted, but not when. A deletion suspends all users, though, so it
+    /// precedes `first_identity`, the date of the oldest active user or role. `created` is the date in the account's
+    /// record.
     fn has_later_tenant(
         &self,
         map: &ClusterMap,
@@ -316,6 +346,7 @@ impl StateEditor {
         {
             return Ok(false);
         }
+        // The record proves that the account lasted from the state of `partition` until its first active identity.
         let has_lasted = self.reaches(home_of(map, account), first_identity)
             && created.is_some_and(|date| self.reaches(partition, date));
         Ok(!has_lasted && restore::was_deleted(&*self.directory(), account)?)
@@ -332,6 +363,7 @@ impl StateEditor {
                 for identity in identities {
                     after = identity.name;
                     let Some(name) = after.user_name() else {
+                        // A role, which has no suspension of its own.
                         dates.push(identity.created);
                         continue;
                     };

@@ -1,4 +1,6 @@
-//! Applies commands to the stores of a restore, and knows how old each of them is.
+//! Applies commands to the stores of a restore before any Raft log exists, and compares the ages of their partitions.
+//!
+//! A partition's *source* is the backup or the stopped node that its state was taken from.
 
 use super::notes::Notes;
 use crate::{
@@ -13,25 +15,28 @@ use std::{collections::BTreeMap, sync::Arc};
 /// Applies commands to the stores, in place of a log.
 pub(in crate::backup) struct StateEditor {
     pub stores: BTreeMap<PartitionId, Arc<dyn Store>>,
+    /// The number of the generation that the restore begins.
     pub generation: u64,
     pub(super) now: u64,
     pub(super) notes: Notes,
     ages: BTreeMap<PartitionId, Age>,
+    /// How many sequence numbers [`Self::next_sequence`] has issued.
     commands: u64,
 }
 
 /// The dates of a partition's state, in microseconds since 1970.
 #[derive(Clone, Copy)]
 struct Age {
-    /// What its source states. All partitions of a backup have the time of its start.
+    /// The date that the partition's source states. In a live backup, all partitions have the time of its start.
     source: u64,
-    /// That, or the date of its last entry if that is later.
+    /// The later of `source` and the date of the partition's last entry.
     last_change: u64,
 }
 
 impl StateEditor {
     pub fn new(stores: BTreeMap<PartitionId, Arc<dyn Store>>, now: u64) -> Result<Self, Failure> {
-        // A data partition may come from a later generation than the directory.
+        // The new generation's number is the time in seconds, but above that of every partition. The directory's alone
+        // is not enough: a data partition may come from a later generation.
         let mut generation = (now / 1_000_000).max(1);
         for store in stores.values() {
             if let Some(previous) = read::recovery(&*store.snapshot())? {
@@ -42,6 +47,7 @@ impl StateEditor {
         Ok(Self { stores, generation, now, notes, ages: BTreeMap::new(), commands: 0 })
     }
 
+    /// The log index of the last command, as if the commands had filled log entries of `MAX_BATCH` commands each.
     pub fn last_index(&self) -> u64 {
         BeginRecovery::first_number(self.generation) + self.commands / MAX_BATCH as u64
     }
@@ -58,17 +64,17 @@ impl StateEditor {
         self.view(PartitionId::DIRECTORY)
     }
 
-    /// Writes an edit of [`state::restore`].
+    /// Writes changes that a function of [`state::restore`] has computed, and for which no command exists.
     pub(super) fn edit_directory(&self, changes: Vec<Change>) -> Result<(), Failure> {
         Ok(self.stores[&PartitionId::DIRECTORY].write(changes)?)
     }
 
-    /// Whether a partition's source is later than another's. That never holds within one backup.
+    /// Whether partition `id` comes from a later source than partition `other`. Never true within one live backup.
     pub(super) fn is_newer(&self, id: PartitionId, other: PartitionId) -> bool {
         self.ages[&id].source > self.ages[&other].source
     }
 
-    /// Whether a partition has the changes up to a date.
+    /// Whether the state of a partition is new enough to include a change that was made at `date`.
     pub(super) fn reaches(&self, id: PartitionId, date: u64) -> bool {
         date <= self.ages[&id].last_change
     }
@@ -95,14 +101,7 @@ impl StateEditor {
             self.ages.insert(*id, Age { source, last_change });
         }
         if read::status(&*self.directory())?.feature_level < level::SUSPENSIONS {
-            let time = self.unreached_time(PartitionId::DIRECTORY)?;
-            let mut named = Accounts::new();
-            for partition in &map.partitions {
-                named.append(&mut self.grantees(partition.id)?);
-            }
-            for command in grant_scan::suspensions(named) {
-                self.apply_at(PartitionId::DIRECTORY, time, command)?;
-            }
+            self.suspend_unused_grants(&map)?;
         }
         let was_rolled_back = !read::newer_volumes(&*self.directory())?.is_empty();
         for id in Vec::from_iter(self.stores.keys().copied()) {
@@ -116,12 +115,29 @@ impl StateEditor {
         Ok(map)
     }
 
-    /// The time that the recovery records for a partition. Objects that were uploaded after it are put back.
+    /// Suspends the grants to accounts that have no user and no IAM role. A directory from before the feature level of
+    /// suspensions has not done that yet.
+    fn suspend_unused_grants(&mut self, map: &ClusterMap) -> Result<(), Failure> {
+        let time = self.unreached_time(PartitionId::DIRECTORY)?;
+        let mut named = Accounts::new();
+        for partition in &map.partitions {
+            named.append(&mut self.grantees(partition.id)?);
+        }
+        for command in grant_scan::suspensions(named) {
+            self.apply_at(PartitionId::DIRECTORY, time, command)?;
+        }
+        Ok(())
+    }
+
+    /// The time up to which a partition counts as complete. The recovery puts back the objects that were uploaded
+    /// later.
     fn state_time(&self, id: PartitionId, was_rolled_back: bool) -> Result<u64, Failure> {
         let view = self.view(id);
-        // The state still lacks what an unfinished recovery has not put back.
-        let unfinished = read::recovery(&*view)?.filter(|it| it.finished.is_none());
-        let stated = unfinished.map_or(self.ages[&id].source, |earlier| earlier.backup);
+        let stated = match read::recovery(&*view)? {
+            // An earlier recovery was never finished, so the state may still lack the objects since that one's backup.
+            Some(earlier) if earlier.finished.is_none() => earlier.backup,
+            _ => self.ages[&id].source,
+        };
         if id == PartitionId::DIRECTORY {
             return Ok(stated);
         }
@@ -144,8 +160,10 @@ impl StateEditor {
         Ok(named)
     }
 
-    /// A log time that the lost cluster cannot have passed in a partition. A recovery examines the chunks with earlier
-    /// write ids. If log time was ahead at the backup, the clock does not bound it.
+    /// A log time that is later than any that the lost cluster can have used in a partition. The recovery examines the
+    /// chunks whose write ids are earlier.
+    ///
+    /// This is normally the present. If log time ran ahead of the clock at the backup, that lead is added.
     fn unreached_time(&self, id: PartitionId) -> Result<u64, Failure> {
         let backup_time = self.ages[&id].source;
         let log_time = read::status(&*self.view(id))?.log_time.as_micros();

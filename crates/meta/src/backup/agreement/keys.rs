@@ -1,4 +1,7 @@
-//! The master key and KMS keys. A sealed data key names its wrapping key by numbers that the directory counts.
+//! Mends or reports the encryption keys that restored objects use and the restored directory lacks.
+//!
+//! An object's sealed data key refers to its KMS key by account number, key number and version. An older directory
+//! would give the same numbers to new keys, so they are reserved here.
 
 use super::{accounts::Bucket, editor::StateEditor, notes::Topic};
 use model::{
@@ -21,6 +24,7 @@ impl StateEditor {
         buckets: &[Bucket],
     ) -> Result<(), Failure> {
         let mut under_master_key = KeyUse::default();
+        // By account number and key number.
         let mut under_kms_keys = BTreeMap::<(u64, u32), KeyUse>::new();
         for found in references.values() {
             under_master_key.merge(&found.master_key);
@@ -28,29 +32,33 @@ impl StateEditor {
                 under_kms_keys.entry(*id).or_default().merge(key_use);
             }
         }
-        let mut accounts = BTreeMap::new();
+        let mut bucket_owners = BTreeMap::new();
         for bucket in buckets {
-            accounts.insert(AccountNumber::of(&bucket.account).get(), &bucket.account);
+            bucket_owners.insert(AccountNumber::of(&bucket.account).get(), &bucket.account);
         }
 
         let has_master_key = !read::master_key(&*self.directory())?.is_empty();
-        for ((account, number), key_use) in &under_kms_keys {
-            let Some(account) = AccountNumber::new(*account) else { continue };
-            let name = read::account_of(&*self.directory(), account)?;
-            let Some(name) = name.or_else(|| accounts.get(&account.get()).copied().cloned()) else {
+        for ((account_number, key_number), key_use) in &under_kms_keys {
+            let Some(account_number) = AccountNumber::new(*account_number) else { continue };
+            let in_directory = read::account_of(&*self.directory(), account_number)?;
+            let bucket_owner = bucket_owners.get(&account_number.get()).copied();
+            let Some(account) = in_directory.or_else(|| bucket_owner.cloned()) else {
                 let objects = self.describe(map, key_use)?;
                 let sentence =
                     format!("the KMS key of {objects} belongs to an unknown account: {REMEDY}");
                 self.notes.add(Topic::LostKeys, sentence);
                 continue;
             };
-            let key = read::find_kms_key(&*self.directory(), &name, &KmsKeyRef::Number(*number))?;
-            if key.as_ref().is_none_or(|key| key.vault.is_none()) {
+            let key =
+                read::find_kms_key(&*self.directory(), &account, &KmsKeyRef::Number(*key_number))?;
+            // Every key that is not in Vault is derived from the master key.
+            let is_in_vault = key.as_ref().is_some_and(|key| key.vault.is_some());
+            if !is_in_vault {
                 under_master_key.merge(key_use);
             }
             match key {
                 Some(key) => self.reserve_versions(map, key, key_use)?,
-                None => self.add_stand_in(map, name, *number, key_use, has_master_key)?,
+                None => self.add_stand_in(map, account, *key_number, key_use, has_master_key)?,
             }
         }
         if !has_master_key && !under_master_key.objects.is_empty() {
@@ -62,8 +70,9 @@ impl StateEditor {
         Ok(())
     }
 
-    /// A built-in key is derived from the master key and its id, so a record with its number opens its objects. The
-    /// policies that denied the key by name are lost, so the record is disabled.
+    /// Adds a key in place of a lost one. A built-in key is derived from the master key and its number, so the stand-in
+    /// opens the lost key's objects. It starts disabled, because policies that deny the lost key by name do not cover
+    /// it.
     fn add_stand_in(
         &mut self,
         map: &ClusterMap,
@@ -72,7 +81,7 @@ impl StateEditor {
         key_use: &KeyUse,
         has_master_key: bool,
     ) -> Result<(), Failure> {
-        // The salvage gives its stand-ins the same names, and then uses this one.
+        // `cairn recovery salvage` names its stand-ins in the same way, so it reuses this key.
         let mut key = KmsKey::new(account, &format!("recovered-{}-{number}", self.generation));
         key.number = number;
         key.created = self.now;
@@ -103,7 +112,9 @@ impl StateEditor {
             return self.put_key(key, last_version(key_use));
         }
         let mut lost = key_use.clone();
-        lost.objects.retain(|version, _| key.version(*version).is_none_or(|it| it.0.is_empty()));
+        let is_missing =
+            |version: u32| key.version(version).is_none_or(|sealed| sealed.0.is_empty());
+        lost.objects.retain(|version, _| is_missing(*version));
         if lost.objects.is_empty() {
             return Ok(());
         }
@@ -114,11 +125,12 @@ impl StateEditor {
             key.name
         );
         self.notes.add(Topic::LostKeys, sentence);
-        // The next write has Vault fill the last version if that is empty. The others stay empty.
+        // The lost versions stay empty for good. One more empty version follows them, which Vault fills at the next
+        // write.
         self.put_key(key, last_version(&lost) + 1)
     }
 
-    /// Writes a key with at least this many versions, unless it has them.
+    /// Pads a key with empty versions until it has `versions`, and stores it. Does nothing if it has that many already.
     fn put_key(&mut self, mut key: KmsKey, versions: usize) -> Result<(), Failure> {
         if key.versions.len() >= versions {
             return Ok(());

@@ -1,4 +1,7 @@
-//! Account mirrors. The directory has the role of the site, and each bucket the last order that it has followed.
+//! Finds the restored buckets whose role disagrees with their account's mirror.
+//!
+//! The directory records the role of this site in each mirror, with an *order*: a number that rises with each change of
+//! role. Each bucket records the last order that it has followed.
 
 use super::{accounts::Bucket, editor::StateEditor, notes::Topic};
 use model::{
@@ -12,9 +15,9 @@ impl StateEditor {
     pub(super) fn mend_mirrors(&mut self, buckets: &[Bucket]) -> Result<(), Failure> {
         for bucket in buckets {
             let Bucket { account, name, partition, .. } = bucket;
-            if let Some(what) = self.mend_mirrored_bucket(bucket)? {
+            if let Some(finding) = self.mend_mirrored_bucket(bucket)? {
                 let sentence = format!(
-                    "bucket {account}/{name} of partition {partition} {what}: compare \
+                    "bucket {account}/{name} of partition {partition} {finding}: compare \
                      `cairn replication status -a {}` at both sites, and order the roles again",
                     shell_word(account.as_str())
                 );
@@ -24,7 +27,10 @@ impl StateEditor {
         Ok(())
     }
 
-    /// Only ever stops writes. A bucket that was made writable here could send old data to the other site.
+    /// Fences a bucket that would take writes although the other site does. Never makes a bucket writable, because it
+    /// could then send old data to the other site.
+    ///
+    /// Returns what the operator must be told about the bucket, if anything.
     fn mend_mirrored_bucket(&mut self, bucket: &Bucket) -> Result<Option<&'static str>, Failure> {
         let directory = PartitionId::DIRECTORY;
         let view = self.view(bucket.partition);
@@ -33,7 +39,10 @@ impl StateEditor {
         let is_mirrored = read::is_in_account_mirror(&*view, &id)?;
         let mirror = read::account_mirror(&*self.directory(), &bucket.account)?;
         if self.is_newer(bucket.partition, directory) {
-            let is_ahead = mirror.map_or(is_mirrored, |mirror| site.order > mirror.order);
+            let is_ahead = match mirror {
+                Some(mirror) => site.order > mirror.order,
+                None => is_mirrored,
+            };
             return Ok(is_ahead.then_some("keeps a role that its account's mirror does not know"));
         }
         let Some(mirror) = mirror else { return Ok(None) };
@@ -41,14 +50,17 @@ impl StateEditor {
             self.is_newer(directory, bucket.partition) && site.order < mirror.order;
         let was_promoted = site.order > 0 && site.promotion.is_some();
         let role = read::container_role(&*view, &id)?;
-        if !has_missed_order || !(is_mirrored || was_promoted) {
+        let follows_orders = is_mirrored || was_promoted;
+        if !has_missed_order || !follows_orders {
             return Ok(None);
         }
         if mirror.role == MirrorRole::Source && role.replica && !role.fenced {
             return Ok(Some("is still a replica, although this site is the source"));
         }
         let other_site_writes = mirror.role.stops_writes() || mirror.role == MirrorRole::Replica;
-        if !other_site_writes || role.replica || role.fenced {
+        let bucket_takes_writes = !role.replica && !role.fenced;
+        let both_take_writes = other_site_writes && bucket_takes_writes;
+        if !both_take_writes {
             return Ok(None);
         }
         let fence = SetBucketSite {

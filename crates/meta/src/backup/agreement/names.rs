@@ -1,4 +1,7 @@
-//! S3 bucket names. A reservation is in the partition of the name, and each container in that of its id.
+//! Decides who owns an S3 bucket name after a restore.
+//!
+//! A name's reservation (`Claim`) and the containers with that name may be in different partitions, so a restored
+//! reservation can be older than the deletion of its bucket and the creation of another account's.
 
 use super::{accounts::Bucket, editor::StateEditor, notes::Topic};
 use model::{Claim, ClusterMap, ContainerId, ContainerName, SYSTEM_ACCOUNT};
@@ -26,7 +29,7 @@ impl StateEditor {
     }
 
     /// A name changes its owner only if the owner's bucket is known to be deleted, and another account's bucket is newer
-    /// than the reservation. In doubt it stays: a Swift container can have a name that it never held in S3.
+    /// than the reservation. In doubt the owner stays: a Swift container can have a name that it never held in S3.
     fn mend_name(
         &mut self,
         map: &ClusterMap,
@@ -40,18 +43,21 @@ impl StateEditor {
             Some(claim) => claim.account.clone(),
             None => oldest_first[0].account.clone(),
         };
-        let own = oldest_first.iter().find(|bucket| bucket.account == owner);
+        let owners_bucket = oldest_first.iter().find(|bucket| bucket.account == owner);
         let owners_partition = map.slots.partition_of(ContainerId::of(&owner, name).slot());
-        let is_owner_gone = match own {
+        let is_owners_bucket_deleted = match owners_bucket {
             Some(bucket) => bucket.was_deleted,
+            // A partition that is new enough to have the bucket, and lacks it, has seen its deletion.
             None => stored.as_ref().is_some_and(|claim| self.reaches(owners_partition, claim.time)),
         };
+        let is_owners_bucket_lost = owners_bucket.is_none() && !is_owners_bucket_deleted;
         let mut others = oldest_first.iter().filter(|bucket| bucket.account != owner);
+        // Another account's bucket that was created after the restored state of the name's partition.
         let successor = others
             .clone()
             .find(|bucket| !bucket.was_deleted && !self.reaches(partition, bucket.created));
 
-        if is_owner_gone && let Some(Bucket { account, .. }) = successor {
+        if is_owners_bucket_deleted && let Some(Bucket { account, .. }) = successor {
             if let Some(claim) = stored {
                 self.apply(partition, Command::ReleaseBucket { bucket: name.clone(), claim })?;
             }
@@ -70,10 +76,7 @@ impl StateEditor {
                  {name} of {owner}, and a minute later send CreateBucket as a user of {account}"
             );
             self.notes.add(Topic::Names, sentence);
-        } else if own.is_none()
-            && !is_owner_gone
-            && let Some(Bucket { account, .. }) = others.next()
-        {
+        } else if is_owners_bucket_lost && let Some(Bucket { account, .. }) = others.next() {
             let sentence = format!(
                 "the S3 name {name} is reserved for account {owner}, whose bucket is missing: \
                  create {owner}/{name} again, or the older bucket of account {account} will get the name"

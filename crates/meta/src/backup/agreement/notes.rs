@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// Each topic has its own bound, so that many sentences of one hide none of another.
+/// Maximum sentences per topic. The bound is per topic, so that a flood on one topic does not hide the others.
 const MAX_SENTENCES: usize = 10;
 
 /// What a sentence is about. The topics are printed in this order.
@@ -23,7 +23,7 @@ pub(super) enum Topic {
 }
 
 impl Topic {
-    /// Stands for the sentences beyond the bound.
+    /// Completes the line "N more ...", which replaces the sentences beyond [`MAX_SENTENCES`].
     fn summary(self) -> &'static str {
         match self {
             Self::LostKeys => "keys are lost",
@@ -42,27 +42,34 @@ impl Topic {
     }
 }
 
-/// The first sentences of each topic, and the number of the others.
+/// The sentences of a restore, by topic.
 #[derive(Default)]
-pub(super) struct Notes(BTreeMap<Topic, (Vec<String>, u64)>);
+pub(super) struct Notes(BTreeMap<Topic, TopicNotes>);
+
+#[derive(Default)]
+struct TopicNotes {
+    sentences: Vec<String>,
+    /// The number of sentences beyond [`MAX_SENTENCES`].
+    omitted: u64,
+}
 
 impl Notes {
     pub(super) fn add(&mut self, topic: Topic, sentence: String) {
-        let (sentences, others) = self.0.entry(topic).or_default();
+        let TopicNotes { sentences, omitted } = self.0.entry(topic).or_default();
         if sentences.len() < MAX_SENTENCES {
-            // Users choose the names, and an operator's terminal shows them.
+            // A sentence contains names that users chose, which must not control the operator's terminal.
             sentences.push(sentence.replace(char::is_control, "?"));
         } else {
-            *others += 1;
+            *omitted += 1;
         }
     }
 
     pub(super) fn sentences(&self) -> Vec<String> {
         let mut all = Vec::new();
-        for (topic, (sentences, others)) in &self.0 {
+        for (topic, TopicNotes { sentences, omitted }) in &self.0 {
             all.extend_from_slice(sentences);
-            if *others > 0 {
-                all.push(format!("{others} more {}", topic.summary()));
+            if *omitted > 0 {
+                all.push(format!("{omitted} more {}", topic.summary()));
             }
         }
         all

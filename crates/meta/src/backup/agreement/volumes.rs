@@ -1,4 +1,4 @@
-//! Volumes. Chunk maps name them by numbers that only the directory explains.
+//! Makes the restored directory list every volume that the restored data partitions refer to.
 
 use super::{editor::StateEditor, notes::Topic};
 use model::{ClusterMap, PartitionId, VolumeId};
@@ -15,6 +15,7 @@ impl StateEditor {
         references: &BTreeMap<PartitionId, References>,
     ) -> Result<(), Failure> {
         let mut with_data = BTreeSet::<VolumeId>::new();
+        // The volumes of chunks that wait for their deletion, or were being rebuilt.
         let mut queued = BTreeSet::<VolumeId>::new();
         for found in references.values() {
             with_data.extend(&found.volumes);
@@ -24,11 +25,8 @@ impl StateEditor {
             let has_data = with_data.contains(&id);
             match map.volume(id) {
                 None => {
-                    self.edit_directory(restore::add_placeholder(
-                        &*self.directory(),
-                        id,
-                        has_data,
-                    )?)?;
+                    let changes = restore::add_placeholder(&*self.directory(), id, has_data)?;
+                    self.edit_directory(changes)?;
                     if has_data {
                         let sentence = format!(
                             "volume {id} has data but is newer than the restored list of volumes: \
@@ -38,7 +36,8 @@ impl StateEditor {
                         self.notes.add(Topic::Volumes, sentence);
                     }
                 }
-                // No partition searches for the chunks of a volume that was removed long ago.
+                // An older partition still has chunks on a volume that was removed since. Partitions look for such
+                // chunks only while the volume is out, so the removal is undone.
                 Some(volume) if has_data && !volume.exists() => {
                     self.edit_directory(restore::undo_removal(&*self.directory(), id)?)?;
                 }

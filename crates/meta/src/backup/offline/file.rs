@@ -11,6 +11,7 @@ use crate::{
 use disk::{Disk, File};
 use kvstore::{Change, MemoryStore, Store};
 use model::PartitionId;
+use serde::de::DeserializeOwned;
 use state::read::{self, RecordInventory};
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
@@ -56,17 +57,15 @@ impl BackupFile {
     }
 }
 
+/// Loads a partition's `records` into a temporary store, and adds the partition's state to `summary`.
 fn add_partition(
     summary: &mut SourceSummary,
     id: PartitionId,
     mut records: Vec<Change>,
     backup_time: u64,
 ) -> io::Result<()> {
-    let value_of = |wanted: &[u8]| records.iter().find(|(key, _)| key == wanted)?.1.as_deref();
-    let last = value_of(APPLIED_KEY).map(postcard::from_bytes).transpose();
-    let last = last.map_err(io::Error::other)?;
-    let times = value_of(TIMES_KEY).map(postcard::from_bytes).transpose();
-    let times = times.map_err(io::Error::other)?;
+    let last_log_id = decode_record(&records, APPLIED_KEY)?;
+    let recorded_times = decode_record(&records, TIMES_KEY)?;
 
     records.retain(|(key, _)| key.first() != Some(&state::DRIVER_PREFIX));
     let store = MemoryStore::new();
@@ -75,18 +74,28 @@ fn add_partition(
     if id == PartitionId::DIRECTORY {
         summary.directory = DirectorySummary::read(&*view).map_err(io::Error::other)?;
     }
-    let last_entry = read::status(&*view).map_err(io::Error::other)?.date;
-    let times = times.unwrap_or(times_by_header(backup_time, last_entry.as_micros()));
-    let state = PartitionState::read(&*view, last, times).map_err(io::Error::other)?;
+    let last_entry_date = read::status(&*view).map_err(io::Error::other)?.date.as_micros();
+    let times = recorded_times.unwrap_or(times_by_header(backup_time, last_entry_date));
+    let state = PartitionState::read(&*view, last_log_id, times).map_err(io::Error::other)?;
     summary.states.insert(id, state);
     Ok(())
 }
 
-/// An offline backup of an earlier release looks like a live one, and has the time of its writing. Only the date of a
-/// partition's last entry shows that its nodes had stopped long before.
-fn times_by_header(time: u64, last_entry: u64) -> StateTimes {
-    let was_running = time <= last_entry.saturating_add(MAX_IDLE_TIME);
-    StateTimes { time, complete_until: if was_running { time } else { last_entry } }
+fn decode_record<T: DeserializeOwned>(records: &[Change], wanted: &[u8]) -> io::Result<Option<T>> {
+    let Some((_, Some(value))) = records.iter().find(|(key, _)| key == wanted) else {
+        return Ok(None);
+    };
+    postcard::from_bytes(value).map(Some).map_err(io::Error::other)
+}
+
+/// The times of a partition for which the backup records none.
+///
+/// Such a backup is either a live one, or an offline backup of an earlier release, whose header has the time at which
+/// the file was written. Only the date of the partition's last entry shows whether the nodes had stopped long before.
+fn times_by_header(header_time: u64, last_entry_date: u64) -> StateTimes {
+    let was_running = header_time <= last_entry_date.saturating_add(MAX_IDLE_TIME);
+    let complete_until = if was_running { header_time } else { last_entry_date };
+    StateTimes { time: header_time, complete_until }
 }
 
 #[cfg(test)]

@@ -48,13 +48,16 @@ impl StoppedNode {
         let Some(identity) = identity.filter(|it| it.cluster.is_some() || it.joining) else {
             return Err(rejected("its node has never been a member of a cluster"));
         };
-        // Only the directory of this configuration is used.
+        // Opening the log and the stores takes a whole `Config`. The address and the policy are placeholders.
         let policy = "EC42".parse().map_err(|error: model::Error| rejected(&error.message))?;
         let config = Config::new(dir.into(), String::new(), policy);
         let wal = open_log(&config, seams).await?;
         let stores = match open_stores(seams, &config) {
             Ok(stores) => stores,
-            Err(error) => return close_log(&wal, dir).await.and(Err(error)),
+            Err(error) => {
+                close_log(&wal, dir).await?;
+                return Err(error);
+            }
         };
         Ok(Self { dir: dir.into(), identity, wal, stores, replicas: BTreeMap::new() })
     }
@@ -63,13 +66,13 @@ impl StoppedNode {
         close_log(&self.wal, &self.dir).await
     }
 
-    /// Opens the replicas. Returns the summary, and why data partitions are missing from it.
+    /// Opens the replicas. Returns the summary, and an error message for each data partition that cannot be read.
     pub async fn summarize(
         &mut self,
         seams: &Seams,
     ) -> Result<(SourceSummary, Vec<String>), Error> {
         let mut summary = SourceSummary {
-            // A node that was still joining learns its cluster from the directory.
+            // A node that was still joining has no cluster id. `add_replica` then takes it from the cluster map.
             cluster: self.identity.cluster.unwrap_or(ClusterId([0; 16])),
             partitions: self.identity.partitions,
             node: Some(self.identity.id),
@@ -125,6 +128,8 @@ impl StoppedNode {
         Ok(OpenReplica { machine, store })
     }
 
+    /// Opens the node's replica of a partition, and adds it to `summary` and to `self.replicas`. Skips a partition that
+    /// the node does not hold, or whose log is empty.
     async fn add_replica(
         &mut self,
         id: PartitionId,
@@ -140,8 +145,8 @@ impl StoppedNode {
         let changes = replica.machine.unapplied_changes().await?;
         let committed = replica.store.snapshot();
         let view = state::overlaid(&*committed, changes);
-        // While a leader was cut off and appended to this log, another may have acknowledged changes. So only a
-        // committed entry shows until when the state is complete.
+        // This node may have been a leader that was cut off and kept appending, while a new leader acknowledged other
+        // changes. So only a committed entry shows until when the state is complete.
         let committed_at = read::status(&*committed).map_err(io::Error::other)?.date;
         let times = StateTimes {
             time: read::status(&view).map_err(io::Error::other)?.date.as_micros(),
@@ -167,7 +172,7 @@ impl StoppedNode {
         Ok(())
     }
 
-    /// Why a start of this directory would be rejected, by itself or by one of `peers`.
+    /// Why the node could not start from this directory: its own checks, or one of `peers`, would find it outdated.
     pub fn why_outdated(&self, peers: &[&Self]) -> Option<String> {
         if self.identity.quarantined.is_some() {
             return Some("it is quarantined".to_owned());
@@ -176,6 +181,7 @@ impl StoppedNode {
         if self.identity.boot.as_ref().is_some_and(|last| log_end < last.found) {
             return Some("its log is shorter than at its last start".to_owned());
         }
+        // Build the request that the node would send at its next start, and try it on each peer's boot records.
         let mut starting = self.identity.clone();
         let boot = starting.begin_boot(0, log_end);
         let record = starting.boot?;
@@ -185,11 +191,14 @@ impl StoppedNode {
             previous: record.previous,
             log_end: record.found,
         };
-        let rejects = |peer: &&&Self| {
-            read_boot_records(&peer.wal).is_ok_and(|mut records| records.admit(&request).is_err())
-        };
-        let witness = peers.iter().find(rejects)?;
-        Some(format!("{} has a later state of that node on record", witness.dir.display()))
+        for peer in peers {
+            let Ok(mut records) = read_boot_records(&peer.wal) else { continue };
+            if records.admit(&request).is_err() {
+                let peer_dir = peer.dir.display();
+                return Some(format!("{peer_dir} has a later state of that node on record"));
+            }
+        }
+        None
     }
 }
 

@@ -41,11 +41,11 @@ pub async fn write_backup(
         |id| Error::Backup { path: path.into(), why: format!("no source has partition {id}") };
     let write_failed = |source| Error::Io { action: "write", path: path.into(), source };
     let directory = chosen.get(&PartitionId::DIRECTORY).ok_or(lacks(PartitionId::DIRECTORY))?;
-    let levels = chosen.iter().filter_map(|(id, it)| it.source.summary.states.get(id));
+    let states = chosen.iter().filter_map(|(id, it)| it.source.summary.states.get(id));
     let header = BackupHeader {
         cluster: directory.source.summary.cluster,
         time: chosen.values().map(|it| it.times.time).min().unwrap_or(0),
-        level: levels.map(|state| state.feature_level).max().unwrap_or(0),
+        level: states.map(|state| state.feature_level).max().unwrap_or(0),
         partitions: directory.source.summary.partitions,
     };
     let mut out = Appender { file: out, offset: 0 };
@@ -54,8 +54,9 @@ pub async fn write_backup(
     for id in header.partitions_in_file_order() {
         let Some(ChosenPartition { source, times }) = chosen.get(&id) else {
             let empty =
-                SnapshotWriter::new(&mut out, LogPosition::default(), StateTimes::default());
-            hash.update(empty.and_then(SnapshotWriter::finish).map_err(write_failed)?.as_bytes());
+                SnapshotWriter::new(&mut out, LogPosition::default(), StateTimes::default())
+                    .map_err(write_failed)?;
+            hash.update(empty.finish().map_err(write_failed)?.as_bytes());
             continue;
         };
         let state = source.summary.states.get(&id).ok_or_else(|| lacks(id))?;
@@ -134,7 +135,7 @@ impl<'a, 'file> SnapshotWriter<'a, 'file> {
         Ok(Self { out, encoder: encoder()?, batch, batch_bytes: 0 })
     }
 
-    /// Adds a record of the state machine, and skips one of the Raft driver.
+    /// Adds a record, unless it belongs to the Raft driver: `new` has added the only such records that a backup needs.
     fn add(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
         if key.first() == Some(&state::DRIVER_PREFIX) {
             return Ok(());
