@@ -1,4 +1,4 @@
-//! The commands that write an item at a site that follows the other one.
+//! Builds the commands that write a mirrored *item*, an identity or an access key, at the replica's site.
 
 use kvstore::Read;
 use model::{
@@ -11,7 +11,7 @@ use state::{
     SetSuspended, Share, SuspensionTarget, read,
 };
 
-/// The inline policy of a group whose change has failed.
+/// The name of the inline policy that denies everything to a group whose change could not be applied.
 const LOCK_OUT: &str = "mirror-failed";
 
 /// One item at the replica's site.
@@ -19,8 +19,9 @@ pub(super) struct ItemCopy<'a> {
     pub(super) view: &'a dyn Read,
     pub(super) account: &'a AccountName,
     pub(super) name: &'a SharedName,
+    /// The item as this site has it now.
     pub(super) local: Option<&'a SharedItem>,
-    /// The source's item when it was last shared.
+    /// The source's item when it was last copied. `None` if the item is new, or is this site's own.
     pub(super) previous: Option<&'a SharedItem>,
 }
 
@@ -43,7 +44,10 @@ fn deletion(account: &AccountName, name: &SharedName) -> Command {
     }
 }
 
-/// Takes all rights from an item and its holders until a later change succeeds. `share` is the empty command for the item.
+/// Takes all rights from an item whose change could not be applied, until a later change succeeds. A user is suspended,
+/// a group or policy denies everything, and a key or role is deleted.
+///
+/// Fills in `share`, a command for the item that has no changes yet. Returns `None` if there is nothing to do.
 pub(super) fn lock_out(
     share: Share,
     local: &SharedItem,
@@ -54,12 +58,13 @@ pub(super) fn lock_out(
         (SharedItem::User { suspension: Some(Suspension::User), .. }, _) => None,
         (SharedItem::User { .. }, SharedItem::User { identity, role, password, .. }) => {
             let commands = vec![suspend(identity.name.user_name()?, true)];
-            // The suspension counts as the source's, so that the next change lifts it.
+            // The suspension is recorded as coming from the source, so that the source's next change lifts it.
             let suspension = Some(Suspension::User);
             let item = SharedItem::User { identity, role, password, suspension };
             Some(Share { commands, source: Some((item, SharedMark::UNKNOWN)), ..share })
         }
-        // After a deletion, the only holders are those that this site has added.
+        // If the source has deleted a group or policy, only identities that this site attached it to still have it.
+        // Those are not locked out.
         (SharedItem::Identity(identity), SharedItem::Identity(before))
             if matches!(identity.name.kind, IdentityKind::Group | IdentityKind::Policy)
                 && !is_deletion =>
@@ -71,7 +76,8 @@ pub(super) fn lock_out(
     }
 }
 
-/// Makes a group or a named policy deny everything. The Deny counts as the source's, so that the next change lifts it.
+/// Makes a group or a named policy deny everything. The Deny is recorded as coming from the source, so that the
+/// source's next change lifts it.
 fn deny_all(share: Share, local: &Identity, mut previous: Identity) -> Option<Share> {
     let mut identity = local.clone();
     if local.name.kind == IdentityKind::Group {
@@ -90,7 +96,8 @@ fn deny_all(share: Share, local: &Identity, mut previous: Identity) -> Option<Sh
 }
 
 impl ItemCopy<'_> {
-    /// The command for an item that the source lacks. A key that a mirrored user has only here is disabled.
+    /// The command for an item that the source lacks. A copy is deleted. An item of this site's own stays, except that
+    /// an access key of a mirrored user is disabled.
     pub(super) fn remove(&self) -> Result<Option<Command>, Failure> {
         let Some(local) = self.local else { return Ok(None) };
         if self.previous.is_some() {
@@ -105,17 +112,18 @@ impl ItemCopy<'_> {
         Ok(is_mirrored.then_some(Command::PutAccessKey(disable)))
     }
 
-    /// The commands that make the local item this one. `copy` is the same without this site's restrictions.
+    /// The commands that replace the local item with `item`. `copy` is `item` without this site's restrictions.
     pub(super) fn put(
         &self,
         item: SharedItem,
         copy: &SharedItem,
         secret: Option<Sealed>,
     ) -> Result<Vec<Command>, Failure> {
-        let ends_sessions = match copy.identity() {
-            Some(identity) => self.check_identity(identity)?,
-            None => false,
-        };
+        let mut ends_sessions = false;
+        if let Some(identity) = copy.identity() {
+            self.check_attachments(identity)?;
+            ends_sessions = self.has_source_ended_sessions(identity);
+        }
         match (item, self.name, secret) {
             (SharedItem::User { identity, role, password, suspension }, ..) => {
                 let name = UserName::new(Some(self.account.clone()), &identity.name.name)?;
@@ -142,20 +150,23 @@ impl ItemCopy<'_> {
         }
     }
 
-    /// Returns whether the source has ended the identity's sessions.
-    fn check_identity(&self, identity: &Identity) -> Result<bool, Failure> {
+    fn check_attachments(&self, identity: &Identity) -> Result<(), Failure> {
         for group in &identity.groups {
             self.check_not_own(IdentityKind::Group, group)?;
         }
         for policy in &identity.policies {
             self.check_not_own(IdentityKind::Policy, policy)?;
         }
-        Ok(self.previous.and_then(SharedItem::identity).is_some_and(|previous| {
-            identity.id != previous.id || identity.session_generation != previous.session_generation
-        }))
+        Ok(())
     }
 
-    /// Each site counts ids, revisions and sessions for itself.
+    fn has_source_ended_sessions(&self, identity: &Identity) -> bool {
+        let Some(previous) = self.previous.and_then(SharedItem::identity) else { return false };
+        identity.id != previous.id || identity.session_generation != previous.session_generation
+    }
+
+    /// The command that stores an identity. Each site counts ids, revisions and session generations for itself, so the
+    /// local values replace the source's.
     fn put_identity(
         &self,
         mut identity: Identity,
@@ -172,7 +183,7 @@ impl ItemCopy<'_> {
         Command::PutIdentity(Box::new(PutIdentity { identity, new_user, reserved: None }))
     }
 
-    /// This site's own item may grant more than the source's of the same name.
+    /// Rejects a group or policy that this site has created itself. It may grant more than the source's of that name.
     fn check_not_own(&self, kind: IdentityKind, name: &str) -> Result<(), Failure> {
         let name = SharedName::Identity(kind, name.to_owned());
         let exists = read::shared_item(self.view, self.account, &name)?.is_some();
@@ -198,27 +209,49 @@ impl ItemCopy<'_> {
             return Err(Error::invalid(text).into());
         }
         let user = UserName::new(Some(self.account.clone()), &key.user)?;
-        let change = |is_by_user: bool, enabled, policy| PutAccessKey::Existing {
-            key: AccessKeyRef { id: id.clone(), acting_user: is_by_user.then(|| user.clone()) },
-            enabled,
-            policy,
+        // A key records, for each of its limits, whether its own user has set it.
+        let key_ref = |is_by_user: bool| AccessKeyRef {
+            id: id.clone(),
+            acting_user: is_by_user.then(|| user.clone()),
         };
-        let expire = |put, expires| Command::PutExpiringKey(PutExpiringKey { put, expires });
         let mut commands = Vec::new();
-        if self.local.and_then(SharedItem::user_of_key) == Some(owner) {
+        let has_same_user_here = self.local.and_then(SharedItem::user_of_key) == Some(owner);
+        if has_same_user_here {
             let put = PutAccessKey::Secret { id: id.clone(), user: user.clone(), secret };
             commands.push(Command::PutAccessKey(put));
-            commands.push(expire(change(false, Some(true), Some(None)), None));
+            let lift_limits = PutAccessKey::Existing {
+                key: key_ref(false),
+                enabled: Some(true),
+                policy: Some(None),
+            };
+            commands
+                .push(Command::PutExpiringKey(PutExpiringKey { put: lift_limits, expires: None }));
         } else {
             commands.extend(self.remove()?);
             let put =
                 PutAccessKey::New { id: id.clone(), user: user.clone(), secret, policy: None };
             commands.push(Command::PutAccessKey(put));
         }
+        // The key now has no limits. Each of the source's limits gets a command of its own, by whoever set it there.
         commands.extend([
-            Command::PutAccessKey(change(key.is_policy_by_user, None, Some(key.policy))),
-            Command::PutAccessKey(change(key.is_disabled_by_user, Some(key.enabled), None)),
-            expire(change(key.is_expiry_by_user, None, None), key.expires),
+            Command::PutAccessKey(PutAccessKey::Existing {
+                key: key_ref(key.is_policy_by_user),
+                enabled: None,
+                policy: Some(key.policy),
+            }),
+            Command::PutAccessKey(PutAccessKey::Existing {
+                key: key_ref(key.is_disabled_by_user),
+                enabled: Some(key.enabled),
+                policy: None,
+            }),
+            Command::PutExpiringKey(PutExpiringKey {
+                put: PutAccessKey::Existing {
+                    key: key_ref(key.is_expiry_by_user),
+                    enabled: None,
+                    policy: None,
+                },
+                expires: key.expires,
+            }),
         ]);
         Ok(commands)
     }

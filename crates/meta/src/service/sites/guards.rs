@@ -1,4 +1,7 @@
 //! The checks that keep an account's own users from undoing a mirror.
+//!
+//! A mirror copies an account from its *source* site to a *replica* site. A site or a bucket is *fenced* when it takes
+//! no writes because the other site does.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -34,7 +37,8 @@ impl Services {
         Ok(())
     }
 
-    /// Rejects another role for one bucket, whose role follows from its account's. A replica whose source is gone has none.
+    /// Rejects a change of one bucket's role if the bucket takes its role from its account's mirror. A replica whose
+    /// source bucket is gone is left over from the mirror, and may be changed.
     pub(crate) async fn check_has_own_role(
         &self,
         account: &AccountName,
@@ -59,7 +63,7 @@ impl Services {
         )))
     }
 
-    /// Rejects a client's write from the moment at which its account is fenced. The bucket's own fence follows later.
+    /// Rejects a client's write as soon as the account is fenced, before the fence has reached the bucket itself.
     pub(crate) fn check_not_being_fenced(
         &self,
         partition: &Partition,
@@ -73,7 +77,8 @@ impl Services {
         Ok(read::check_not_being_fenced(&*partition.local_view(), id, &mirrors)?)
     }
 
-    /// Rejects a change of the properties of an account that this site has a copy of. Each site has its own quotas.
+    /// Rejects a user's change of an account's properties if this site only has a copy of the account. Quotas are
+    /// exempt, because each site has its own.
     pub(crate) fn check_copy_properties(
         &self,
         account: &AccountName,
@@ -88,8 +93,9 @@ impl Services {
             |key: &String| Quota::ACCOUNT_PROPERTIES.iter().any(|it| it.eq_ignore_ascii_case(key));
         let has_only_quotas =
             !changes.clear && changes.set.keys().chain(&changes.remove).all(is_quota);
-        let site = site_user(account)?.to_string();
-        if has_only_quotas || self.sender.writer().user().is_none_or(|user| user == site) {
+        let mirror_user = site_user(account)?.to_string();
+        // The mirror itself may change the copy, and so may a caller that is no user.
+        if has_only_quotas || self.sender.writer().user().is_none_or(|user| user == mirror_user) {
             return Ok(());
         }
         Err(conflict(format!(
@@ -97,7 +103,8 @@ impl Services {
         )))
     }
 
-    /// As [`Self::check_may_change_role`], for a rule. An account's admin may still order a comparison, or a retry.
+    /// As [`Self::check_may_change_role`], for a bucket's replication rule. An account's admin may still verify the
+    /// replica, or resume the rule without discarding anything.
     pub(crate) async fn check_may_change_rule(
         &self,
         id: &ContainerId,
@@ -141,7 +148,7 @@ impl Services {
         Ok(read::account_mirror(&*view, account)?.is_some())
     }
 
-    /// Rejects clearing the listing of a mirrored account. Its mirror would take all buckets for deleted.
+    /// Rejects clearing the listing of a mirrored account. The mirror would conclude that all buckets were deleted.
     pub(crate) async fn check_may_flush(&self, account: &AccountName) -> Result<(), RequestError> {
         let directory = self.node.directory();
         if directory.feature_level() >= model::level::SITES {
@@ -156,7 +163,8 @@ impl Services {
         Ok(())
     }
 
-    /// Rejects a new bucket in an account whose writes are stopped, by the local replica of the directory.
+    /// Rejects a new bucket in an account whose writes are stopped. Reads this node's copy of the directory, which may
+    /// lag.
     pub(crate) fn check_takes_buckets(&self, account: &AccountName) -> Result<(), RequestError> {
         let view = self.node.directory().local_view();
         let mirror = read::account_mirror(&*view, account)?;
@@ -178,17 +186,22 @@ impl Services {
         Ok(())
     }
 
-    /// The settings that a replica has from its source. Until a former source gets any, its present ones count.
+    /// The settings that a replica has received from its source, if any.
     async fn source_settings(
         &self,
         id: &ContainerId,
     ) -> Result<Option<SourceSettings>, RequestError> {
         let view = self.node.partition_for_container(id)?.linearizable_view().await?;
-        let source = read::bucket_site(&*view, id)?.source;
+        let received = read::bucket_site(&*view, id)?.source;
         let replica = read::replica(&*view, id)?;
-        let Some(replica) = replica.filter(|it| source.is_none() && is_site_user(&it.user)) else {
-            return Ok(source);
+        if received.is_some() {
+            return Ok(received);
+        }
+        let Some(replica) = replica.filter(|replica| is_site_user(&replica.user)) else {
+            return Ok(None);
         };
+        // A replica in an account mirror that has received nothing yet, such as a former source. Its present
+        // configurations stand in for those of its source.
         let record = ContainerSettings {
             properties: Default::default(),
             policy: None,
@@ -219,7 +232,7 @@ impl Services {
         }
     }
 
-    /// The same for properties.
+    /// As [`Self::check_replica_document`], for a change of the bucket's properties.
     pub(crate) async fn check_replica_properties(
         &self,
         id: &ContainerId,
@@ -231,18 +244,22 @@ impl Services {
         }
         let Some(source) = self.source_settings(id).await? else { return Ok(()) };
         let publishes = mirror::is_public_in_swift(&changes.set) && !source.is_public;
-        if publishes || source.container.is_some() { Err(follows_source(name)) } else { Ok(()) }
+        // Only an account mirror sends the settings of the container's record, and it would overwrite the change.
+        let is_in_account_mirror = source.container.is_some();
+        if publishes || is_in_account_mirror { Err(follows_source(name)) } else { Ok(()) }
     }
 }
 
-/// A container's configurations that can restrict.
+/// Those configurations of a container that can restrict requests, such as its bucket policy.
 pub(super) fn restricting_documents(
     view: &dyn kvstore::Read,
     id: &ContainerId,
 ) -> Result<mirror::StoredConfigs, state::Failure> {
     let mut stored = mirror::StoredConfigs::new();
     for kind in mirror::RESTRICTING {
-        stored.extend(read::bucket_configuration(view, id, kind)?.map(|(_, bytes)| (kind, bytes)));
+        if let Some((_, bytes)) = read::bucket_configuration(view, id, kind)? {
+            stored.insert(kind, bytes);
+        }
     }
     Ok(stored)
 }

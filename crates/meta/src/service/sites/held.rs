@@ -1,4 +1,8 @@
-//! Holds back an item's new rights, while the replica may have objects that its source has since closed or deleted.
+//! Holds back the new rights of an *item*, an identity or an access key that an account mirror copies to the replica.
+//!
+//! A replica that lags may still have objects that its source has since deleted or made private, and a new right could
+//! expose them. So until the replica has caught up, it applies only the restrictions of a change. The source then sends
+//! the item again.
 
 use super::copy::ItemCopy;
 use model::{
@@ -6,13 +10,13 @@ use model::{
     sites::{
         SharedItem, SharedKey, SharedName,
         restriction::lower_role,
-        statements::{DENY_ALL, narrower_policy as narrower},
+        statements::{DENY_ALL, narrower_policy},
     },
 };
 use state::{Failure, read};
 use std::collections::BTreeSet;
 
-/// The inline policy with the Denies of the attachments that are held back, or were removed.
+/// The name of the inline policy that keeps the Denies of the groups and policies which a change attaches or detaches.
 const HELD_DENIES: &str = "denies-until-caught-up";
 
 /// A policy that neither allows nor denies any request.
@@ -21,8 +25,8 @@ const NO_EFFECT: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny"
 const TRUSTS_NOBODY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":{"AWS":"*"},"Action":"sts:AssumeRole"}]}"#;
 
 impl ItemCopy<'_> {
-    /// The `item`, with every restriction of the last shared one, and no right that the last one lacked. `None` if the
-    /// whole item must wait.
+    /// Reduces `item` to the rights that its previous version also had, and keeps the restrictions of both. Returns
+    /// `None` if the whole item must wait.
     pub(super) fn without_grants(&self, item: &SharedItem) -> Result<Option<SharedItem>, Failure> {
         let mut held = item.clone();
         match (&mut held, self.previous) {
@@ -32,7 +36,7 @@ impl ItemCopy<'_> {
             {
                 return Ok(None);
             }
-            // A further key gives its user no right, and applications need it after a rotation.
+            // A new key of an existing user is not held: it adds no right, and applications need it after a rotation.
             (SharedItem::Key(key), None) => {
                 let owner = SharedName::Identity(IdentityKind::User, key.user.clone());
                 if read::shared_item(self.view, self.account, &owner)?.is_none() {
@@ -50,10 +54,11 @@ impl ItemCopy<'_> {
                 }),
             ) => {
                 *role = lower_role(*role, *old_role);
-                // Each site has its own ids, and a former source has its own in the mark.
-                let is_own_mark =
-                    self.local.and_then(SharedItem::identity).is_some_and(|it| it.id == old.id);
-                let is_other_user = identity.id != old.id && !is_own_mark;
+                // A new id means that the user was deleted and created again. But each site has its own ids, and at a
+                // former source `old` has this site's id, which cannot be compared with the source's.
+                let local = self.local.and_then(SharedItem::identity);
+                let old_has_local_id = local.is_some_and(|local| local.id == old.id);
+                let is_other_user = identity.id != old.id && !old_has_local_id;
                 if *old_suspension == Some(Suspension::User) || is_other_user {
                     *suspension = Some(Suspension::User);
                 }
@@ -72,15 +77,18 @@ impl ItemCopy<'_> {
         let inline = identity.inline_policies.keys().chain(old.inline_policies.keys());
         for name in BTreeSet::from_iter(inline.cloned()) {
             let new = identity.inline_policies.remove(&name);
-            let held = narrower(new.as_deref(), old.inline_policies.get(&name).map(String::as_str));
-            identity.inline_policies.extend(held.map(|text| (name, text)));
+            let held =
+                narrower_policy(new.as_deref(), old.inline_policies.get(&name).map(String::as_str));
+            if let Some(text) = held {
+                identity.inline_policies.insert(name, text);
+            }
         }
         if let Some(version) = identity.versions.get_mut(&identity.default_version) {
-            let held = narrower(Some(&version.document), old.document());
+            let held = narrower_policy(Some(&version.document), old.document());
             version.document = held.unwrap_or_else(|| NO_EFFECT.to_owned());
         }
         if let Some(trust) = &mut identity.trust_policy {
-            let held = narrower(Some(trust), old.trust_policy.as_deref());
+            let held = narrower_policy(Some(trust), old.trust_policy.as_deref());
             *trust = held.unwrap_or_else(|| TRUSTS_NOBODY.to_owned());
         }
         let old_role = old.base_role.unwrap_or(Role::Member);
@@ -89,6 +97,8 @@ impl ItemCopy<'_> {
         self.hold_attachments(identity, old)
     }
 
+    /// Keeps only the groups and policies that both versions of an identity have. The Denies of the others move into
+    /// the inline policy [`HELD_DENIES`].
     fn hold_attachments(&self, identity: &mut Identity, old: &Identity) -> Result<(), Failure> {
         let mut denies = identity.inline_policies.remove(HELD_DENIES);
         let kinds = [
@@ -97,24 +107,27 @@ impl ItemCopy<'_> {
         ];
         for (kind, names, old_names) in kinds {
             for name in Vec::from_iter(names.symmetric_difference(old_names).cloned()) {
-                // Also one without an Allow waits, because its Allows may be waiting themselves.
+                // Even a group or policy that allows nothing now is left out: its own Allows may just be held back.
                 names.remove(&name);
                 let effects = read::effects(self.view, self.account, kind, &name)?;
-                denies = narrower(denies.as_deref(), effects.denies().as_deref());
+                denies = narrower_policy(denies.as_deref(), effects.denies().as_deref());
             }
         }
-        identity.inline_policies.extend(denies.map(|text| (HELD_DENIES.to_owned(), text)));
+        if let Some(text) = denies {
+            identity.inline_policies.insert(HELD_DENIES.to_owned(), text);
+        }
         Ok(())
     }
 }
 
 fn hold_key(key: &mut SharedKey, old: &SharedKey) {
     key.enabled &= old.enabled && key.user == old.user;
+    // The earlier expiry applies. `None` means that a key never expires.
     key.expires = key.expires.into_iter().chain(old.expires).min();
     // A key without a policy has all rights of its user.
     if let Some(old_policy) = &old.policy {
         let new_policy = key.policy.as_deref().unwrap_or(old_policy);
-        let held = narrower(Some(new_policy), Some(old_policy));
+        let held = narrower_policy(Some(new_policy), Some(old_policy));
         key.policy = Some(held.unwrap_or_else(|| DENY_ALL.to_owned()));
     }
 }

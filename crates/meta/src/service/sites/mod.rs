@@ -1,5 +1,8 @@
-//! The `Sites` service: remotes, account mirrors and fences. `shared` has the identities, and `guards` the checks that
-//! other services make for a mirror.
+//! The `Sites` service, which manages the mirroring of whole accounts between two clusters (*sites*).
+//!
+//! This file handles the records: *remotes*, which say how to reach another site, each account's mirror, and each
+//! bucket's part in a mirror. Records travel in postcard's encoding. `shared` transfers identities and access keys, and
+//! `guards` has the checks that other services make for a mirror.
 
 mod copy;
 mod guards;
@@ -35,7 +38,7 @@ fn respond(value: &impl Serialize) -> Result<v1::SiteRecord, RequestError> {
     Ok(v1::SiteRecord { record })
 }
 
-/// A request in the audit log.
+/// Describes a change of a remote for the audit log.
 pub(super) fn describe_remote(request: &v1::SetRemoteRequest) -> String {
     match request.remote.as_deref().and_then(|bytes| decode::<Remote>(bytes).ok()) {
         Some(remote) => format!("remote {}: {}", request.name, remote.url),
@@ -43,7 +46,7 @@ pub(super) fn describe_remote(request: &v1::SetRemoteRequest) -> String {
     }
 }
 
-/// A request in the audit log.
+/// Describes a change of an account's mirror for the audit log.
 pub(super) fn describe_mirror(request: &v1::SetAccountMirrorRequest) -> String {
     let mirror = request.mirror.as_deref().and_then(|bytes| decode::<AccountMirror>(bytes).ok());
     let Some(AccountMirror { role, remote, discards, .. }) = mirror else {
@@ -67,8 +70,10 @@ impl Services {
         message: v1::ListSitesRequest,
     ) -> Result<v1::SiteRecord, RequestError> {
         let invalid = || Error::invalid("the account's number is invalid");
-        let number = message.account_number.map(|it| AccountNumber::new(it).ok_or_else(invalid));
-        let number = number.transpose()?;
+        let number = match message.account_number {
+            Some(number) => Some(AccountNumber::new(number).ok_or_else(invalid)?),
+            None => None,
+        };
         let view = self.node.directory().linearizable_view().await?;
         respond(&read::sites(&*view, number)?)
     }
@@ -121,6 +126,7 @@ impl Services {
         }
     }
 
+    /// The same as [`Self::set_account_mirror`]. It is a separate RPC so that reports of progress are not audited.
     pub(crate) async fn record_account_mirror(
         &self,
         message: v1::SetAccountMirrorRequest,
@@ -128,9 +134,11 @@ impl Services {
         self.set_account_mirror(message).await
     }
 
-    /// Rejects a mirror that gets a remote which it cannot use, or whose users could evade the Denies of its buckets.
+    /// Rejects a mirror that names a remote which it cannot use, or that would give the account's users more access
+    /// than intended.
     async fn check_mirror(&self, mirror: &AccountMirror) -> Result<(), RequestError> {
         let AccountMirror { account, remote, .. } = mirror;
+        // The account's name must be usable in the name of the user that the other site acts as.
         site_user(account)?;
         if account.as_str() == SYSTEM_ACCOUNT {
             return Err(Error::invalid("the system account cannot be mirrored").into());
@@ -138,13 +146,15 @@ impl Services {
         let view = self.node.directory().linearizable_view().await?;
         let sites = read::sites(&*view, Some(AccountNumber::of(account)))?;
         let bind = read::policies_bind(&*view)?;
-        if sites.mirrors.is_empty() && bind != PoliciesBind::All {
+        let is_new_mirror = sites.mirrors.is_empty();
+        // Users could otherwise evade the Denies of the mirrored buckets through another API.
+        if is_new_mirror && bind != PoliciesBind::All {
             let text = "an account mirror needs bucket policies that bind every API: see \
                 `cairn cluster set --policies-bind all --plan`";
             return Err(Error::invalid(text).into());
         }
-        // The other site does not know of the deletion.
-        if sites.mirrors.is_empty()
+        // Grants are suspended if an earlier account of this name was deleted. The other site would not know of that.
+        if is_new_mirror
             && mirror.role == MirrorRole::Source
             && read::are_grants_suspended(&*view, account)?
         {
@@ -154,9 +164,9 @@ impl Services {
             );
             return Err(Error::invalid(text).into());
         }
-        let is_unchanged = sites.mirrors.iter().any(|stored| stored.remote == *remote);
+        let keeps_its_remote = sites.mirrors.iter().any(|stored| stored.remote == *remote);
         let is_usable = |it: &Remote| it.name == *remote && it.mode == ReplicationMode::Mirror;
-        if is_unchanged || sites.remotes.iter().any(is_usable) {
+        if keeps_its_remote || sites.remotes.iter().any(is_usable) {
             return Ok(());
         }
         let text = format!(
@@ -166,6 +176,8 @@ impl Services {
         Err(Error::invalid(text).into())
     }
 
+    /// Describes, in sentences, what this site has beyond its copy of the source: for one bucket, or else for the
+    /// account.
     pub(crate) async fn list_local_changes(
         &self,
         message: v1::ListLocalChangesRequest,
@@ -179,18 +191,19 @@ impl Services {
         let container = read::show_container(&*view, &id)?;
         let site = read::bucket_site(&*view, &id)?;
         let stored = guards::restricting_documents(&*view, &id)?;
-        let own = mirror::account::own(
-            &container,
-            &mirror::load(&stored).map_err(Error::invalid)?,
-            &site,
-        );
-        let mut changes = Vec::from_iter(own.iter().map(|it| format!("bucket {name} {it}")));
-        changes.extend(
-            (container.frozen == Frozen::Forever).then(|| format!("bucket {name} is frozen")),
-        );
-        let is_retired = read::container_role(&*view, &id)?.fenced;
-        let warnings = site.warnings.iter().filter(|_| !is_retired);
-        changes.extend(warnings.map(|warning| format!("bucket {name} {warning}")));
+        let settings = mirror::load(&stored).map_err(Error::invalid)?;
+        let mut changes = Vec::new();
+        for restriction in mirror::account::own(&container, &settings, &site) {
+            changes.push(format!("bucket {name} {restriction}"));
+        }
+        if container.frozen == Frozen::Forever {
+            changes.push(format!("bucket {name} is frozen"));
+        }
+        if !read::container_role(&*view, &id)?.fenced {
+            for warning in &site.warnings {
+                changes.push(format!("bucket {name} {warning}"));
+            }
+        }
         changes.dedup();
         respond(&changes)
     }

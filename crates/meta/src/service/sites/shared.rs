@@ -1,4 +1,9 @@
 //! Reads the identities and access keys of a mirrored account at its source, and writes them at its replica.
+//!
+//! An *item* is one identity or access key, and its *digest* is a hash of its records. A site *marks* each item that it
+//! shares with the other site: the [`SharedMark`] has the digests at both sites. The source sends an item whose digests
+//! no longer match its mark, so [`SharedMark::UNKNOWN`] in a mark has the item sent again. An item without a mark is
+//! the site's own.
 
 use super::{
     copy::{ItemCopy, lock_out},
@@ -29,14 +34,15 @@ struct Import {
     local: Option<LocalItem>,
     /// The source's item when it was last shared.
     previous: Option<SharedItem>,
-    /// What this site has added to that.
+    /// The restrictions that this site has added to its copy.
     restrictions: Vec<Restriction>,
-    /// Below feature level 14 no restriction is recorded, and users are suspended in place of their account.
+    /// Whether the cluster has feature level 14. Below it, no restriction is recorded, and the users of a suspended
+    /// account are suspended one by one.
     has_one_writer: bool,
 }
 
 impl Import {
-    /// A command that changes nothing but removes the mark.
+    /// The base of every command for this item. Without further fields, it only removes the mark.
     fn command(&self) -> Share {
         Share {
             account: self.mirror.account.clone(),
@@ -49,14 +55,16 @@ impl Import {
     }
 
     fn with_restrictions(&self, share: Share) -> SetSite {
-        match self.has_one_writer && !self.restrictions.is_empty() {
-            true => SetSite::ShareRestricted(Box::new(share), self.restrictions.clone()),
-            false => SetSite::Share(Box::new(share)),
+        if self.has_one_writer && !self.restrictions.is_empty() {
+            SetSite::ShareRestricted(Box::new(share), self.restrictions.clone())
+        } else {
+            SetSite::Share(Box::new(share))
         }
     }
 
-    /// Takes the suspension of the account out of a user. Release 0.4 reports it in no other way.
-    fn account_suspension(&self, item: &mut SharedItem) -> Option<Command> {
+    /// A source of release 0.4 reports the suspension of an account only as a state of each user. This removes that
+    /// state from `item`, and returns the command that suspends or resumes the whole account here.
+    fn take_account_suspension(&self, item: &mut SharedItem) -> Option<Command> {
         let SharedItem::User { suspension, .. } = item else { return None };
         if *suspension == Some(Suspension::User) {
             return None;
@@ -68,13 +76,14 @@ impl Import {
         let AccountMirror { account, order, .. } = self.mirror.clone();
         let is_suspended = suspension.take().is_some();
         let follow = SetSite::FollowSuspension { account, order, is_suspended };
-        // A fenced site keeps its own suspension.
-        (is_suspended || self.mirror.role == MirrorRole::Replica)
-            .then(|| Command::SetSite(Box::new(follow)))
+        // Only a replica also lifts a suspension. A fenced site keeps its own.
+        let follows_source = is_suspended || self.mirror.role == MirrorRole::Replica;
+        follows_source.then(|| Command::SetSite(Box::new(follow)))
     }
 
-    /// The outcome for an item that this site has taken away, or has of its own.
-    fn own_outcome(&self) -> Option<SharedOutcome> {
+    /// The outcome of a write that must not be applied, because this site has its own item of that name, or has deleted
+    /// its copy. `None` if the write can proceed.
+    fn local_conflict(&self) -> Option<SharedOutcome> {
         let name = &self.name;
         match (&self.local, &self.previous) {
             (Some(_), None) => Some(SharedOutcome::Failed(format!(
@@ -106,7 +115,8 @@ impl Services {
         respond(&states)
     }
 
-    /// Has the source send the access keys again that this site cannot decrypt, as after the loss of its secret.
+    /// Invalidates the mark of each access key in `states` whose secret this site cannot decrypt, for example after the
+    /// loss of the master key. The source then sends those keys again.
     async fn ask_for_lost_secrets(
         &self,
         account: &AccountName,
@@ -177,30 +187,34 @@ impl Services {
         respond(&SharedChange { name, item, secret, is_early: false })
     }
 
+    /// At the source: records the state of an item that the replica has received.
     pub(crate) async fn mark_shared(
         &self,
         message: v1::SharedRequest,
     ) -> Result<v1::Empty, RequestError> {
         let account: AccountName = message.account.parse()?;
         let SharedState { name, digest, mark } = decode(&message.record)?;
-        // No item has the digest zero, so it asks for the removal of the mark.
-        let is_removal = mark.is_some_and(|mark| mark.local == SharedMark::UNKNOWN);
+        // The mark in the request only carries two flags, each set by `UNKNOWN`, which is the digest of no item.
+        let removes_mark = mark.is_some_and(|mark| mark.local == SharedMark::UNKNOWN);
         let is_unsent = mark.is_some_and(|mark| mark.source == SharedMark::UNKNOWN);
-        let local = if is_removal { None } else { self.local_item(&account, &name).await? };
+        let mut source = None;
+        if !removes_mark && let Some(local) = self.local_item(&account, &name).await? {
+            let sent_digest = if is_unsent { SharedMark::UNKNOWN } else { local.digest };
+            source = Some((local.item, sent_digest));
+        }
         let share = Share {
             account,
             order: message.order,
             name,
             expected: digest,
             commands: Vec::new(),
-            source: local.map(|local| {
-                (local.item, if is_unsent { SharedMark::UNKNOWN } else { local.digest })
-            }),
+            source,
         };
         self.set_site(&message.request_id, SetSite::Share(Box::new(share))).await?;
         Ok(v1::Empty {})
     }
 
+    /// At the replica: applies the source's change of one item, and responds with a [`SharedOutcome`].
     pub(crate) async fn import_shared(
         &self,
         message: v1::SharedRequest,
@@ -208,7 +222,7 @@ impl Services {
         let mut change: SharedChange = decode(&message.record)?;
         let mut import = self.read_import(&message, change.name.clone()).await?;
         if import.mirror.role == MirrorRole::Fenced {
-            // Its objects are outdated, and it may yet be the source again.
+            // A fenced site takes only restrictions: its objects are outdated, and it may become the source again.
             change.is_early = true;
             if import.previous.is_none() || import.local.is_none() {
                 return respond(&SharedOutcome::Held);
@@ -216,10 +230,10 @@ impl Services {
         } else if import.previous.is_none() && self.adopt(&import, &change).await? {
             import = self.read_import(&message, change.name.clone()).await?;
         }
-        if let Some(outcome) = change.item.as_ref().and_then(|_| import.own_outcome()) {
+        let is_deletion = change.item.is_none();
+        if !is_deletion && let Some(outcome) = import.local_conflict() {
             return respond(&outcome);
         }
-        let is_deletion = change.item.is_none();
         let error = match self.write_import(&message.request_id, &import, change).await {
             Ok(outcome) => return respond(&outcome),
             Err(RequestError::Failed(error)) if is_final(&error) => error,
@@ -234,8 +248,10 @@ impl Services {
         respond(&SharedOutcome::Failed(format!("{}: {}", import.name, error.message)))
     }
 
-    /// Makes a user of this site a copy, if its only key has the ID and the secret of the source's. Both sites then have
-    /// the same declaration, such as the variables of a server.
+    /// Marks an access key of this site's own as a copy, if it has the ID, the user and the secret of the source's key.
+    /// That happens when both sites declare the same key, for example in a server's environment variables. The key's
+    /// user is marked too, but only if this is its only key; otherwise nothing is marked. Returns whether the key was
+    /// adopted.
     async fn adopt(&self, import: &Import, change: &SharedChange) -> Result<bool, RequestError> {
         let account = &import.mirror.account;
         let (Some(local), Some((item, _))) = (&import.local, &change.item) else {
@@ -305,7 +321,7 @@ impl Services {
         if let Some((item, _)) = &change.item {
             secret = self.check_item(import, item, change.secret.clone()).await?;
         }
-        let planned = plan(&*self.node.directory().local_view(), import, change, secret);
+        let planned = plan_import(&*self.node.directory().local_view(), import, change, secret);
         let (share, outcome) = planned?;
         if let Some(share) = share {
             self.set_site(request_id, import.with_restrictions(share)).await?;
@@ -357,8 +373,9 @@ impl Services {
     }
 }
 
-/// The command that replaces the copy of an item, and gives the item in effect this site's restrictions again.
-fn plan(
+/// The command that replaces the copy of an item and applies this site's restrictions to it again, and the outcome to
+/// report. There is no command if the whole change is held back.
+fn plan_import(
     view: &dyn kvstore::Read,
     import: &Import,
     change: SharedChange,
@@ -372,11 +389,12 @@ fn plan(
         local: import.local.as_ref().map(|local| &local.item),
         previous: import.previous.as_ref(),
     };
-    let Some((mut copy, mut digest)) = change.item.map(|(item, digest)| (*item, digest)) else {
+    let Some((sent_item, mut digest)) = change.item else {
         let share = Share { commands: Vec::from_iter(target.remove()?), ..import.command() };
         return Ok((Some(share), SharedOutcome::Applied));
     };
-    let mut commands = Vec::from_iter(import.account_suspension(&mut copy));
+    let mut copy = *sent_item;
+    let mut commands = Vec::from_iter(import.take_account_suspension(&mut copy));
     let mut outcome = SharedOutcome::Applied;
     if change.is_early {
         let Some(held) = target.without_grants(&copy)? else {
