@@ -1,9 +1,10 @@
 //! The conditions of an account's deletion that its own partition cannot check.
 //!
-//! Any new container creates its account again, without a quota. So an account with a quota must have no identities left.
-//! One without a quota may have users, because programs of the earlier releases delete such accounts. These users are
-//! suspended, so that they cannot reach the buckets of a later tenant with the same account name. That tenant in turn must not
-//! get what other accounts have granted to the name, so these grants are suspended too.
+//! - A user could bring a deleted account back, without its quota, by creating a container. So an account with a quota
+//!   can be deleted only when it has no identities left.
+//! - An account without a quota may still have users, because programs of earlier releases delete such accounts. These
+//!   users are suspended, so that they cannot reach the buckets of a later tenant with the same account name.
+//! - That later tenant must not get what other accounts have granted to the name, so these grants are suspended too.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -17,13 +18,14 @@ use model::{
 use proto::v1;
 use state::{Command, SetSuspended, SuspensionTarget, read};
 
-/// The kinds of identities that keep an account from being deleted. Holders come before the groups and policies that they hold.
+/// The kinds of identities that can keep an account from being deleted, in the order in which they are reported. Users
+/// and roles come before the groups and policies that are attached to them.
 const BLOCKING_KINDS: [IdentityKind; 4] =
     [IdentityKind::User, IdentityKind::Role, IdentityKind::Group, IdentityKind::Policy];
 
 impl Services {
-    /// Whether an account without a record has had identities and was not deleted since, or has got new users or IAM roles.
-    /// Only a bucket or an explicit creation writes the record.
+    /// Whether an account that has no record exists all the same, through its identities. Only a bucket or an explicit
+    /// creation writes the record.
     pub(super) async fn exists_without_record(
         &self,
         account: &AccountName,
@@ -36,14 +38,15 @@ impl Services {
         let view = directory.local_view();
         let numbered = read::account_of(&*view, AccountNumber::of(account))?;
         let was_deleted = read::are_grants_suspended(&*view, account)?;
-        Ok(numbered.as_ref() == Some(account) && !was_deleted
+        // The directory numbers an account when it gets its first identity or KMS key.
+        let has_had_identities = numbered.as_ref() == Some(account);
+        Ok((has_had_identities && !was_deleted)
             || !self.active_users(account)?.is_empty()
             || self.first_identity(account, IdentityKind::Role)?.is_some())
     }
 
-    /// Rejects the deletion of an account that is suspended or mirrored, has IAM roles or users who cannot be suspended
-    /// yet, or has a quota and identities or unlisted containers. Suspends its users. If no identities remain, deletes its
-    /// OIDC providers, which roles have added without a command of their own.
+    /// Checks that an account may be deleted, and suspends its users and the grants to its name. An account without
+    /// other identities also loses its OIDC providers, which were added implicitly with roles.
     pub(super) async fn prepare_account_deletion(
         &self,
         partition: &Partition,
@@ -56,22 +59,7 @@ impl Services {
         }
         let quota = read::account_quota(&*partition.local_view(), account);
         let has_quota = quota?.is_some();
-        let mut has_identities = false;
-        for kind in BLOCKING_KINDS {
-            let Some(name) = self.first_identity(account, kind)? else { continue };
-            if has_quota {
-                return Err(conflict(account, &format!("has a quota, and {}", remedy(&name))));
-            }
-            if kind == IdentityKind::Role {
-                return Err(conflict(account, &format!("has {}", remedy(&name))));
-            }
-            let can_suspend = self.node.directory().feature_level() >= level::SUSPENSIONS;
-            if kind == IdentityKind::User && !can_suspend {
-                let obstacle = format!("has {}, or run `cairn cluster upgrade`", remedy(&name));
-                return Err(conflict(account, &obstacle));
-            }
-            has_identities = true;
-        }
+        let has_identities = self.check_identities(account, has_quota)?;
         if self.is_suspended(account)? {
             let obstacle =
                 "is suspended: first lift that with `cairn account set ACCOUNT --enable`";
@@ -94,13 +82,39 @@ impl Services {
         } else {
             self.delete_providers(account).await?;
         }
-        // This comes last, because it ends the deletion of an account without a record.
+        // This comes last: an account without a record counts as deleted once its grants are suspended.
         if self.node.directory().feature_level() >= level::SUSPENSIONS {
             self.suspend(SuspensionTarget::Grants(account.clone())).await?;
         }
         Ok(())
     }
 
+    /// Rejects the deletion if one of the account's identities prevents it. Otherwise returns whether any remain.
+    fn check_identities(
+        &self,
+        account: &AccountName,
+        has_quota: bool,
+    ) -> Result<bool, RequestError> {
+        let mut has_identities = false;
+        for kind in BLOCKING_KINDS {
+            let Some(name) = self.first_identity(account, kind)? else { continue };
+            if has_quota {
+                return Err(conflict(account, &format!("has a quota, and {}", remedy(&name))));
+            }
+            if kind == IdentityKind::Role {
+                return Err(conflict(account, &format!("has {}", remedy(&name))));
+            }
+            let can_suspend = self.node.directory().feature_level() >= level::SUSPENSIONS;
+            if kind == IdentityKind::User && !can_suspend {
+                let obstacle = format!("has {}, or run `cairn cluster upgrade`", remedy(&name));
+                return Err(conflict(account, &obstacle));
+            }
+            has_identities = true;
+        }
+        Ok(has_identities)
+    }
+
+    /// Searches all partitions, so it also finds containers that the account does not list.
     async fn has_containers(
         &self,
         account: &AccountName,
@@ -144,10 +158,11 @@ impl Services {
     ) -> Result<Option<IdentityName>, RequestError> {
         let start = IdentityName::new(Some(account.clone()), kind, "");
         let page = read::list_identities(&*self.node.directory().local_view(), &start);
-        Ok(page?.0.into_iter().next().map(|identity| identity.name))
+        let (identities, _) = page?;
+        Ok(identities.into_iter().next().map(|identity| identity.name))
     }
 
-    /// The users who are not suspended. So a retry after a timeout continues where the last call ended.
+    /// The users who are not suspended yet. A retry after a timeout thus continues where the last call ended.
     fn active_users(&self, account: &AccountName) -> Result<Vec<UserName>, RequestError> {
         let view = self.node.directory().local_view();
         let mut active = Vec::new();
@@ -167,7 +182,7 @@ impl Services {
         }
     }
 
-    /// After a failure the account still exists, so the caller can try again.
+    /// Reports every failure as *unavailable*: the account still exists, so the caller can try again.
     async fn suspend(&self, target: SuspensionTarget) -> Result<(), Error> {
         self.suspend_at_leader(target).await.map_err(|error| Error::unavailable(error.message))
     }
@@ -180,10 +195,13 @@ impl Services {
             self.propose(directory, &request_id, Command::SetSuspended(command)).await?;
             return Ok(());
         }
-        let (name, is_account, grants_only) = match target {
-            SuspensionTarget::User(user) => (user.to_string(), false, false),
-            SuspensionTarget::Account(account) => (account.to_string(), true, false),
-            SuspensionTarget::Grants(account) => (account.to_string(), true, true),
+        let is_account = !matches!(target, SuspensionTarget::User(_));
+        let grants_only = matches!(target, SuspensionTarget::Grants(_));
+        let name = match target {
+            SuspensionTarget::User(user) => user.to_string(),
+            SuspensionTarget::Account(account) | SuspensionTarget::Grants(account) => {
+                account.to_string()
+            }
         };
         let request =
             v1::SetSuspendedRequest { request_id, name, is_account, suspended: true, grants_only };

@@ -1,4 +1,4 @@
-//! Accounts.
+//! Handlers that create, show, update, delete and list accounts, and list their containers.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -48,10 +48,12 @@ impl Services {
         let mut record = state::read::show_account(&*view, &account)?;
         properties::hide_private(&mut record.properties, highest_right);
         drop(view);
+        // A gateway of an earlier release would serve a suspended account.
         if ignores_suspensions {
             self.reject_suspended(&account)?;
         }
-        // The account's own users cannot call while it is suspended, and gateways ask the directory.
+        // Only resellers and operators need `suspended` to be up to date. The account's own users cannot call while it
+        // is suspended, and gateways ask the directory.
         let directory = self.node.directory();
         let is_above_accounts = matches!(highest_right, Right::Accounts | Right::Cluster);
         if is_above_accounts && directory.feature_level() >= level::SUSPENSIONS {
@@ -71,7 +73,7 @@ impl Services {
         if PropertyOwner::Account.needs_narrowing(&properties, highest_right) {
             let record =
                 state::read::show_account(&*partition.linearizable_view().await?, &account);
-            // The command reports a missing account.
+            // If the account is missing, the command below reports that.
             let present = record.map(|record| record.properties).unwrap_or_default();
             PropertyOwner::Account.narrow(&mut properties, present, highest_right);
         }
@@ -97,7 +99,7 @@ impl Services {
                 self.prepare_account_deletion(partition, &account).await?;
                 return Ok(v1::Empty {});
             }
-            // The command reports a missing account, and one that lists containers.
+            // The account is missing or still has containers. The command below reports either.
             _ => {}
         }
         let command = Command::DeleteAccount { account: account.clone() };
@@ -105,7 +107,10 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    /// Proposes a command that may change an account's quota, and keeps the quota's mark in the directory.
+    /// Proposes a command that may change an account's quota.
+    ///
+    /// The directory *marks* the accounts that have a quota. The mark is set before the command, so that no quota is
+    /// ever unmarked, and is made to match the account once the command's outcome is known.
     async fn change_account(
         &self,
         partition: &Partition,
@@ -128,7 +133,8 @@ impl Services {
             Err(RequestError::NotLeader { .. }) => false,
         };
         let has_lost_quota = had_quota && quota()?.is_none();
-        // Meanwhile another change may have cleared the first mark, or the cluster may have begun to mark quotas.
+        // A new quota is marked again too: meanwhile another change may have cleared the first mark, or the cluster may
+        // have begun to mark quotas.
         if is_decided && (sets_quota || has_lost_quota) {
             let marked = Box::pin(self.node.mark_quota(partition, account, false)).await;
             marked.map_err(|error| Error::indeterminate(error.message))?;

@@ -1,4 +1,5 @@
-//! The reservations of bucket names (`Claim`).
+//! The reservations of bucket names (`Claim`). In S3 a bucket's name is unique in the cluster, while several accounts
+//! can have a container of the same name.
 //!
 //! A name belongs to the account that has reserved it. From feature level 13 on, a name without a reservation belongs to
 //! its oldest container, so neither an earlier release nor a failed reservation leaves the name of a bucket free.
@@ -39,8 +40,8 @@ impl Services {
         }
     }
 
-    /// The command that gives a name to its oldest container, unless the name is reserved for an existing container or
-    /// for `requester`.
+    /// The command that gives a name to the oldest container that has it, in place of `requester`. `None` if there is
+    /// no such container, or if the name is already reserved for `requester` or for an account that has the container.
     async fn claim_of_existing_container(
         &self,
         partition: &Partition,
@@ -70,7 +71,8 @@ impl Services {
         Ok(None)
     }
 
-    /// The oldest container with a valid S3 name in each partition, by age. The replicas may lag.
+    /// Each partition's oldest container named `bucket`, the oldest first; none if S3 does not allow that name. The
+    /// result comes from replicas that may lag.
     async fn oldest_containers(&self, bucket: &ContainerName) -> Result<Vec<Claim>, RequestError> {
         let mut containers = Vec::new();
         if !is_s3_name(bucket) {
@@ -160,7 +162,9 @@ impl Services {
         let Some(partition) = self.partition_of_name(bucket) else { return };
         let stored = within_timeout(self.stored_claim(bucket, Freshness::Local)).await;
         // S3's CreateBucket has made the reservation itself.
-        if stored.is_ok_and(|stored| stored.is_some_and(|stored| stored.account == *account)) {
+        if let Ok(Some(stored)) = stored
+            && stored.account == *account
+        {
             return;
         }
         self.send_claim(partition, account, bucket).await;
@@ -196,19 +200,22 @@ impl Services {
         }
     }
 
-    /// An account's reservation of a name. Read it before the container is deleted: a concurrent creation renews the
-    /// reservation, and so keeps it.
+    /// The account's reservation of a name, to be released after the container is deleted. Read it before the deletion:
+    /// a concurrent creation renews the reservation, and the release of the outdated one then has no effect.
     pub(super) async fn own_reservation(
         &self,
         account: &AccountName,
         bucket: &ContainerName,
     ) -> Option<Claim> {
+        // Below feature level 13 there is nothing to release.
         self.partition_of_name(bucket)?;
-        let owner = within_timeout(self.confirmed_owner_of_name(bucket)).await.ok()??;
+        let Ok(Some(owner)) = within_timeout(self.confirmed_owner_of_name(bucket)).await else {
+            return None;
+        };
         if owner.account != *account {
             return None;
         }
-        // A container of an earlier release may hold its name only by age.
+        // A container of an earlier release may own its name only as the oldest, without a reservation. Make one now.
         self.reserve_name(account, bucket).await;
         let stored = within_timeout(self.stored_claim(bucket, Freshness::Confirmed)).await.ok()?;
         stored.filter(|stored| stored.account == *account)
@@ -217,7 +224,8 @@ impl Services {
     /// Releases the name of a deleted container. A failure is only logged: the reservation can be replaced after a minute.
     pub(super) async fn release_name(&self, bucket: &ContainerName, claim: Claim) {
         let Some(partition) = self.partition_of_name(bucket) else { return };
-        // Another account's container would get the name at once, and the owner could not create its bucket again.
+        // If another account has a container of this name, renew the reservation instead. That container would
+        // otherwise get the name at once, and the owner could not create its bucket again.
         let others = within_timeout(self.oldest_containers(bucket)).await;
         let is_unused = others.is_ok_and(|others| others.is_empty());
         if !is_unused {

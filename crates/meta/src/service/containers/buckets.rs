@@ -27,10 +27,8 @@ impl Services {
             kind,
             bytes: message.document,
         });
-        match self
-            .propose(self.node.partition_for_container(&id)?, &message.request_id, command)
-            .await?
-        {
+        let partition = self.node.partition_for_container(&id)?;
+        match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::DocumentPut { complete } => Ok(v1::StepResponse { complete }),
             other => Err(unexpected_result(other)),
         }

@@ -15,7 +15,8 @@ use state::{
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long one call of a recount counts. After a second, a client would also ask the other nodes. Tests take one step.
+/// How long a recount works before it responds. This is well below a second, after which a client would also ask the
+/// other nodes. In tests, each call takes one step.
 const RECOUNT_CALL_TIME: Duration = Duration::from_millis(if cfg!(test) { 0 } else { 500 });
 
 impl Services {
@@ -35,9 +36,11 @@ impl Services {
         let after = after.and_then(|cursor| Some((cursor.object, cursor.version?)));
         let record =
             state::read::find_container(&*partition.linearizable_view().await?, &container);
-        let command = match record?.is_some_and(|record| record.lock.is_some()) {
-            true => Command::FlushUnlocked(FlushUnlocked { flush, after }),
-            false => Command::Flush(flush),
+        let has_object_lock = record?.is_some_and(|record| record.lock.is_some());
+        let command = if has_object_lock {
+            Command::FlushUnlocked(FlushUnlocked { flush, after })
+        } else {
+            Command::Flush(flush)
         };
         flush_response(self.propose(partition, &message.request_id, command).await?)
     }
@@ -101,6 +104,7 @@ impl Services {
             return Ok(());
         };
         tracing::warn!(container = %id, objects = %correction.objects, bytes = %correction.bytes, "correcting the counters of a bucket");
+        // The caller's own request id is needed for the refresh that follows, so this command gets a derived id.
         let request_id = blake3::hash(request_id);
         let request_id = &request_id.as_bytes()[..RequestId::LEN];
         self.propose(partition, request_id, Command::CorrectCounters(correction)).await?;

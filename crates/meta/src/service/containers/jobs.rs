@@ -1,4 +1,5 @@
-//! Jobs that gateways share, and the events that they deliver.
+//! Handlers for the background jobs of buckets, such as lifecycle passes and the delivery of event notifications.
+//! Gateways poll for due jobs, take a lease on one, and record its progress here.
 
 use crate::{
     consensus::partition::RequestError,
@@ -10,15 +11,18 @@ use proto::v1;
 use state::{Command, CommandResponse, ExpectedJob, LogTime, RecordJob, read};
 use std::collections::BTreeMap;
 
-/// Maximum jobs per response. A job has two names and a cursor of at most 4 KiB, so a page fits in one excerpt.
+/// Maximum jobs per response. A job has two names and a cursor of at most 4 KiB, so a page fits in one read of a
+/// partition on another replica set.
 const MAX_PAGE: usize = 1000;
 
-/// The view must cover [`PartitionRead::Recovery`].
+/// Whether a due job is offered to a caller that wants jobs of the kind `only`, or of any kind. `partition` must have
+/// been read with [`PartitionRead::Recovery`].
 fn is_listed(job: &Job, only: Option<JobKind>, partition: &PartitionView) -> bool {
     only.is_none_or(|kind| job.kind == kind) && !is_deferred(job, partition)
 }
 
-/// After a restore, lifecycle rules would act on outdated metadata.
+/// Lifecycle rules delete data, so they wait while the metadata may be outdated by a restore, or the clock may be
+/// wrong.
 fn is_deferred(job: &Job, partition: &PartitionView) -> bool {
     job.kind == JobKind::Lifecycle
         && (is_recovering(partition) || is_due_by_jump(job, partition.clock_jump()))
@@ -38,7 +42,8 @@ fn is_due_by_jump(job: &Job, jump: Option<u64>) -> bool {
 /// Keeps a page of jobs: the oldest of each account, then the second oldest of each, and so on.
 fn truncate_fairly(jobs: &mut Vec<Job>) {
     jobs.sort_by_key(|job| job.due);
-    let (mut counts, mut ranked) = (BTreeMap::<_, usize>::new(), Vec::new());
+    let mut counts = BTreeMap::<_, usize>::new();
+    let mut ranked = Vec::new();
     for job in jobs.drain(..) {
         let count = counts.entry(job.account.clone()).or_default();
         *count += 1;
@@ -65,35 +70,34 @@ impl Services {
     ) -> Result<v1::Jobs, RequestError> {
         // Confirm leadership: a node that is cut off would never show new jobs.
         drop(self.node.directory().linearizable_view().await?);
-        let (limit, mut jobs) = (MAX_PAGE.min(message.limit as usize), Vec::new());
+        let limit = MAX_PAGE.min(message.limit as usize);
         let only = match message.only() {
             v1::DocumentKind::Lifecycle => Some(JobKind::Lifecycle),
             v1::DocumentKind::Notifications => Some(JobKind::Notifications),
             _ => None,
         };
+        // For each partition, a log time before which no job is due.
         let first_due = self.node.first_due.lock().clone();
         let reads =
             [PartitionRead::DueJobs { from: first_due.clone(), limit }, PartitionRead::Recovery];
+        let mut jobs = Vec::new();
         let mut may_hide_jobs = false;
         let mut responding = Vec::new();
-        // A silent set could grant no lease, and must not stop the jobs of the others.
+        // Skip the partitions that do not respond. They could grant no lease, and must not stop the jobs of the others.
         for partition in self.node.read_each(&reads, Freshness::Local).await.into_iter().flatten() {
             responding.push(partition.id);
-            let from = first_due.get(&partition.id).copied().unwrap_or(0);
-            let (due, from) = read::due_jobs(
-                &*partition.view,
-                LogTime::from_micros(from),
-                partition.time,
-                limit,
-            )?;
-            self.node.first_due.lock().insert(partition.id, from.as_micros());
+            let from = LogTime::from_micros(first_due.get(&partition.id).copied().unwrap_or(0));
+            let (due, next_from) = read::due_jobs(&*partition.view, from, partition.time, limit)?;
+            self.node.first_due.lock().insert(partition.id, next_from.as_micros());
             let is_listed = |job: &Job| is_listed(job, only, &partition);
+            // In a full page, jobs that are not listed may have displaced jobs that would be.
             may_hide_jobs |= due.len() == limit && !due.iter().all(is_listed);
             jobs.extend(due.into_iter().filter(is_listed));
             jobs.sort_by_key(|job| job.due);
             jobs.truncate(limit);
         }
-        // The caller cannot ask for a longer list, so one account must not fill this one. Nor must unlisted jobs.
+        // The caller cannot ask for more than `MAX_PAGE` jobs, so a full page is shared fairly among the accounts. The
+        // scan that does this also finds displaced jobs.
         if jobs.len() == MAX_PAGE || may_hide_jobs {
             jobs = self.due_jobs_of_all_accounts(responding, only).await?;
             jobs.truncate(limit);
@@ -153,7 +157,8 @@ impl Services {
         let (Some(job), Some(step)) = (message.job, message.step) else {
             return Err(Error::invalid("the job or its step is missing").into());
         };
-        let (job, holder) = (Job::try_from(job)?, JobId::try_from(&message.holder[..])?);
+        let job = Job::try_from(job)?;
+        let holder = JobId::try_from(&message.holder[..])?;
         let (container, kind) = job.place();
         let partition = self.node.partition_for_container(&container)?;
         if kind == JobKind::Lifecycle && is_due_by_jump(&job, partition.clock_jump(self.node.now()))
@@ -162,7 +167,8 @@ impl Services {
             return Err(Error::new(ErrorKind::Conflict, Subject::Request, why).into());
         }
         let step = JobStep::from(step);
-        if matches!(step, JobStep::Hold { lease: 1.., .. }) {
+        let asks_for_lease = matches!(step, JobStep::Hold { lease: 1.., .. });
+        if asks_for_lease {
             self.check_not_paused(kind.into())?;
         }
         let record = RecordJob { container, kind, expected: ExpectedJob::from(&job), holder, step };

@@ -30,10 +30,11 @@ use proto::{
 use s3::archive;
 use state::{Command, CommandResponse, CreateContainer, Date, LockContainer, UpdateContainer};
 
-/// The writers of an entry cost a look-up, and up to 4 KiB of the response.
+/// Maximum entries of a listing that says who wrote them. That costs a look-up and up to 4 KiB for each entry.
 const MAX_ENTRIES_WITH_WRITERS: u32 = 1000;
 
-/// Maximum commands per call. A `SyncObject` removes a version with each but the last, so it needs no more.
+/// Maximum commands that [`Services::propose_steps`] proposes per call. A `SyncObject` always completes within that
+/// many, because each of its steps but the last removes at least one version.
 const MAX_STEPS: u32 = state::MAX_REMOVED + 1;
 
 /// The request id of the next step. It is derived, so that a retry gets the recorded results.
@@ -52,7 +53,7 @@ impl Services {
         Ok((partition, state::read::show_container(&*view, id)?))
     }
 
-    /// Repeats a command that responds with its progress, until it is complete or the call has done enough.
+    /// Repeats a command that responds with its progress, until it is complete, but at most [`MAX_STEPS`] times.
     pub(crate) async fn propose_steps(
         &self,
         partition: &Partition,
@@ -61,7 +62,8 @@ impl Services {
         quota_account: Option<AccountName>,
     ) -> Result<v1::StepResponse, RequestError> {
         for _ in 0..MAX_STEPS {
-            let (command, account) = (command.clone(), quota_account.clone());
+            let command = command.clone();
+            let account = quota_account.clone();
             match self.propose_write(partition, &request_id, command, account).await? {
                 CommandResponse::Progress { complete: false } => {
                     request_id = next_step_id(&request_id)
@@ -141,6 +143,7 @@ impl Services {
         Ok(new)
     }
 
+    /// Proposes a command that may create a container, then reserves the container's S3 name and updates its account.
     async fn create(
         &self,
         account: &AccountName,
@@ -149,7 +152,8 @@ impl Services {
         command: Command,
         is_replica: bool,
     ) -> Result<v1::CreatedResponse, RequestError> {
-        if !matches!(command, Command::LockContainer(LockContainer::Existing(..))) {
+        let only_locks = matches!(command, Command::LockContainer(LockContainer::Existing(..)));
+        if !only_locks {
             self.check_may_create(account, is_replica)?;
         }
         let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
@@ -162,13 +166,14 @@ impl Services {
         }
         // Read-your-writes: update the account's listing before responding.
         self.node.deliver_outbox(partition.id()).await;
-        // A fence or a switch that was ordered meanwhile may have missed the container.
+        // The account's mirror may have stopped the writes at this site meanwhile, without seeing the new container. So
+        // check again, and undo the creation if necessary.
         if created && self.is_mirrored(account)? {
             self.catch_up(self.node.directory()).await?;
             if let Err(refusal) = self.check_may_create(account, is_replica) {
                 let delete = Command::DeleteContainer { container: ContainerId::of(account, name) };
                 let request_id = self.new_request_id();
-                // A container that stays has the fence already, or a gateway will find and fence it.
+                // If the deletion fails, the container is fenced already, or a gateway will find and fence it.
                 if let Err(error) = self.delete_in_steps(account, name, request_id, delete).await {
                     let error = model::Error::from(error);
                     tracing::warn!(%error, %account, %name, "a refused bucket stays; a gateway will fence it");
@@ -211,6 +216,7 @@ impl Services {
             return Err(transport::denied().into());
         }
         let mut record = record?;
+        // A gateway of an earlier release would serve a suspended account.
         if ignores_suspensions {
             self.reject_suspended(&record.account)?;
         }
@@ -239,6 +245,7 @@ impl Services {
         self.catch_up_with_policy(message.policy.as_deref()).await?;
         let policy = match message.policy {
             None => None,
+            // An empty name removes the container's own policy.
             Some(name) if name.is_empty() => Some(None),
             Some(name) => Some(Some(self.parse_known_policy(&name)?)),
         };
@@ -249,7 +256,7 @@ impl Services {
         }
         if PropertyOwner::Container.needs_narrowing(&properties, highest_right) {
             let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
-            // The command reports a missing container.
+            // If the container is missing, the command below reports that.
             let present = record.map(|record| record.properties).unwrap_or_default();
             PropertyOwner::Container.narrow(&mut properties, present, highest_right);
         }
@@ -332,18 +339,21 @@ impl Services {
         if !message.writers {
             return Ok(page.into());
         }
-        let authorships = page.items.iter().map(|item| match item {
-            ListedName::Entry(entry) => {
-                state::read::authorship(&*view, &id, &entry.name, entry.version)
-            }
-            ListedName::Prefix(_) => Ok(None),
-        });
-        let authorships = authorships.collect::<Result<Vec<_>, _>>()?;
+        let mut authorships = Vec::new();
+        for item in &page.items {
+            authorships.push(match item {
+                ListedName::Entry(entry) => {
+                    state::read::authorship(&*view, &id, &entry.name, entry.version)?
+                }
+                ListedName::Prefix(_) => None,
+            });
+        }
         let mut response = v1::ListObjectsResponse::from(page);
         for (item, authorship) in response.items.iter_mut().zip(authorships) {
             item.authorship = authorship.map(v1::Authorship::from);
         }
-        // A policy may confine the caller to current versions, to one folder or to a prefix.
+        // A bucket policy may confine the caller to current versions, to one folder or to a prefix. So only a listing
+        // of all versions in all folders shows the irreversible changes, and it names no object outside its prefix.
         if query.versions && query.delimiter.is_empty() {
             for change in state::read::irreversible_changes(&*view, &id)? {
                 let object = change.object.as_ref().map(|name| name.as_str().to_owned());

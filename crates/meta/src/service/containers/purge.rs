@@ -40,13 +40,14 @@ impl Services {
             limit: MAX_REMOVED,
             delete_grace: self.delete_grace_micros(),
         };
-        let (view, asked) = (partition.linearizable_view().await?, purge.clone());
-        let pick = Box::pin(async move { pick_versions(&*view, &asked) });
+        let view = partition.linearizable_view().await?;
+        let requested = purge.clone();
+        let pick = Box::pin(async move { pick_versions(&*view, &requested) });
         if let Some(step) = scan_pool::run_listing(tenant, pick).await?? {
             if step.scanned > 0 || purge.after.is_some() {
                 return self.remove_picked(partition, &purge, step).await;
             }
-            // There is nothing to remove. The command reports a missing container or object.
+            // There is nothing to remove. A command that keeps everything still reports a missing container or object.
             purge.keep = u32::MAX;
         }
         match self.propose(partition, &message.request_id, Command::Purge(purge)).await? {
@@ -66,12 +67,6 @@ impl Services {
         step: PurgeStep,
     ) -> Result<v1::PurgeContainerResponse, RequestError> {
         let Purge { container, delete_grace, .. } = *purge;
-        let deleted = step.deleted.into_iter().map(|object| Purge {
-            object: Some(object),
-            keep: u32::MAX,
-            after: None,
-            ..purge.clone()
-        });
         let commands =
             step.candidates.into_iter().map(|PurgeCandidate { object, version, latest }| {
                 Command::DeleteObject(DeleteObject {
@@ -84,12 +79,17 @@ impl Services {
                     delete_grace,
                 })
             });
-        let (mut versions, mut markers) = (0, 0);
+        let mut versions = 0;
+        let mut markers = 0;
         let proposed = commands.map(|command| self.propose_in_time(partition, None, command));
         for reply in join_all(proposed).await {
             versions += u32::from(unless_changed(reply)?.is_some());
         }
-        for mut purge in deleted {
+        // For an object that was deleted long ago, the state machine removes the old delete marker with the versions
+        // that it hides. `keep` protects the versions of an object that was written again meanwhile.
+        for object in step.deleted {
+            let mut purge =
+                Purge { object: Some(object), keep: u32::MAX, after: None, ..purge.clone() };
             loop {
                 let command = Command::Purge(purge.clone());
                 let reply = self.propose_in_time(partition, None, command).await;
@@ -102,7 +102,8 @@ impl Services {
                 else {
                     return Err(unexpected_result(reply));
                 };
-                (versions, markers) = (versions + more_versions, markers + more_markers);
+                versions += more_versions;
+                markers += more_markers;
                 purge.after = next;
                 if purge.after.is_none() {
                     break;
@@ -128,8 +129,11 @@ pub(crate) fn cursor_to_proto(
 }
 
 pub(crate) fn cursor_from_proto(cursor: v1::PurgeCursor) -> Result<PurgeCursor, model::Error> {
-    let (object, version) = (cursor.object.parse()?, cursor.version.map(Version));
-    Ok(PurgeCursor { object, version, kept: cursor.kept })
+    Ok(PurgeCursor {
+        object: cursor.object.parse()?,
+        version: cursor.version.map(Version),
+        kept: cursor.kept,
+    })
 }
 
 /// The result of a command, or `None` if the version is gone or the object has another latest version.
@@ -146,7 +150,8 @@ fn unless_changed(
     }
 }
 
-/// Picks the versions that one call removes, if the container can have pointers.
+/// Picks the versions that one call removes. Returns `None` if the state machine can pick them itself, because it knows
+/// pointers or the container has none.
 fn pick_versions(
     view: &dyn kvstore::Read,
     purge: &Purge,
@@ -154,10 +159,11 @@ fn pick_versions(
     if read::status(view)?.feature_level >= level::VERSIONS {
         return Ok(None);
     }
-    match read::show_container(view, &purge.container)?.properties.contains_key(VERSIONS_ENABLED) {
-        true => PurgeStep::pick(view, purge).map(Some),
-        false => Ok(None),
+    let container = read::show_container(view, &purge.container)?;
+    if !container.properties.contains_key(VERSIONS_ENABLED) {
+        return Ok(None);
     }
+    PurgeStep::pick(view, purge).map(Some)
 }
 
 /// A version to be removed.
@@ -201,11 +207,11 @@ impl PurgeStep {
             ..ListQuery::default()
         };
         if let Some(after) = &purge.after {
-            // Resume after all versions of the object, or before them: if a step stops within an object, the next one
-            // starts that object again.
-            let after_object = after.version.filter(|version| version.0 == 0);
+            // Versions are listed from the highest down. A cursor at version 0 has finished its object. With any other
+            // cursor, the object is scanned again from its latest version.
+            let has_finished_object = after.version == Some(Version(0));
             query.marker = after.object.to_string();
-            query.marker_version = Some(after_object.unwrap_or(Version(u64::MAX)));
+            query.marker_version = Some(Version(if has_finished_object { 0 } else { u64::MAX }));
         }
         let mut step = Self::default();
         let mut scan = None;
@@ -223,7 +229,8 @@ impl PurgeStep {
             }
             match page.next {
                 Some((marker, version)) => {
-                    (query.marker, query.marker_version) = (marker, version);
+                    query.marker = marker;
+                    query.marker_version = version;
                 }
                 None => return Ok(step),
             }
@@ -238,12 +245,17 @@ impl PurgeStep {
     /// Processes the next version of an object. Each object's latest version comes first.
     fn visit(&mut self, entry: ObjectEntry, scan: &mut Option<ObjectScan>, purge: &Purge) {
         self.scanned += 1;
-        let target = state::pointed_version(entry.size, &entry.mime_type);
-        let first = ObjectScan { latest: entry.version, current: target, kept: 0, deleted: false };
-        let scan = match entry.latest {
-            true => scan.insert(first),
-            false => scan.get_or_insert(first),
-        };
+        let pointed_version = state::pointed_version(entry.size, &entry.mime_type);
+        let is_pointer = pointed_version.is_some();
+        if entry.latest {
+            *scan = None;
+        }
+        let scan = scan.get_or_insert(ObjectScan {
+            latest: entry.version,
+            current: pointed_version,
+            kept: 0,
+            deleted: false,
+        });
         if entry.marker {
             let is_old = purge.markers_before.is_some_and(|time| entry.created < time);
             if entry.latest && is_old {
@@ -252,14 +264,17 @@ impl PurgeStep {
             }
             return;
         }
-        if scan.deleted || (target.is_some() && entry.latest) {
+        if scan.deleted || (is_pointer && entry.latest) {
             return;
         }
-        if target.is_none() && scan.kept < purge.keep.max(1) {
+        if !is_pointer && scan.kept < purge.keep.max(1) {
             scan.kept += 1;
         } else if scan.current != Some(entry.version) {
-            let (version, latest) = (entry.version, scan.latest);
-            self.candidates.push(PurgeCandidate { object: entry.name, version, latest });
+            self.candidates.push(PurgeCandidate {
+                object: entry.name,
+                version: entry.version,
+                latest: scan.latest,
+            });
         }
     }
 }
@@ -312,8 +327,8 @@ mod tests {
             };
             step.visit(entry, &mut scan, &purge);
         }
-        assert!(step.candidates.iter().all(|commands| commands.latest.0 == versions[0].0));
-        step.candidates.iter().map(|commands| commands.version.0).collect()
+        assert!(step.candidates.iter().all(|candidate| candidate.latest.0 == versions[0].0));
+        step.candidates.iter().map(|candidate| candidate.version.0).collect()
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! The `Replicas` service, except for the writes of objects: replicas, their sessions, version details and aliases.
+//! The `Replicas` service: makes a bucket a replica or promotes it, manages the *session* in which a source writes to
+//! its replica, and looks up version details and aliases. `objects::sync` has a session's writes of objects.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -21,7 +22,7 @@ pub(crate) fn parse_session(message: &v1::SessionRef) -> Result<(ContainerId, Jo
     Ok((id, JobId::try_from(&message.id[..])?))
 }
 
-fn command(container: &Container, action: ReplicaAction) -> Command {
+fn replica_command(container: &Container, action: ReplicaAction) -> Command {
     let incarnation = container.incarnation;
     Command::SetReplica(SetReplica { container: container.id, incarnation, action })
 }
@@ -45,7 +46,8 @@ impl Services {
             return self.change_bucket_site(id, message.request_id, None, accept).await;
         }
         let accept = ReplicaAction::Accept { user, discard: message.discard };
-        self.propose_steps(partition, message.request_id, command(&container, accept), None).await
+        self.propose_steps(partition, message.request_id, replica_command(&container, accept), None)
+            .await
     }
 
     pub(crate) async fn promote_replica(
@@ -61,7 +63,7 @@ impl Services {
             return self.change_bucket_site(id, message.request_id, None, promote).await;
         }
         let (partition, container) = self.existing_container(&id).await?;
-        let promote = command(&container, ReplicaAction::Promote);
+        let promote = replica_command(&container, ReplicaAction::Promote);
         self.propose_steps(partition, message.request_id, promote, None).await
     }
 
@@ -77,7 +79,10 @@ impl Services {
             lock: message.lock.map(TryInto::try_into).transpose()?,
         };
         let (partition, container) = self.existing_container(&id).await?;
-        match self.propose(partition, &message.request_id, command(&container, open)).await? {
+        match self
+            .propose(partition, &message.request_id, replica_command(&container, open))
+            .await?
+        {
             CommandResponse::Session { session, identity } => Ok(v1::OpenSessionResponse {
                 session: session.0.to_vec(),
                 identity: Some(identity.into()),
@@ -128,12 +133,12 @@ impl Services {
             },
         };
         let (partition, container) = self.existing_container(&id).await?;
-        self.propose(partition, &message.request_id, command(&container, action)).await?;
+        self.propose(partition, &message.request_id, replica_command(&container, action)).await?;
         Ok(v1::Empty {})
     }
 
-    /// Parses the snapshot job or the session of a multipart upload. Session ids can be guessed, so only daemons may use
-    /// them.
+    /// Parses the `job` of a multipart upload, which is the id of a snapshot job or of a replication session. Session
+    /// ids can be guessed, so a caller that is no daemon must name the container's snapshot job.
     pub(crate) async fn upload_job(
         partition: &Partition,
         id: &ContainerId,
@@ -141,7 +146,7 @@ impl Services {
         is_daemon: bool,
     ) -> Result<Option<JobId>, RequestError> {
         let job = job.map(JobId::try_from).transpose()?;
-        if let Some(job) = job.filter(|_| !is_daemon) {
+        if !is_daemon && let Some(job) = job {
             let view = partition.linearizable_view().await?;
             read::show_snapshot_target(&*view, id, &job)?;
         }

@@ -1,4 +1,5 @@
-//! The `Replication` service: the rules, queues and jobs of sources.
+//! The `Replication` service, for buckets that are the source of a replication: their rules, their queues of changes,
+//! and the jobs that send those changes.
 
 use crate::{
     consensus::partition::RequestError,
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 /// Maximum containers per response.
 const MAX_PAGE: usize = 1000;
 
-/// With sets, the records of this many buckets must fit in one excerpt.
+/// Buckets per read in a cluster with replica sets. Their records must fit in one response from another set.
 const BUCKETS_PER_READ: usize = 64;
 
 impl Services {
@@ -61,7 +62,7 @@ impl Services {
         after: Option<ContainerId>,
     ) -> Result<v1::Replications, RequestError> {
         let request = |after, limit| PartitionRead::Replicas { after, limit };
-        let read = |partition: &PartitionView, after, limit| {
+        let read_page = |partition: &PartitionView, after, limit| {
             let page = read::replicas(&*partition.view, after, limit)?;
             Ok(page
                 .into_iter()
@@ -69,7 +70,7 @@ impl Services {
                 .collect())
         };
         let (replicas, next) =
-            self.merge_partitions(after, Freshness::Confirmed, request, read).await?;
+            self.merge_partitions(after, Freshness::Confirmed, request, read_page).await?;
         let replicas = replicas.into_iter().map(Into::into).collect();
         Ok(v1::Replications { replicas, next, sources: Vec::new() })
     }
@@ -81,7 +82,7 @@ impl Services {
     ) -> Result<v1::Replications, RequestError> {
         let freshness = if due_only { Freshness::Local } else { Freshness::Confirmed };
         let request = |after, limit| PartitionRead::Replications { after, due_only, limit };
-        let read = |partition: &PartitionView, after, limit| {
+        let read_page = |partition: &PartitionView, after, limit| {
             let page =
                 read::replications(&*partition.view, after, partition.time, due_only, limit)?;
             Ok(page
@@ -89,19 +90,22 @@ impl Services {
                 .map(|it| (ContainerId::of(&it.account, &it.container), it))
                 .collect())
         };
-        let (sources, next) = self.merge_partitions(after, freshness, request, read).await?;
+        let (sources, next) = self.merge_partitions(after, freshness, request, read_page).await?;
         let sources = sources.into_iter().map(|it| self.source_message(it)).collect();
         Ok(v1::Replications { sources, next, replicas: Vec::new() })
     }
 
-    /// A page of the containers of all partitions in the order of their ids, and the id after which the next begins.
-    /// `request` fetches the records that `read` needs from another set. Both take a position and a limit.
+    /// Lists one record per container across all partitions, in the order of container ids. Returns a page, and the id
+    /// after which the next page begins.
+    ///
+    /// `request` names the records to fetch if a partition is on another replica set, and `read_page` reads them from
+    /// the partition's view. Both take the id to start after, and a limit.
     async fn merge_partitions<T>(
         &self,
         after: Option<ContainerId>,
         freshness: Freshness,
         request: impl Fn(Option<ContainerId>, usize) -> PartitionRead,
-        read: impl Fn(
+        read_page: impl Fn(
             &PartitionView,
             Option<ContainerId>,
             usize,
@@ -110,23 +114,25 @@ impl Services {
         let limit = if self.node.has_sets() { BUCKETS_PER_READ } else { MAX_PAGE };
         let reads = [request(after, limit)];
         let partitions = match freshness {
-            // A silent set could grant no lease, and must not stop the jobs of the others.
+            // This is the poll for due jobs. Skip the partitions that do not respond: they could grant no lease, and
+            // must not stop the jobs of the others.
             Freshness::Local => {
                 self.node.read_each(&reads, freshness).await.into_iter().flatten().collect()
             }
             _ => self.node.read_all(&reads, freshness).await?,
         };
         let mut merged = BTreeMap::new();
+        // The whole page may come from one partition, so read up to a page from each.
         for mut partition in partitions {
             let mut position = after;
             let mut count = 0;
             loop {
-                let page = read(&partition, position, limit)?;
+                let page = read_page(&partition, position, limit)?;
                 count += page.len();
-                let is_enough = page.len() < limit || count >= MAX_PAGE;
+                let is_exhausted = page.len() < limit;
                 position = page.last().map(|(id, _)| *id);
                 merged.extend(page);
-                if is_enough {
+                if is_exhausted || count >= MAX_PAGE {
                     break;
                 }
                 let reads = [request(position, limit)];
@@ -145,7 +151,7 @@ impl Services {
         let action = message.action.ok_or_else(|| Error::invalid("the action is missing"))?;
         let (account, _, id) = parse_container(&message.account, &message.container)?;
         self.check_may_change_rule(&id, &action, highest_right).await?;
-        // A gateway has checked the remote itself, and an operator can still add it.
+        // Only a user's remote is checked. A gateway has checked the remote itself, and an operator can add it later.
         if let v1::set_replication_request::Action::Start(rule) = &action
             && highest_right < model::Right::Cluster
         {
@@ -179,7 +185,7 @@ impl Services {
         };
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
         if query.holder.is_some() {
-            // No change that follows a pause is sent.
+            // The caller is a job that would send these changes, and nothing is sent while replication is paused.
             self.check_not_paused(WorkerId::Replication)?;
         }
         let changes = read::changes(&*view, &id, &query)?;

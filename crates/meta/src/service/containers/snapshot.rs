@@ -1,4 +1,5 @@
-//! Container snapshots: the calls of the job that creates one.
+//! The calls of a job that makes a snapshot of a container. The job creates a hidden *target* container, imports the
+//! source's versions into it, and then publishes or discards the target.
 
 use super::bulk::flush_response;
 use crate::{
@@ -154,7 +155,8 @@ impl Services {
         self.propose(partition, &message.request_id, command).await?;
         self.reserve_name(&account, &name).await;
         self.node.deliver_outbox(partition.id()).await;
-        // A fence or a switch that was ordered meanwhile may have missed the snapshot, which then stays at this site.
+        // The account's mirror may have stopped the writes at this site meanwhile, without seeing the snapshot. The
+        // caller then gets an error, and the snapshot exists only at this site.
         if self.is_mirrored(&account)? {
             self.catch_up(self.node.directory()).await?;
             self.check_may_create(&account, false)?;
@@ -205,7 +207,8 @@ fn import_command(
     }
     // Only callers that support version ids send tags. Such a caller sends no id for the null version of a container
     // that never had version ids.
-    let id = entry.id.or(entry.tags.is_some().then_some(VersionId::Null));
+    let caller_supports_ids = entry.tags.is_some();
+    let id = entry.id.or(caller_supports_ids.then_some(VersionId::Null));
     let mut description = Description {
         media_type: entry.media_type().to_owned(),
         notes: entry.notes,
@@ -217,10 +220,11 @@ fn import_command(
     if matches!(body, ImportBody::Content { extents: Some(_), .. }) {
         // An older caller copies the parts of a multipart object as plain extents. Drop the multipart ETag, which
         // would otherwise survive an append.
-        description
-            .notes
-            .etag
-            .take_if(|etag| etag.contains('-') && description.notes.bytes.is_none());
+        let notes = &mut description.notes;
+        let has_multipart_etag = notes.etag.as_ref().is_some_and(|etag| etag.contains('-'));
+        if has_multipart_etag && notes.bytes.is_none() {
+            notes.etag = None;
+        }
     }
     Command::ImportObject(Box::new(ImportObject {
         container,
