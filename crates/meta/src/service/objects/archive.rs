@@ -1,7 +1,10 @@
-//! Keeps native calls from discarding the versions that belong into a Swift archive.
+//! Keeps native calls from discarding the versions that belong in a Swift archive.
 //!
-//! Only gateways fill an archive. So the command line and the libraries may add objects to such a bucket, and delete
-//! versions that they name, but may not overwrite or truncate an object, or delete it by its name alone.
+//! A bucket can name another bucket as its *archive*, which receives the versions that are overwritten or deleted. Only
+//! gateways fill an archive. So the command line and the libraries may add objects to a bucket with an archive, and
+//! delete versions that they name, but may not overwrite or truncate an object, or delete it by its name alone.
+//!
+//! The bucket's property [`SETTER_KEY`] records the *setter*: the user who has set the archive.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -20,8 +23,9 @@ use tonic::Request;
 pub(crate) enum Writer {
     /// A gateway, which fills archives.
     Gateway,
-    /// A gateway or an application of release 0.3 or older, with the cluster secret. Their calls look alike, so during an
-    /// upgrade both may discard a version that they name, which suffices for such a gateway in a bucket without versioning.
+    /// A gateway or an application of release 0.3 or older, with the cluster secret. Their calls look alike. So during
+    /// an upgrade both may discard a version if a condition of the call names it. That is all that such a gateway needs
+    /// in a bucket without versioning.
     OlderDaemon,
     /// The command line, or an application.
     Native,
@@ -40,7 +44,8 @@ pub(crate) fn writer<T>(request: &Request<T>) -> Writer {
 }
 
 impl Writer {
-    /// From feature level 13 on, only a gateway that marks its calls counts as one.
+    /// How a partition treats this writer. From feature level 13 on, all gateways mark their calls, so an older daemon
+    /// counts as native.
     pub(super) fn in_partition(self, partition: &Partition) -> Self {
         let is_upgraded = partition.feature_level() >= level::MARKED_GATEWAYS;
         if self == Self::OlderDaemon && is_upgraded { Self::Native } else { self }
@@ -58,7 +63,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Rejects a truncation or a drain, from which no versioning keeps the data.
+    /// Rejects a truncation or a drain that would bypass an archive. Both change a version in place, so the bucket's
+    /// own versioning does not keep the data either.
     pub(super) fn check_cut(
         self,
         partition: &Partition,
@@ -70,16 +76,17 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether only an archive that this writer does not fill would keep a version that is overwritten or deleted.
+    /// Whether an overwrite or a deletion by this writer would lose a version that belongs in the archive. Nothing is
+    /// lost if the bucket's own versioning keeps old versions.
     fn would_bypass_archive(
         self,
         partition: &Partition,
         container: &ContainerId,
     ) -> Result<bool, RequestError> {
         let container = self.container_with_archive(partition, container)?;
-        let keeps_all =
+        let keeps_old_versions =
             |versioning| matches!(versioning, Versioning::Unlimited | Versioning::Keep(_));
-        Ok(container.is_some_and(|container| !keeps_all(container.versioning)))
+        Ok(container.is_some_and(|container| !keeps_old_versions(container.versioning)))
     }
 
     /// The container, if it has an archive that this writer does not fill.
@@ -115,7 +122,7 @@ impl Writer {
     }
 }
 
-/// The error for a native call that would discard a version of such a container.
+/// The error for a native call that would discard a version of a bucket with an archive.
 fn bypass_error() -> Error {
     let message = "the bucket keeps old versions in a Swift archive, which only gateways of release 0.4 \
                    or later can fill: overwrite or delete the object with S3, Swift or the \
@@ -124,23 +131,23 @@ fn bypass_error() -> Error {
     Error::new(ErrorKind::Conflict, Subject::Object, message)
 }
 
-/// Whether a change names the archive's user, and sets no archive.
+/// Whether a change sets or removes the setter without setting an archive.
 pub(crate) fn changes_only_setter(changes: &PropertyChanges) -> bool {
     let names_setter =
         changes.set.contains_key(SETTER_KEY) || changes.remove.iter().any(|key| key == SETTER_KEY);
     names_setter && !LOCATION_KEYS.iter().any(|key| changes.set.contains_key(*key))
 }
 
-/// Rejects such a change, unless it repeats the present user or removes the archive too.
+/// Checks a change for which [`changes_only_setter`] holds. It may repeat the present setter, or remove the setter
+/// together with the archive.
 pub(crate) fn check_setter_stays(
     changes: &PropertyChanges,
     present: &Properties,
 ) -> Result<(), Error> {
-    let stays =
-        |key: &&str| present.contains_key(*key) && !changes.remove.iter().any(|it| it == key);
+    let stays = |key: &str| present.contains_key(key) && !changes.remove.iter().any(|it| it == key);
     let is_allowed = match changes.set.get(SETTER_KEY) {
-        Some(user) => present.get(SETTER_KEY) == Some(user) && stays(&SETTER_KEY),
-        None => changes.clear || !LOCATION_KEYS.iter().any(stays),
+        Some(user) => present.get(SETTER_KEY) == Some(user) && stays(SETTER_KEY),
+        None => changes.clear || !LOCATION_KEYS.into_iter().any(stays),
     };
     if is_allowed {
         return Ok(());
@@ -151,7 +158,8 @@ pub(crate) fn check_setter_stays(
 }
 
 impl Services {
-    /// Proposes a new version. If an overwrite would bypass an archive, the state machine rejects it.
+    /// Proposes a new version. If an overwrite would bypass an archive, the command gets the condition that the object
+    /// is absent, so that the state machine rejects the overwrite.
     pub(super) async fn propose_version(
         &self,
         partition: &Partition,
@@ -165,10 +173,10 @@ impl Services {
             Some(container) => writer.would_bypass_archive(partition, container)?,
             None => false,
         };
-        let is_guarded = must_not_replace && require_absent(&mut command)?;
+        let has_added_condition = must_not_replace && require_absent(&mut command)?;
         match self.propose_write(partition, request_id, command, quota_account).await {
             Err(RequestError::Failed(error))
-                if is_guarded && error.kind == ErrorKind::Precondition =>
+                if has_added_condition && error.kind == ErrorKind::Precondition =>
             {
                 Err(bypass_error().into())
             }

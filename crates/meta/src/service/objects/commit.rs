@@ -1,4 +1,5 @@
-//! Committing uploads as versions: staged pages, commits and aborts.
+//! Ends an upload of chunks: commits it as a version, or aborts it. A chunk map that is too large for the commit is
+//! *staged* beforehand, page by page.
 
 use super::archive::Writer;
 use super::inline::store_response;
@@ -99,7 +100,8 @@ impl Services {
             blob: blob_from(&message.blob)?,
             extents: self.extents_from(take(&mut message.extents))?,
         };
-        let (request_id, first_sent) = (take(&mut message.request_id), message.first_sent);
+        let request_id = take(&mut message.request_id);
+        let first_sent = message.first_sent;
         let map = self.node.registry.map()?;
         let policy = map.policy(&message.policy.parse()?).ok();
         let command = self.store_command(container, message, content)?;
@@ -203,12 +205,11 @@ impl Services {
 pub(crate) fn commit_response(reply: CommandResponse) -> Result<v1::CommitResponse, RequestError> {
     match reply {
         CommandResponse::Committed { version, content, size, tolerance, dropped } => {
-            let (version, content) = (version.0, content.0.to_vec());
             Ok(v1::CommitResponse {
-                version,
+                version: version.0,
                 tolerance,
                 dropped,
-                content,
+                content: content.0.to_vec(),
                 size,
                 ..Default::default()
             })

@@ -33,7 +33,9 @@ impl Services {
         writer.check_cut(partition, &container)?;
         let blobs = message.expected_blobs.iter().map(|blob| BlobId::try_from(&blob[..]));
         let tail = message.tail.map(extent_from).transpose()?;
-        tail.iter().try_for_each(|tail| self.check_chunk_map(tail))?;
+        if let Some(tail) = &tail {
+            self.check_chunk_map(tail)?;
+        }
         let command = Command::Truncate(Box::new(Truncate {
             container,
             incarnation: message.incarnation,

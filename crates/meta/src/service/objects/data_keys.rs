@@ -1,7 +1,9 @@
 //! The `DataKeys` service: the keys with which native clients encrypt and decrypt.
 //!
-//! Sealed keys come from the store and never from the request, so a reader gets only the keys of objects that it may
-//! read. A writer can store a sealed key under another name: any key of its account, or any legacy key.
+//! Each encrypted object stores its data key *sealed*: encrypted under a KMS key or its account's key. A call opens
+//! only a sealed key from the store, never one from the request, so a reader gets only the keys of objects that it may
+//! read. A writer, however, can store a sealed key with an object of its own: any key of its account, or any legacy
+//! key.
 
 use crate::{
     consensus::partition::RequestError,
@@ -32,8 +34,8 @@ impl Services {
         Ok(v1::StreamKey { sealed: Some(sealed.into()), salt: salt.into(), key: key.into() })
     }
 
-    /// Reads a container's partition on the directory's leader. Clients would take a redirect to the container's leader
-    /// for a change of the directory's.
+    /// Reads a container's partition without a redirect. Clients send these calls to the directory's leader, and would
+    /// mistake a redirect to the container's leader for a new leader of the directory.
     async fn read_for_key(
         &self,
         container: &ContainerId,
@@ -61,6 +63,8 @@ impl Services {
         Ok(v1::DataKey { key: key.reveal().to_vec(), sealed: Some(sealed.into()) })
     }
 
+    /// The key that encrypts a new object, or one part of a multipart upload. A part's key is derived from the upload's
+    /// data key. An object gets a new data key.
     async fn new_stream_key(
         &self,
         caller: &Extensions,
@@ -74,22 +78,21 @@ impl Services {
             None => PartitionRead::Bucket(container),
         };
         let partition = self.read_for_key(&container, wanted).await?;
-        let (needed, level) = (level::AUTHENTICATED_ENCRYPTION, partition.level);
-        if level < needed {
-            return Err(cluster_needs_level(needed, level).into());
+        if partition.level < level::AUTHENTICATED_ENCRYPTION {
+            return Err(
+                cluster_needs_level(level::AUTHENTICATED_ENCRYPTION, partition.level).into()
+            );
         }
         if let Some(upload) = upload {
             let part = part_number(message.part_number)?;
             let page = read::list_parts(&*partition.view, &container, &name, &upload, 0, 0);
-            // A stream key of the legacy format is the data key, and would open the other parts.
-            let sealed = page?
-                .upload
-                .protection
-                .encryption
-                .filter(|sealed| cipher::is_authenticated(Some(sealed)))
-                .ok_or_else(|| {
-                    Error::invalid(format!("upload {upload} does not use authenticated encryption"))
-                })?;
+            let encryption = page?.upload.protection.encryption;
+            // In the legacy format a part's key is the data key itself, and would open the other parts.
+            let Some(sealed) = encryption.filter(|sealed| cipher::is_authenticated(Some(sealed)))
+            else {
+                let why = format!("upload {upload} does not use authenticated encryption");
+                return Err(Error::invalid(why).into());
+            };
             let key = self.open_data_key(caller, Action::KmsGenerateDataKey, &sealed).await?;
             return Ok(StreamKey::derive(
                 &key,
@@ -104,7 +107,7 @@ impl Services {
             ),
             None => default_kms_key(&*partition.view, &container)?,
         };
-        let number = AccountNumber::of(&account).get();
+        let account_number = AccountNumber::of(&account).get();
         let id = match kms_key {
             Some(name) => {
                 let key = self
@@ -116,18 +119,16 @@ impl Services {
                     )
                     .await?;
                 KeyId::Kms {
-                    account: number,
+                    account: account_number,
                     number: key.number,
                     version: key.versions.len() as u32,
                 }
             }
-            None => KeyId::Account(number),
+            None => KeyId::Account(account_number),
         };
         let wrapping_key = WrappingKey::new(id, *self.master_key().await?.reveal());
-        Ok(StreamKey::derive(
-            &wrapping_key.generate(self.node.seams.random_bytes()),
-            StreamId::default(),
-        ))
+        let data_key = wrapping_key.generate(self.node.seams.random_bytes());
+        Ok(StreamKey::derive(&data_key, StreamId::default()))
     }
 
     async fn open_data_key(
@@ -176,12 +177,12 @@ impl Services {
             Error::invalid(format!("account {account} has no such KMS key: see `cairn kms list`"))
         })?;
         check_kms(caller, action, account, &key.name)?;
-        let (kind, problem) = match (key.enabled, &key.vault) {
-            (true, None) => return Ok(key),
-            (false, _) => (ErrorKind::Denied, "is disabled"),
-            (true, Some(_)) => {
-                (ErrorKind::Invalid, "is in Vault, which only gateways reach: use S3 or Swift")
-            }
+        let (kind, problem) = if !key.enabled {
+            (ErrorKind::Denied, "is disabled")
+        } else if key.vault.is_some() {
+            (ErrorKind::Invalid, "is in Vault, which only gateways reach: use S3 or Swift")
+        } else {
+            return Ok(key);
         };
         Err(Error::new(kind, Subject::Request, format!("KMS key {account}:{} {problem}", key.name))
             .into())
@@ -192,7 +193,8 @@ fn default_kms_key(
     view: &dyn kvstore::Read,
     container: &ContainerId,
 ) -> Result<Option<String>, RequestError> {
-    let (kind, mut settings) = (DocumentKind::Encryption, BucketSettings::default());
+    let kind = DocumentKind::Encryption;
+    let mut settings = BucketSettings::default();
     let stored = read::bucket_configuration(view, container, kind)?;
     settings.load(kind, stored.as_ref().map(|(_, document)| &document[..]));
     Ok(settings.default_kms_key().map(str::to_owned))

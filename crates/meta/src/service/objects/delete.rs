@@ -172,7 +172,7 @@ impl Services {
 }
 
 /// Runs the deletions of one request. Each is a separate command in a shared batch, so an error for one object does not
-/// affect the others.
+/// affect the others. Returns an outcome for each deletion, in order; the `denied` ones are not run.
 async fn run_deletions<T>(
     deletions: impl ExactSizeIterator<Item = impl Future<Output = Result<T, RequestError>>>,
     denied: DeniedItems,
@@ -194,19 +194,23 @@ async fn run_deletions<T>(
         Err(RequestError::Failed(error)) => error.kind == ErrorKind::Indeterminate,
         Err(RequestError::NotLeader { proposed, .. }) => *proposed,
     });
-    let outcome = |reply| match reply {
-        Ok(deleted) => Ok(Ok(deleted)),
-        Err(RequestError::Failed(error)) if concerns_one_object(&error) => Ok(Err(error)),
-        // Any other error fails the whole request. On a retry, the successful deletions return the same results. If
-        // the caller does not retry, some of the objects may already be deleted.
-        Err(_) if may_be_applied => Err(Error::indeterminate(
-            "the request failed partway: some of the objects may have been deleted",
-        )
-        .into()),
-        Err(other) => Err(other),
-    };
-    let mut outcomes =
-        replies.into_iter().map(outcome).collect::<Result<Vec<_>, RequestError>>()?;
+    let mut outcomes = Vec::with_capacity(count);
+    for reply in replies {
+        match reply {
+            Ok(deleted) => outcomes.push(Ok(deleted)),
+            Err(RequestError::Failed(error)) if concerns_one_object(&error) => {
+                outcomes.push(Err(error))
+            }
+            // Any other error fails the whole request. On a retry, the successful deletions return the same results. If
+            // the caller does not retry, some of the objects may already be deleted.
+            Err(_) if may_be_applied => {
+                let why = "the request failed partway: some of the objects may have been deleted";
+                return Err(Error::indeterminate(why).into());
+            }
+            Err(other) => return Err(other),
+        }
+    }
+    // `denied` is sorted by index, so each error lands at the position of its object.
     for (index, error) in denied {
         outcomes.insert(index, Err(error));
     }

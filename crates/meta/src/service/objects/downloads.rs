@@ -26,8 +26,9 @@ impl Services {
             );
         }
         let ids = message.ids.iter().map(|id| BlobId::try_from(&id[..]));
+        let blobs = ids.collect::<Result<Vec<_>, _>>()?;
         let renewal = renewal_interval(self.node.config.delete_grace);
-        self.node.downloads.pin(&account, &ids.collect::<Result<Vec<_>, _>>()?, renewal);
+        self.node.downloads.pin(&account, &blobs, renewal);
         Ok(v1::KeepContentResponse { renew_millis: renewal.as_millis() as u32 })
     }
 }

@@ -29,7 +29,7 @@ use proto::{
     convert::hash_from,
     v1::{self, small_response::Outcome},
 };
-use state::{CommandResponse, Failure, ImportBody, VersionPayload, read};
+use state::{Command, CommandResponse, Failure, ImportBody, VersionPayload, read};
 use std::mem::take;
 
 /// Why an attempt is not proposed: it is outside the age limit, the object must be written as chunks, or a check
@@ -64,7 +64,8 @@ impl Services {
 
         self.catch_up_with_policy(Some(object.policy.as_str()).filter(|name| !name.is_empty()))
             .await?;
-        // Only a linearizable view can decline, so an attempt that a recent view does not admit is checked again.
+        // The loop runs at most twice. A recent view is cheap and may admit the object, but only a linearizable view
+        // may decline it.
         let mut recent_view = partition.recent_view();
         loop {
             let may_decline = recent_view.is_none();
@@ -72,8 +73,8 @@ impl Services {
                 Some(view) => view,
                 None => partition.linearizable_view().await?,
             };
-            let ((map, goals), now) =
-                (self.node.registry.map_and_goals()?, self.log_time(partition)?);
+            let (map, goals) = self.node.registry.map_and_goals()?;
+            let now = self.log_time(partition)?;
             let target = container_and_policy(&*view, &map, &goals, &id, &object);
             let policy = target.as_ref().ok().map(|(_, policy)| *policy);
             let admitted = async {
@@ -84,31 +85,19 @@ impl Services {
                 check_frozen(&container, now)?;
                 self.check_container_quota(&*view, &container, &object)?;
                 let offer = InlineOffer { map: &map, policy, size: object.size, request_bytes };
-                Ok((self.admit_offer(partition, offer).await?, container.incarnation, policy))
+                let backlog_guard = self.admit_offer(partition, offer).await?;
+                Ok((backlog_guard, container.incarnation, policy))
             };
             let reply = match admitted.await {
                 Ok((_backlog_guard, current_incarnation, policy)) => {
                     drop(view);
-                    let incarnation = if object.incarnation == 0 {
-                        current_incarnation
-                    } else {
-                        object.incarnation
-                    };
-                    object.policy = policy.name.to_string();
-                    object.content.get_or_insert_with(|| {
-                        ContentId::ascending(self.node.now(), self.node.seams.random_bytes())
-                            .0
-                            .to_vec()
-                    });
-                    let command = self.store_command(
-                        id,
-                        object,
-                        VersionPayload::Bytes { incarnation, bytes },
-                    )?;
+                    let command =
+                        self.inline_command(id, object, bytes, policy, current_incarnation)?;
                     self.propose_version(partition, &request_id, command, quota_account, writer)
                         .await?
                 }
                 Err(_) if !may_decline => continue,
+                // An earlier attempt may have stored the object, and then its result counts.
                 Err(declined) => match age::recorded_result(&*view, &request_id)? {
                     Some(reply) => reply,
                     None => return self.decline(partition, declined),
@@ -118,6 +107,25 @@ impl Services {
             let policy = policy.map(|policy| policy.name.to_string()).unwrap_or_default();
             return Ok(v1::SmallResponse { policy, ..self.respond(partition, outcome) });
         }
+    }
+
+    /// The command that stores an object inline. Fills in the policy, and the fields that the caller has left open.
+    fn inline_command(
+        &self,
+        container: ContainerId,
+        mut object: v1::StoreObjectRequest,
+        bytes: SmallBytes,
+        policy: &Policy,
+        current_incarnation: u64,
+    ) -> Result<Command, Error> {
+        let incarnation =
+            if object.incarnation == 0 { current_incarnation } else { object.incarnation };
+        object.policy = policy.name.to_string();
+        if object.content.is_none() {
+            let content = ContentId::ascending(self.node.now(), self.node.seams.random_bytes());
+            object.content = Some(content.0.to_vec());
+        }
+        self.store_command(container, object, VersionPayload::Bytes { incarnation, bytes })
     }
 
     /// Imports a small object into a snapshot. This needs no age check: the request specifies its version, and only its
@@ -155,6 +163,7 @@ impl Services {
                     ImportBody::Bytes { content: entry.content, hash, md5: entry.md5, bytes };
                 self.import_body(id, version, entry, body, quota_account).await?;
             }
+            // An earlier attempt has imported the version.
             Err(_) if age::recorded_result(&*view, &version.request_id)?.is_some() => {}
             Err(declined) => return self.decline(partition, declined),
         }
@@ -175,6 +184,7 @@ impl Services {
         container: &Container,
         object: &v1::StoreObjectRequest,
     ) -> Result<(), Failure> {
+        // Look up the version that the object replaces only if the object does not fit beside it.
         if check_quota(container, 0, object.size).is_ok() {
             return Ok(());
         }
@@ -217,8 +227,8 @@ impl Services {
     }
 }
 
-/// The response for a stored version. Inline data is in the logs of a majority now, and in a pack later, so its
-/// tolerance is the lower of the two.
+/// The response for a stored version, with its *tolerance*: the number of losses that the data survives. Inline data is
+/// in the logs of a majority now, and in a pack later, so the lower of those two tolerances counts.
 pub(crate) fn store_response(
     partition: &Partition,
     map: &ClusterMap,
@@ -226,10 +236,11 @@ pub(crate) fn store_response(
     reply: CommandResponse,
 ) -> Result<v1::CommitResponse, RequestError> {
     let mut response = commit_response(reply)?;
-    if response.blob == BlobId::NONE.0 && response.size > 0 {
-        let voters = partition.voter_count();
+    let has_inline_data = response.blob == BlobId::NONE.0 && response.size > 0;
+    if has_inline_data {
+        let log_tolerance = partition.voter_count().saturating_sub(1) as u32 / 2;
         let packed_tolerance = policy.and_then(|policy| pack_tolerance(map, policy)).unwrap_or(0);
-        response.tolerance = packed_tolerance.min(voters.saturating_sub(1) as u32 / 2);
+        response.tolerance = packed_tolerance.min(log_tolerance);
     }
     Ok(response)
 }
@@ -242,10 +253,12 @@ fn container_and_policy<'a>(
     id: &ContainerId,
     object: &v1::StoreObjectRequest,
 ) -> Result<(Container, &'a Policy), Failure> {
-    let requested = (!object.policy.is_empty()).then(|| object.policy.parse::<PolicyName>());
-    let requested = requested.transpose()?;
+    let requested: Option<PolicyName> =
+        if object.policy.is_empty() { None } else { Some(object.policy.parse()?) };
     // Report an unknown policy before the caller creates a container for the object.
-    requested.as_ref().map(|requested| map.policy(requested)).transpose()?;
+    if let Some(requested) = &requested {
+        map.policy(requested)?;
+    }
     let container = match read::find_container(view, id)? {
         Some(container) => container,
         // This read produces the error message.

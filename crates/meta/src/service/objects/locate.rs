@@ -1,5 +1,8 @@
 //! Looks up a version and the location of its data.
 //!
+//! The data of a *small object* is either inline in the metadata, or in a *pack* with other small objects. Every other
+//! version has chunks of its own.
+//!
 //! A capability grants access to every byte of a blob, and a pack holds objects of many accounts. So no capability is
 //! ever issued for a pack: daemons read packs with the cluster secret, and users receive the bytes.
 
@@ -44,6 +47,8 @@ impl Services {
         Ok(v1::Object { data_modified, has_mirror_hash, ..object })
     }
 
+    /// Returns a version with the location of its data. For a small object, a user gets the bytes, and a caller that
+    /// does not support small objects has the object moved to its own chunks first.
     pub(crate) async fn locate(
         &self,
         message: v1::LocateRequest,
@@ -52,7 +57,9 @@ impl Services {
         let (account, container, id) = parse_container(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
         let partition = self.node.partition_for_container(&id)?;
-        if (message.verify && !message.place_only) || (message.place_only && !message.small) {
+        let lacks_place_only = message.verify && !message.place_only;
+        let lacks_small = message.place_only && !message.small;
+        if lacks_place_only || lacks_small {
             return Err(
                 Error::invalid("`verify` requires `place_only`, which requires `small`").into()
             );
@@ -60,13 +67,15 @@ impl Services {
         let mut last_failure = None;
         for attempt in 0..=MAX_ATTEMPTS {
             let result = find_version(&*partition.linearizable_view().await?, &id, &name, &message);
-            let (object, source, overhead) = result?;
-            let Some(source) = source else {
+            let FoundVersion { object, small_source, overhead } = result?;
+            let Some(source) = small_source else {
                 return Ok(self.response_with_chunks(object, overhead)?);
             };
             let place = source.place();
-            // A failure counts only if the data is still at the location that failed.
-            if let Some((_, error)) = last_failure.take().filter(|(at, _)| *at == place) {
+            // The last attempt's failure is final if the data has not moved since.
+            if let Some((failed_place, error)) = last_failure.take()
+                && failed_place == place
+            {
                 return Err(RequestError::Failed(error));
             }
             if attempt == MAX_ATTEMPTS {
@@ -205,15 +214,23 @@ impl Services {
     }
 }
 
-/// Finds the requested version, in a form that the caller understands, and the overhead of its encryption.
+struct FoundVersion {
+    object: Object,
+    /// Where the data of a small object is. `None` if the version has chunks of its own.
+    small_source: Option<SmallSource>,
+    /// The bytes that encryption adds to the data.
+    overhead: u64,
+}
+
+/// Finds the requested version, in a form that the caller understands.
 fn find_version(
     view: &dyn kvstore::Read,
     container: &ContainerId,
     name: &ObjectName,
     message: &v1::LocateRequest,
-) -> Result<(Object, Option<SmallSource>, u64), Failure> {
+) -> Result<FoundVersion, Failure> {
     let lookup = lookup_from(message)?;
-    let (mut object, source) = read::locate_any(view, container, name, lookup)?;
+    let (mut object, small_source) = read::locate_any(view, container, name, lookup)?;
     if object.encryption.is_some() && !message.cipher_text {
         let why = format!(
             "{name} is encrypted: read it through a gateway of the release that the cluster \
@@ -229,7 +246,7 @@ fn find_version(
         object.entry.notes = Notes::default();
     }
     let overhead = read::overhead(view, container, &object)?;
-    Ok((object, source, overhead))
+    Ok(FoundVersion { object, small_source, overhead })
 }
 
 /// Replaces the pack's chunks in a response with the object's bytes.

@@ -56,7 +56,7 @@ impl Services {
         let partition = self.node.partition_for_container(&container)?;
         self.catch_up_with_policy(message.policy.as_deref()).await?;
         let requested: Option<PolicyName> = message.policy.map(|name| name.parse()).transpose()?;
-        let of_container = match requested {
+        let container_policy = match requested {
             Some(_) => None,
             None => {
                 read::show_container(&*partition.linearizable_view().await?, &container)?.policy
@@ -64,7 +64,7 @@ impl Services {
         };
         let (map, goals) = self.node.registry.map_and_goals()?;
         let policy = goals
-            .choose_policy(&map, requested.as_ref(), of_container.as_ref(), None)?
+            .choose_policy(&map, requested.as_ref(), container_policy.as_ref(), None)?
             .name
             .clone();
         let job =
@@ -225,6 +225,7 @@ impl Services {
 }
 
 fn part_range_from(message: Option<Wanted>) -> Result<PartRange, Error> {
+    // Positions count from 0, and ordinals from 1.
     let ordinal = |index| u32::try_from(index).unwrap_or(u32::MAX).saturating_add(1);
     match message {
         Some(Wanted::Bytes(bytes)) => Ok(PartRange::Bytes(bytes.start..bytes.end)),

@@ -1,4 +1,5 @@
-//! Places the next metachunks of an upload.
+//! The `Prepare` call, which precedes the writing of chunks. It checks that the upload is allowed, chooses its storage
+//! policy, issues its blob id and write id, and picks the volumes for its next metachunks.
 
 use super::commit::blob_from;
 use crate::{
@@ -13,7 +14,7 @@ use model::{
 };
 use placement::Placement;
 use proto::v1;
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 /// Maximum metachunks placed per call.
 const MAX_METACHUNKS: u32 = 16;
@@ -37,7 +38,8 @@ impl Services {
         self.node.admission.check_log()?;
         self.node.space.check_growth().await?;
         self.catch_up_with_policy(message.policy.as_deref()).await?;
-        // The commit checks a new upload again. An error is final, so only a linearizable view may cause one.
+        // A slightly stale view may admit a new upload, because the commit checks it again. But callers treat an error
+        // as final, so a failure is confirmed with a linearizable view.
         let is_new_upload = message.blob.is_empty()
             && message.append_to.is_none()
             && message.job.is_none()
@@ -65,17 +67,20 @@ impl Services {
             message.policy.as_deref().map(str::parse).transpose()?;
         let (map, goals) = self.node.registry.map_and_goals()?;
         // Report an unknown policy before the caller creates a container for the object.
-        requested.as_ref().map_or(Ok(()), |requested| map.policy(requested).map(drop))?;
+        if let Some(requested) = &requested {
+            map.policy(requested)?;
+        }
         // Write ids are minted from log time, because the GC watermark is in log time. If nothing was committed for a
         // while, log time is later than the value in the state.
-        let log_time = state::read::status(view)?.log_time;
-        let log_time = self.node.mint_time(log_time.max(partition.time(self.node.now())))?;
+        let stored_time = state::read::status(view)?.log_time;
+        let log_time = self.node.mint_time(stored_time.max(partition.time(self.node.now())))?;
         let container = match &message.job {
             // Only the job that makes a snapshot sees its target, which nothing else writes to.
             Some(job) => state::read::show_snapshot_target(view, &id, &JobId::try_from(&job[..])?),
             None => state::read::show_container(view, &id),
         };
         let container = container?;
+        // Healing replaces the lost data of an existing version, which a frozen container or a replica also allows.
         let is_healing = message.session.as_deref() == Some(&model::HEALING_SESSION.0[..]);
         if !is_healing {
             check_frozen(&container, log_time.as_micros())?;
@@ -94,6 +99,7 @@ impl Services {
             write: write.0,
             ..Default::default()
         };
+        // A caller that copies chunks within their volumes needs only ids, and no placement.
         if message.blobs > 0 {
             let blobs: Vec<_> = (0..message.blobs.min(MAX_BLOBS)).map(|_| new_blob()).collect();
             return Ok(v1::PrepareResponse {
@@ -125,6 +131,7 @@ impl Services {
                 goals.choose_policy(&map, requested.as_ref(), container.policy.as_ref(), size)?
             }
         };
+        // A blob keeps the code and the volume class of its first call, even if the policy was redefined since.
         let terms = terms.unwrap_or_else(|| UploadTerms {
             method: policy.method,
             class: map.classes.get(&policy.name).cloned(),
@@ -139,20 +146,8 @@ impl Services {
             .into());
         }
 
-        let key = LineKey {
-            class: terms.class.clone(),
-            spread: goals.spread(&policy.name, policy.method),
-            avoid: message.avoid.iter().copied().map(VolumeId).collect(),
-        };
-        let place = |_| {
-            let seed = u64::from_le_bytes(self.node.seams.random_bytes());
-            match self.node.placements.line(&map, &key, seed) {
-                Some(line) => Ok(line.draw(SPARES, seed)),
-                None => self.place_in_class(&map, &goals, &policy, key.class.as_ref(), &key.avoid),
-            }
-        };
-        let count = message.metachunks.clamp(1, MAX_METACHUNKS);
-        let placements = (0..count).map(place).collect::<Result<Vec<_>, Error>>()?;
+        let placements =
+            self.place_metachunks(&map, &goals, &policy, terms.class.clone(), message)?;
         let width = policy.method.width();
         let placed: BTreeSet<_> = placements.iter().flat_map(all_volumes).collect();
         // Metadata nodes of earlier releases reject a proof with terms.
@@ -167,6 +162,32 @@ impl Services {
             placements: placements.into_iter().map(|p| placement_to_proto(p, width)).collect(),
             ..prepared
         })
+    }
+
+    /// Places the requested number of metachunks. Draws them from the node's placement cache where that is possible.
+    fn place_metachunks(
+        &self,
+        map: &Arc<ClusterMap>,
+        goals: &Goals,
+        policy: &Policy,
+        class: Option<Class>,
+        message: &v1::PrepareRequest,
+    ) -> Result<Vec<Placement>, Error> {
+        let key = LineKey {
+            class,
+            spread: goals.spread(&policy.name, policy.method),
+            avoid: message.avoid.iter().copied().map(VolumeId).collect(),
+        };
+        let mut placements = Vec::new();
+        for _ in 0..message.metachunks.clamp(1, MAX_METACHUNKS) {
+            let seed = u64::from_le_bytes(self.node.seams.random_bytes());
+            let placement = match self.node.placements.line(map, &key, seed) {
+                Some(line) => line.draw(SPARES, seed),
+                None => self.place_in_class(map, goals, policy, key.class.as_ref(), &key.avoid)?,
+            };
+            placements.push(placement);
+        }
+        Ok(placements)
     }
 
     /// Places one metachunk of a policy, within its goal's limit for each host.
@@ -207,8 +228,19 @@ impl Services {
         if matches!(failure, placement::Error::TooFew { avoided: 1.., .. }) {
             return self.place_in_class(map, goals, policy, class, &[]);
         }
-        let (full_volumes, error) =
-            (pool.iter().filter(|v| v.is_full()).count(), Error::from(failure.clone()));
+        Err(self.placement_error(failure, &pool, policy, class))
+    }
+
+    /// Explains why a metachunk cannot be placed in `pool`. The kind of the error tells clients whether to retry.
+    fn placement_error(
+        &self,
+        failure: placement::Error,
+        pool: &[model::Volume],
+        policy: &Policy,
+        class: Option<&Class>,
+    ) -> Error {
+        let full_volumes = pool.iter().filter(|volume| volume.is_full()).count();
+        let error = Error::from(failure.clone());
         let class = class.map(|class| format!(" (class {class})"));
         let name = format!("{}{}", policy.name, class.unwrap_or_default());
         let volume_error = pool.iter().find_map(|volume| {
@@ -240,10 +272,10 @@ impl Services {
                      {exist} are full: add volumes, or delete data{}",
                     shortage.unwrap_or_default()
                 );
-                Err(Error::new(ErrorKind::Exhausted, Subject::Volume, message))
+                Error::new(ErrorKind::Exhausted, Subject::Volume, message)
             }
-            placement::Error::TooFew { .. } if has_lost_quorum => Err(volumes_stay_down(&message)),
-            _ => Err(Error { message, ..error }),
+            placement::Error::TooFew { .. } if has_lost_quorum => volumes_stay_down(&message),
+            _ => Error { message, ..error },
         }
     }
 }
@@ -285,7 +317,8 @@ fn policy_of_existing<'a>(
     }
 }
 
-/// Healed data keeps its policy if a goal has replaced that by a weaker one, as long as enough volumes work.
+/// The policy for healed data, whose version has the policy `own`. If a goal has replaced `own` by a weaker policy, the
+/// data keeps `own` as long as enough volumes work.
 fn policy_for_healing<'a>(
     map: &'a model::ClusterMap,
     goals: &model::Goals,
@@ -324,6 +357,7 @@ fn check_session(
     Ok(())
 }
 
+/// Rejects a write of `size` bytes that replaces `freed` bytes, if it would exceed `container.quota`.
 pub(crate) fn check_quota(
     container: &model::Container,
     freed: u64,

@@ -22,7 +22,10 @@ pub(crate) fn quota_account<T: RequestChecks>(request: &Request<T>) -> Option<Ac
         Caller::User(claims) if claims.role.is_of_account() => true,
         _ => request.metadata().contains_key(proto::QUOTA_HEADER),
     };
-    request.get_ref().account().filter(|_| is_subject_to_quota)?.parse().ok()
+    if !is_subject_to_quota {
+        return None;
+    }
+    request.get_ref().account()?.parse().ok()
 }
 
 impl Services {
@@ -55,13 +58,15 @@ impl Services {
         let (reservation, QuotaState { quota, elsewhere, .. }) =
             Box::pin(self.node.reserve_quota((&account, quota), partition, growth, started))
                 .await?;
-        // Near the quota the replicas have caught up, and may show that it was just raised.
+        // Near the limit, `reserve_quota` reads the quota again from up-to-date replicas. It may have been removed
+        // since.
         let Some(quota) = quota else {
             return self.propose(partition, request_id, command).await;
         };
         let command = Command::WithinQuota(Box::new(WithinQuota { quota, elsewhere, command }));
-        let (services, partition, request_id) =
-            (self.clone(), partition.clone(), request_id.to_vec());
+        let services = self.clone();
+        let partition = partition.clone();
+        let request_id = request_id.to_vec();
         // A caller that disconnects must not release the reservation while its command is in flight.
         let proposing = tokio::spawn(async move {
             let _reservation = reservation;
@@ -78,24 +83,31 @@ impl Services {
         message: &v1::PrepareRequest,
         quota_account: Option<AccountName>,
     ) -> Result<(), RequestError> {
-        // Later calls of an upload do not specify the object that it replaces.
-        let is_first = message.blob.is_empty();
-        let container_quota =
-            Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES).filter(|_| is_first);
-        let account_quota = self.account_and_quota(quota_account.filter(|_| is_first)).await?;
+        // A container has two kinds of quota: `container.quota`, and Swift's in its properties. Swift's and the
+        // account's are checked only in an upload's first call, because later calls do not specify the object that it
+        // replaces.
+        let is_first_call = message.blob.is_empty();
+        let mut container_quota = None;
+        let mut account_quota = None;
+        if is_first_call {
+            container_quota = Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES);
+            account_quota = self.account_and_quota(quota_account).await?;
+        }
         if container.quota.is_none() && container_quota.is_none() && account_quota.is_none() {
             return Ok(());
         }
         let (freed, is_new) = replaced_usage(view, container, message, self.node.date())?;
-        // An open multipart upload counts with its stored bytes.
-        let bytes =
-            counted_size(message.size.unwrap_or(0), message.encrypted && message.part_of.is_none());
+        // The parts of an open multipart upload count with their stored size, even if they are encrypted.
+        let counts_clear_size = message.encrypted && message.part_of.is_none();
+        let bytes = counted_size(message.size.unwrap_or(0), counts_clear_size);
         let added = Usage { bytes, objects: is_new.into() };
         super::prepare::check_quota(container, freed, added.bytes)?;
         let check = |quota: Quota, subject, name: &dyn std::fmt::Display, used: Usage| {
             let after = used - Usage { bytes: freed, objects: 0 } + added;
-            // An upload of unknown size cannot be assumed to shrink its container.
-            let before = Usage { bytes: message.size.map_or(0, |_| used.bytes), ..used };
+            // A write that shrinks the usage may pass even above the quota. An upload of unknown size must not pass
+            // that way, so all its container's or account's bytes count as growth.
+            let bytes_before = if message.size.is_some() { used.bytes } else { 0 };
+            let before = Usage { bytes: bytes_before, ..used };
             quota.check((subject, name), before, after)
         };
         if let Some(quota) = container_quota {
@@ -120,7 +132,7 @@ impl Services {
 
 /// The size that quotas count: that of the clear text, if the data has authenticated encryption.
 pub(super) fn counted_size(stored: u64, is_authenticated: bool) -> u64 {
-    is_authenticated.then(|| cipher::clear_size(stored)).flatten().unwrap_or(stored)
+    if is_authenticated { cipher::clear_size(stored).unwrap_or(stored) } else { stored }
 }
 
 /// The bytes that an upload replaces, and whether it adds an object.

@@ -1,4 +1,7 @@
-//! Decides whether a user may delete a chunk. A chunk server asks, because a capability outlives the commit.
+//! Decides whether a user may delete a chunk.
+//!
+//! An uploader's capability to delete its chunks is still valid after the commit. So a chunk server asks here first,
+//! and deletes only chunks that no version uses or can come to use.
 
 use crate::{consensus::partition::RequestError, service::Services};
 use model::{ChunkName, Error, ErrorKind, Subject, VolumeId};
@@ -19,7 +22,7 @@ impl Services {
             return Err(RequestError::NotLeader { leader: holder, proposed: false });
         };
         let mut view = partition.linearizable_view().await?;
-        // Restored metadata lacks the commits since its backup.
+        // Restored metadata lacks the commits since its backup, so a chunk may be in use without a record.
         if partition.recovery().is_some() || message.era != self.node.registry.generation()? {
             let why = "no chunk can be deleted during a recovery: see `cairn recovery show`";
             return Err(Error::new(ErrorKind::Conflict, Subject::Chunk, why).into());

@@ -1,7 +1,8 @@
-//! A session's change of one object in a replica.
+//! The writes of replication: a source's session changes one object in its replica, or a version's lost data is
+//! replaced (*healed*).
 //!
-//! The age limit of inline data applies to every request. A late duplicate would otherwise undo a later change of the
-//! same session, after the source has acknowledged that.
+//! The age limit of inline data (see `inline::age`) applies to every `SyncObject` request, with or without such data. A
+//! late duplicate could otherwise undo a later change that the source already counts as replicated.
 
 use super::{
     commit::blob_from,
@@ -41,7 +42,8 @@ impl Services {
         let body = message.data.map(|data| self.synced_body(&container, data)).transpose()?;
         let _backlog_guard = match &body {
             Some((policy, ImportBody::Bytes { bytes, .. })) => {
-                let (map, size) = (self.node.registry.map()?, bytes.len() as u64);
+                let map = self.node.registry.map()?;
+                let size = bytes.len() as u64;
                 let offer =
                     InlineOffer { map: &map, policy: map.policy(policy)?, size, request_bytes };
                 match self.accept_inline(partition, offer).await? {
@@ -61,11 +63,9 @@ impl Services {
             delete_grace: self.delete_grace_micros(),
             reserved: None,
         }));
-        if !self
-            .propose_steps(partition, message.request_id, command, quota_account)
-            .await?
-            .complete
-        {
+        let progress =
+            self.propose_steps(partition, message.request_id, command, quota_account).await?;
+        if !progress.complete {
             return Err(Error::internal("the removal of versions makes no progress").into());
         }
         Ok(self.respond(partition, Outcome::Imported(v1::Empty {})))
@@ -108,12 +108,16 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    /// Parses the data of a replicated version, and chooses its policy. Chunks keep the policy that they were written
+    /// with.
     fn synced_body(
         &self,
         container: &Container,
         data: v1::SyncedData,
     ) -> Result<(PolicyName, ImportBody), Error> {
-        let (size, hash, md5) = (data.size, hash_from(data.hash)?, md5_from(data.md5)?);
+        let size = data.size;
+        let hash = hash_from(data.hash)?;
+        let md5 = md5_from(data.md5)?;
         let content = match data.content {
             Some(content) => ContentId::try_from(&content[..])?,
             None => ContentId::ascending(self.node.now(), self.node.seams.random_bytes()),
@@ -140,7 +144,8 @@ impl Services {
             }
         };
         let (map, goals) = self.node.registry.map_and_goals()?;
-        let size = matches!(body, ImportBody::Bytes { .. }).then_some(size);
-        Ok((goals.choose_policy(&map, None, container.policy.as_ref(), size)?.name.clone(), body))
+        let inline_size = matches!(body, ImportBody::Bytes { .. }).then_some(size);
+        let policy = goals.choose_policy(&map, None, container.policy.as_ref(), inline_size)?;
+        Ok((policy.name.clone(), body))
     }
 }

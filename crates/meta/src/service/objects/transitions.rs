@@ -1,4 +1,5 @@
-//! Requests to move versions to another policy. The worker `reencode` carries them out.
+//! Queues *transitions*, which move versions to another storage policy, and reports their state. The worker `reencode`
+//! carries them out.
 
 use super::delete::{concerns_one_object, derived_id, object_error};
 use crate::{
@@ -98,16 +99,19 @@ impl Services {
             &name,
             Lookup { which, rules: None, markers: false },
         )?;
-        let (entry, (map, goals)) = (&object.entry, self.node.registry.map_and_goals()?);
+        let entry = &object.entry;
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        // A multipart object is never given a policy for small objects, so its size is left out.
         let size = entry.parts.is_none().then_some(entry.size);
         let target = goals.choose_policy(&map, Some(requested), None, size)?;
         let at = VersionKey { container, object: name, version: entry.version };
-        if let Some(change) = self.policy_change(view, &at, &object, &target.name)?
-            && (!change.done || has_layout(view, &map, &at, entry, target)?)
-        {
-            return Ok((change, None));
+        if let Some(change) = self.policy_change(view, &at, &object, &target.name)? {
+            let is_queued = !change.done;
+            if is_queued || has_layout(view, &map, &at, entry, target)? {
+                return Ok((change, None));
+            }
         }
-        // A policy that accepts no upload accepts no transition either.
+        // A trial placement rejects a policy that has too few volumes, as it would for an upload.
         self.place(&map, target, &[])?;
         let policy = target.name.clone();
         let weakens = weakens(view, &map, &at, &object, target)?;
@@ -116,10 +120,8 @@ impl Services {
             policy: policy.to_string(),
             ..Default::default()
         };
-        Ok((
-            change,
-            Some(Command::QueueTransition(QueueTransition { at, conditions, policy, weakens })),
-        ))
+        let command = Command::QueueTransition(QueueTransition { at, conditions, policy, weakens });
+        Ok((change, Some(command)))
     }
 
     pub(crate) async fn show_policy_change(
@@ -153,25 +155,34 @@ impl Services {
         Object { entry, .. }: &Object,
         target: &PolicyName,
     ) -> Result<Option<v1::PolicyChange>, Failure> {
-        let (goals, request) = (self.node.registry.goals()?, read::transition(view, at)?);
-        let policy =
-            goals.resolve(request.as_ref().map_or(&entry.policy, |request| &request.policy));
+        let goals = self.node.registry.goals()?;
+        let queued = read::transition(view, at)?;
+        let eventual_policy = match &queued {
+            Some(transition) => &transition.policy,
+            None => &entry.policy,
+        };
+        let policy = goals.resolve(eventual_policy);
         if entry.marker || entry.drained || policy != goals.resolve(target) {
             return Ok(None);
         }
-        let obstacle = |_| self.node.transition_obstacle(&at.container, &at.object, at.version);
+        let done = queued.is_none();
+        let stuck = if done {
+            None
+        } else {
+            self.node.transition_obstacle(&at.container, &at.object, at.version)
+        };
         Ok(Some(v1::PolicyChange {
             version: at.version.0,
             policy: policy.to_string(),
             queued: false,
-            done: request.is_none(),
-            stuck: request.as_ref().and_then(obstacle),
+            done,
+            stuck,
         }))
     }
 }
 
 /// Whether a version is known to have the code and the volume class of its policy, which may have been redefined.
-/// Versions of several extents or parts are left to the worker, so that a call reads little.
+/// Returns `false` for a version of several extents or parts: the worker examines those, so that a call reads little.
 fn has_layout(
     view: &dyn Read,
     map: &ClusterMap,
@@ -185,6 +196,7 @@ fn has_layout(
     let (method, metachunks) = match read::small_object(view, container, object, Some(*version))? {
         Some(small) => match read::small_source(view, small.at.location)? {
             Some(SmallSource::Packed { extent, .. }) => (extent.method, extent.metachunks),
+            // Inline data has no chunks yet.
             _ => return Ok(true),
         },
         None => match &read::list_extents(view, container, object, Some(*version))?.extents[..] {
@@ -199,8 +211,8 @@ fn has_layout(
     Ok(method == policy.method && class == map.classes.get(&policy.name))
 }
 
-/// Whether `target` has less redundancy than a version's policy, or than its pack or first extent. The worker looks at
-/// all extents.
+/// Whether `target` has less redundancy than a version's policy, or than the code of its pack or first extent. Only the
+/// worker looks at the other extents.
 fn weakens(
     view: &dyn Read,
     map: &ClusterMap,
@@ -208,18 +220,21 @@ fn weakens(
     object: &Object,
     target: &Policy,
 ) -> Result<bool, Failure> {
-    let own = map.encoding_for(map.policy(&object.entry.policy)?);
-    let mut method = object.method;
+    let policy_encoding = map.encoding_for(map.policy(&object.entry.policy)?);
+    let mut stored_method = object.method;
     if let Some(small) = read::small_object(view, &at.container, &at.object, Some(at.version))?
         && let Some(SmallSource::Packed { extent, .. }) =
             read::small_source(view, small.at.location)?
     {
-        method = Some(extent.method);
+        stored_method = Some(extent.method);
     }
-    let mut present = vec![own];
-    // An unfinished transition may have brought the first extent back from a provider.
-    if !map.is_at_provider(own) {
-        present.extend(method.map(|method| Encoding { method, ..own }));
+    let mut present = vec![policy_encoding];
+    // If the policy is at a provider, the stored code is ignored. It may be a code for disks, because an unfinished
+    // transition may already have brought the first extent back.
+    if !map.is_at_provider(policy_encoding)
+        && let Some(method) = stored_method
+    {
+        present.push(Encoding { method, ..policy_encoding });
     }
     let new = map.encoding_for(target);
     Ok(object.entry.size > 0 && present.into_iter().any(|old| map.weakens(old, new)))

@@ -1,4 +1,5 @@
-//! Verifies an object's chunks on their volumes.
+//! Verifies an object's chunks on their volumes, and queues the lost ones for repair. A large object takes several
+//! calls.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -25,8 +26,16 @@ const MAX_METACHUNKS: usize = 64;
 /// How long a locate waits for the verification of a pack's chunk.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// A metachunk, with the blob and the origin of its extent, and its index there.
-type IndexedMetachunk = (BlobId, BlobId, u32, Metachunk);
+/// A metachunk, with what is needed to name and verify its chunks.
+struct IndexedMetachunk {
+    /// The blob of its extent.
+    blob: BlobId,
+    /// The origin of its extent.
+    origin: BlobId,
+    /// Its index in its extent.
+    index: u32,
+    locations: Metachunk,
+}
 
 /// The blobs of a version, and the metachunks that one call verifies.
 struct VersionChunks {
@@ -37,7 +46,8 @@ struct VersionChunks {
 }
 
 impl VersionChunks {
-    /// For a packed object, these are the pack's metachunks that hold it. An inline object has none.
+    /// Selects the metachunks from number `from` on, or none without `from`. For a packed object, they are the pack's
+    /// metachunks that hold it. An inline object has none.
     fn of(
         view: &dyn kvstore::Read,
         container: &ContainerId,
@@ -47,8 +57,10 @@ impl VersionChunks {
     ) -> Result<Self, state::Failure> {
         let Some(small) = read::small_object(view, container, name, version)? else {
             let object = read::list_extents(view, container, name, version)?;
-            let metachunks =
-                from.map(|from| next_metachunks(view, container, &object, from)).transpose()?;
+            let metachunks = match from {
+                Some(from) => next_metachunks(view, container, &object, from)?,
+                None => Vec::new(),
+            };
             return Ok(Self {
                 version: object.entry.version,
                 blobs: object.extents.iter().map(|extent| extent.blob).collect(),
@@ -57,7 +69,7 @@ impl VersionChunks {
                     .iter()
                     .map(|extent| u64::from(extent.metachunk_count))
                     .sum(),
-                metachunks: metachunks.unwrap_or_default(),
+                metachunks,
             });
         };
         let mut chunks = Self {
@@ -71,8 +83,14 @@ impl VersionChunks {
         {
             chunks.blobs.push(extent.blob);
             for (index, locations) in metachunks_holding(&extent, offset, small.size) {
-                if from.is_some_and(|from| from <= chunks.total_metachunks) {
-                    chunks.metachunks.push((extent.blob, extent.origin, index, locations.clone()));
+                let number = chunks.total_metachunks;
+                if from.is_some_and(|from| number >= from) {
+                    chunks.metachunks.push(IndexedMetachunk {
+                        blob: extent.blob,
+                        origin: extent.origin,
+                        index,
+                        locations: locations.clone(),
+                    });
                 }
                 chunks.total_metachunks += 1;
             }
@@ -102,8 +120,11 @@ impl Services {
     ) -> Result<v1::CheckChunksResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
-        let (from, tenant, services) = (message.from, tenant_of(&message), self.clone());
-        // Only this part scans. The wait for the volumes must not count against the tenant's share of the threads.
+        let from = message.from;
+        let tenant = tenant_of(&message);
+        let services = self.clone();
+        // Only the metadata is read on the scan threads. The wait for the volumes must not use up the tenant's share of
+        // them.
         let read = Box::pin(async move { services.find_chunks_to_check(message).await });
         let (object, mut response) = scan_pool::run_listing(tenant, read).await??;
         let Some(from) = from else { return Ok(response) };
@@ -125,8 +146,8 @@ impl Services {
         let name: ObjectName = message.object.parse()?;
         let partition = self.node.partition_for_container(&container)?;
         let view = partition.linearizable_view().await?;
-        let (version, from) = (message.version.map(Version), message.from);
-        let object = VersionChunks::of(&*view, &container, &name, version, from)?;
+        let version = message.version.map(Version);
+        let object = VersionChunks::of(&*view, &container, &name, version, message.from)?;
         let progress = self.node.repairs.progress(partition.id());
         let mut response =
             v1::CheckChunksResponse { version: object.version.0, ..Default::default() };
@@ -134,9 +155,12 @@ impl Services {
             response.stuck += progress.stuck_in_blob(blob);
             let queued = read::queued_positions(&*view, blob)?;
             response.waiting += queued.len() as u64;
-            let to_message =
-                |(metachunk, positions)| Queued { blob: blob.0.to_vec(), metachunk, positions };
-            response.queued.extend(queued.into_iter().filter(|_| from.is_none()).map(to_message));
+            // Only a call that verifies nothing lists the queued repairs.
+            if message.from.is_none() {
+                for (metachunk, positions) in queued {
+                    response.queued.push(Queued { blob: blob.0.to_vec(), metachunk, positions });
+                }
+            }
         }
         Ok((object, response))
     }
@@ -168,7 +192,8 @@ impl Services {
                     Ok(VerifyResult::Unknown(reason)) => State::Unknown(reason),
                     Err(_) => State::Unknown(format!("no response within {VERIFY_TIMEOUT:?}")),
                 };
-                let (metachunk, position) = (name.metachunk, name.position.into());
+                let metachunk = name.metachunk;
+                let position = name.position.into();
                 let is_lost = matches!(state, State::Missing(_) | State::Damaged(_));
                 let lost = is_lost.then_some((name, volume));
                 (v1::PackChunk { metachunk, position, state: Some(state) }, lost)
@@ -191,7 +216,9 @@ impl Services {
     ) -> Result<Vec<(ChunkName, VolumeId)>, Error> {
         let map = self.node.registry.logged_map()?;
         let mut checks = JoinSet::new();
-        for &(blob, origin, metachunk, ref locations) in &chunks.metachunks {
+        for &IndexedMetachunk { blob, origin, index: metachunk, ref locations } in
+            &chunks.metachunks
+        {
             for (position, volume) in (0u8..).zip(&locations.volumes) {
                 let Some(id) = *volume else {
                     response.lost += 1;
@@ -199,7 +226,8 @@ impl Services {
                 };
                 let name =
                     ChunkName { blob, metachunk, position, write: locations.write_of(position) };
-                let (node, volume) = (self.node.clone(), map.volume(id).cloned());
+                let node = self.node.clone();
+                let volume = map.volume(id).cloned();
                 checks.spawn(async move {
                     let result = match volume {
                         Some(volume) => node.verify_chunk(&volume, name, origin).await,
@@ -229,24 +257,36 @@ fn next_metachunks(
     view: &dyn kvstore::Read,
     container: &ContainerId,
     object: &VersionOutline,
-    mut from: u64,
+    from: u64,
 ) -> Result<Vec<IndexedMetachunk>, state::Failure> {
-    let (name, version) = (&object.entry.name, object.entry.version);
-    let (mut metachunks, mut bytes) = (Vec::new(), 0);
+    let name = &object.entry.name;
+    let version = object.entry.version;
+    let mut metachunks = Vec::new();
+    let mut chunk_bytes = 0;
+    let mut to_skip = from;
     for extent in &object.extents {
-        if let Some(remaining) = from.checked_sub(extent.metachunk_count.into()) {
-            from = remaining;
+        let count = u64::from(extent.metachunk_count);
+        if to_skip >= count {
+            to_skip -= count;
             continue;
         }
-        let (first, limit) = (std::mem::take(&mut from) as u32, MAX_METACHUNKS as u32);
-        let result = read::metachunks(view, container, name, version, &extent.blob, first, limit)?;
-        for (index, locations) in (first..).zip(result) {
-            let width = extent.method.width() as u64;
-            bytes += locations.length.div_ceil(extent.method.data() as u64).saturating_mul(width);
-            if metachunks.len() == MAX_METACHUNKS || !metachunks.is_empty() && bytes > MAX_BYTES {
+        let first = to_skip as u32;
+        to_skip = 0;
+        let limit = MAX_METACHUNKS as u32;
+        let page = read::metachunks(view, container, name, version, &extent.blob, first, limit)?;
+        for (index, locations) in (first..).zip(page) {
+            let chunk_size = locations.length.div_ceil(extent.method.data() as u64);
+            chunk_bytes += chunk_size.saturating_mul(extent.method.width() as u64);
+            let exceeds_bytes = !metachunks.is_empty() && chunk_bytes > MAX_BYTES;
+            if metachunks.len() == MAX_METACHUNKS || exceeds_bytes {
                 return Ok(metachunks);
             }
-            metachunks.push((extent.blob, extent.origin, index, locations));
+            metachunks.push(IndexedMetachunk {
+                blob: extent.blob,
+                origin: extent.origin,
+                index,
+                locations,
+            });
         }
     }
     Ok(metachunks)

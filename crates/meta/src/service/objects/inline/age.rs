@@ -1,11 +1,13 @@
 //! The age limit for requests with inline data.
 //!
-//! A request with inline data has no blob for which a tombstone could be written. Only its recorded result keeps a
-//! retry from being applied twice, and results may be dropped after 60 seconds of log time. So every attempt carries
-//! the log time of the first attempt, and is proposed only if that time is at most 40 seconds behind the current log
-//! time, or 5 seconds ahead. The remaining 15 seconds are for reaching the log: ten in the partition's queue, and one
-//! for each of three free space checks. The caller's clock plays no part: a caller with a wrong estimate is sent the
-//! log time.
+//! A late retry of a commit of chunks is stopped by the tombstone of its blob. A request with inline data has no blob.
+//! Only its recorded result keeps a retry from being applied twice, and results may be dropped after 60 seconds of log
+//! time.
+//!
+//! So every attempt carries the log time of the first attempt, and is proposed only if that time is at most 40 seconds
+//! behind the current log time, or 5 seconds ahead. The remaining 15 seconds are for reaching the log: ten in the
+//! partition's queue, and one for each of three free space checks. The caller's clock plays no part: a caller that
+//! estimates the log time wrongly is sent the right one.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -33,14 +35,18 @@ pub(super) fn recorded_result(
 }
 
 impl Services {
-    /// The log time of a command proposed now. On a new leader it is reliable only once that has a view to serve.
+    /// The log time of a command proposed now. Get a view of the partition first: before that, a new leader's log time
+    /// is not reliable.
     pub(crate) fn log_time(&self, partition: &Partition) -> Result<u64, Error> {
         self.node.admission.check_clock()?;
         Ok(partition.time(self.node.now()).as_micros())
     }
 
-    /// For a commit of chunks that follows an inline attempt with an unknown outcome. Returns `None` while the commit
-    /// can still be proposed, and later the recorded result. Without a record, the outcome is unknown.
+    /// Applies the age limit to a commit of chunks that follows an inline attempt with an unknown outcome. `first_sent`
+    /// is the log time of that attempt, or 0 if there was none.
+    ///
+    /// Returns `None` if the commit may be proposed. If it is too late, returns the recorded result, or fails as
+    /// *indeterminate* if there is none.
     pub(crate) async fn result_if_late(
         &self,
         partition: &Partition,
@@ -56,7 +62,10 @@ impl Services {
         }
         let why = "an earlier attempt to store the object is too old for its outcome to be known: \
          check the object, or store it again";
-        Ok(Some(recorded_result(&*view, request_id)?.ok_or_else(|| Error::indeterminate(why))?))
+        match recorded_result(&*view, request_id)? {
+            Some(result) => Ok(Some(result)),
+            None => Err(Error::indeterminate(why).into()),
+        }
     }
 }
 

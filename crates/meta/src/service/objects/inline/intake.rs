@@ -61,15 +61,14 @@ pub(crate) struct InlineOffer<'a> {
 impl Services {
     /// The largest object that a partition accepts inline while no resource is short.
     pub(super) fn inline_limit(&self, partition: &Partition) -> u32 {
-        match partition.feature_level() >= level::SMALL_OBJECTS && self.node.has_packer() {
-            true => self.node.config.small_bytes.min(MAX_SMALL_BYTES) as u32,
-            false => 0,
-        }
+        let can_pack = partition.feature_level() >= level::SMALL_OBJECTS && self.node.has_packer();
+        if can_pack { self.node.config.small_bytes.min(MAX_SMALL_BYTES) as u32 } else { 0 }
     }
 
     /// The limit that is published in the map: the lowest of all data partitions.
     pub(crate) fn announced_inline_limit(&self) -> u32 {
-        // This node may hold no data partition, and sets form only after all partitions are upgraded.
+        // With replica sets, this node may hold no data partition. The directory can stand in for them, because sets
+        // form only after all partitions are upgraded.
         if self.node.has_sets() {
             return self.inline_limit(self.node.directory());
         }
@@ -77,13 +76,15 @@ impl Services {
         data.map(|partition| self.inline_limit(partition)).min().unwrap_or(0)
     }
 
-    /// Adds an object to the log backlog, unless it must be written as chunks.
+    /// Reserves room for an object in the log's backlog until the guard is dropped, or says why the object must be
+    /// written as chunks.
     pub(crate) async fn accept_inline(
         &self,
         partition: &Partition,
         offer: InlineOffer<'_>,
     ) -> Result<Result<BacklogGuard<'_>, ChunksReason>, Error> {
-        let (node, limit) = (&self.node, u64::from(self.inline_limit(partition)));
+        let node = &self.node;
+        let limit = u64::from(self.inline_limit(partition));
         let unpacked_bytes = node.backlog.unpacked_bytes(|| self.count_unpacked_bytes())?;
         Ok(if limit == 0 {
             Err(ChunksReason::Off)
@@ -122,9 +123,9 @@ pub(super) fn pack_tolerance(map: &ClusterMap, policy: &Policy) -> Option<u32> {
     let method = policy.method;
     let class = map.classes.get(&policy.name);
     let pool = map.volumes.iter().filter(|v| v.class() == class);
-    let existing = pool.clone().filter(|v| v.exists() && !v.is_remote());
-    let writable = pool.filter(|v| v.takes_chunks()).take(method.width()).count();
-    let placeable =
-        existing.take(method.width()).count() == method.width() && writable >= method.quorum();
+    let width = method.width();
+    let local = pool.clone().filter(|v| v.exists() && !v.is_remote()).take(width).count();
+    let writable = pool.filter(|v| v.takes_chunks()).take(width).count();
+    let placeable = local == width && writable >= method.quorum();
     placeable.then(|| (writable - method.data()) as u32)
 }
