@@ -5,7 +5,9 @@
 //! could have left. A *cut* is such a state. A *round* appends the bytes of a cut that a volume lacks, and then writes
 //! a *head* that names them. At a start, a *takeover* replaces missing or older metadata with the newest copy.
 //!
-//! 1. A head names a directory that starts, and the bytes that it names are synced and never overwritten (`round`).
+//! The *members* are the volumes whose copies count. The invariants, each with the module that keeps it:
+//!
+//! 1. A node can start from the bytes that a head names. They are synced and never overwritten (`round`).
 //! 2. A reply waits while an uncopied change is older than the lag (`gate`).
 //! 3. No chunk is deleted before the state that decided so is copied (`gate`).
 //! 4. The members that make a change *copied* overlap with those that allow a takeover, also while the members change
@@ -42,7 +44,7 @@ pub const DIRECTORY: &str = "metadata";
 /// For how long an acknowledged change may be missing from the copies.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Lag {
-    /// None if all copies are on flash, else [`Lag::ON_HARD_DISKS`].
+    /// Zero if all copies are on flash, else [`Lag::ON_HARD_DISKS`].
     #[default]
     ByHardware,
     Fixed(Duration),
@@ -77,7 +79,7 @@ pub struct CopySettings {
     /// The names of the server's small files beside the node's directory, which a takeover must bring back too.
     pub server_files: &'static [&'static str],
     /// Whether the node's directory is on one of the data disks, so that a start without that disk takes a copy over
-    /// and needs no operator. Buckets and objects then change only while the absent copies are too few for that.
+    /// and needs no operator. Buckets and objects are then read-only while the absent disks would allow a takeover.
     pub is_on_data_disk: bool,
 }
 
@@ -87,6 +89,7 @@ async fn beside_queue<T: Send + 'static>(
     disk: Arc<dyn Disk>,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> T {
+    // `OsDisk` only supplies a blocking thread. A disk in memory needs none.
     let unqueued: &dyn Disk = if disk.blocks() { &disk::OsDisk } else { &*disk };
     disk::offload(unqueued, work).await
 }

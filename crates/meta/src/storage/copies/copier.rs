@@ -1,4 +1,7 @@
-//! The task that runs the rounds of all copies.
+//! The task that keeps the copies of a single server's metadata up to date. [`super`] defines the terms.
+//!
+//! Each turn of its loop saves any change of the members, starts a job on each volume that needs one, and tells the
+//! [`CopyGate`] what is copied. At intervals, a *review* first looks at the server's volumes and the node's snapshots.
 
 mod choice;
 mod report;
@@ -65,20 +68,23 @@ pub struct Copier {
     has_recorded_boot: bool,
     /// By the identities of their volumes.
     slots: BTreeMap<String, Slot>,
+    /// The running jobs. Each returns the identity of its volume with its outcome.
     jobs: FuturesUnordered<BoxFuture<'static, (String, io::Result<Outcome>)>>,
+    /// The node's snapshots and small files, as a review has opened them.
     files: Option<Arc<SourceFiles>>,
     /// Why the node's own files could not be read or written at the last review.
-    own_error: Option<String>,
+    node_dir_error: Option<String>,
     /// See [`CutLabel::version`].
     version: u64,
     /// The version at which the current list of members began.
     members_version: u64,
+    /// Whether no copies are wanted: the setting says so, or the node has peers or is about to get one.
     is_off: bool,
     /// [`CopySource::given_up`] at the last review.
     given_up: BTreeSet<String>,
     has_peers: bool,
     /// The log sequence up to which replies did not wait, for lack of a quorum.
-    unguarded_until: u64,
+    unawaited_until: u64,
 }
 
 impl Copier {
@@ -98,7 +104,7 @@ impl Copier {
             is_off: settings.lag == Lag::Off,
             has_peers: source.has_peers(),
             // The last process may have run without a quorum.
-            unguarded_until: gate.wal.synced(),
+            unawaited_until: gate.wal.synced(),
             source,
             gate,
             settings,
@@ -112,38 +118,40 @@ impl Copier {
             given_up: BTreeSet::new(),
             jobs: FuturesUnordered::new(),
             files: None,
-            own_error: None,
+            node_dir_error: None,
             version: 0,
             members_version: 0,
         };
         if copier.record.history.has_boots() {
-            let record = copier.with_this_boot();
+            let record = copier.record_with_this_boot();
             match record.save(&*copier.seams.disk, &copier.dir) {
-                Ok(()) => copier.adopt(record),
+                Ok(()) => copier.adopt_saved_record(record),
                 // A server must serve reads on a full disk. Until the save succeeds, no head is written.
                 Err(Error::Io { source, .. }) if disk::is_full(&source) => {}
                 Err(error) => return Err(error),
             }
         }
-        copier.follow_targets(false);
+        copier.update_slots(false);
         copier.publish();
         Ok(copier)
     }
 
-    fn with_this_boot(&self) -> CopyRecord {
+    fn record_with_this_boot(&self) -> CopyRecord {
         let mut record = self.record.clone();
         if !self.has_recorded_boot {
             let wal = &self.gate.wal;
-            let after = match record.history.has_boots() {
-                true => record.ended_at.take().unwrap_or(wal.recovered_sequence()),
-                false => wal.synced_log().sequence,
+            let start_sequence = if record.history.has_boots() {
+                record.ended_at.take().unwrap_or(wal.recovered_sequence())
+            } else {
+                wal.synced_log().sequence
             };
-            record.history.add_boot(u64::from_le_bytes(self.seams.random_bytes()), after);
+            let nonce = u64::from_le_bytes(self.seams.random_bytes());
+            record.history.add_boot(nonce, start_sequence);
         }
         record
     }
 
-    fn adopt(&mut self, saved: CopyRecord) {
+    fn adopt_saved_record(&mut self, saved: CopyRecord) {
         if !self.has_recorded_boot {
             // The last process may have acknowledged changes that it never copied.
             self.gate.demand.lock().add_change(self.gate.wal.synced(), Instant::now());
@@ -168,6 +176,7 @@ impl Copier {
         finish_within: Duration,
     ) -> Result<(), Error> {
         let mut last_review = None;
+        // Set once `stop` has resolved.
         let mut deadline = None;
         loop {
             let now = Instant::now();
@@ -181,9 +190,10 @@ impl Copier {
             self.update_members().await;
             self.start_jobs(is_review);
             self.publish();
-            let due = self.gate.demand.lock().due;
+            let next_round = self.gate.demand.lock().due;
             let next_review = last_review.unwrap_or(now) + interval;
-            let wake_at = [due, deadline].into_iter().flatten().fold(next_review, Instant::min);
+            let wake_at =
+                [next_round, deadline].into_iter().flatten().fold(next_review, Instant::min);
             if deadline.is_some_and(|deadline| deadline <= now || self.has_finished()) {
                 return Ok(());
             }
@@ -199,11 +209,12 @@ impl Copier {
         }
     }
 
+    /// Whether all copies that follow the log have reached the requested sequence.
     fn has_finished(&self) -> bool {
         let target = self.gate.demand.lock().target;
         let mut following =
             self.slots.values().filter(|slot| slot.is_wanted && slot.is_following());
-        following.all(|slot| slot.has_reached(target, 0))
+        following.all(|slot| slot.has_sequence(target))
     }
 
     fn has_recent_commands(&self) -> bool {
@@ -214,18 +225,18 @@ impl Copier {
         self.has_recent_commands() || self.slots.values().any(Slot::has_work)
     }
 
-    /// Follows the server's volumes, and the node's snapshots and small files.
+    /// Chooses among the server's present volumes, and opens the node's newest snapshots and small files.
     async fn review(&mut self) {
-        self.follow_targets(true);
+        self.update_slots(true);
         if self.has_recent_commands() {
-            // A command whose caller has gone requests no round.
+            // Callers request the rounds for their commands, but a caller may have gone meanwhile.
             self.gate.request_round(self.gate.wal.synced(), Instant::now() + self.lag() / 2);
         }
         self.choose_volumes();
         if !self.slots.values().any(|slot| slot.is_wanted) {
             self.files = None;
-            self.own_error = None;
-        } else if self.files.is_none() || self.is_active() || self.own_error.is_some() {
+            self.node_dir_error = None;
+        } else if self.files.is_none() || self.is_active() || self.node_dir_error.is_some() {
             self.reopen_files().await;
         }
     }
@@ -239,10 +250,10 @@ impl Copier {
                     self.version += 1;
                 }
                 self.files = Some(Arc::new(files));
-                self.own_error = None;
+                self.node_dir_error = None;
             }
             Err(error) => {
-                self.own_error = Some(format!("cannot read {}: {error}", self.dir.display()))
+                self.node_dir_error = Some(format!("cannot read {}: {error}", self.dir.display()))
             }
         }
     }
@@ -251,30 +262,30 @@ impl Copier {
     async fn update_members(&mut self) {
         let members = self.next_members();
         let needs_boot = !self.has_recorded_boot && self.slots.values().any(|slot| slot.is_wanted);
-        if (members == self.record.members && !needs_boot) || self.own_error.is_some() {
+        let needs_saving = members != self.record.members || needs_boot;
+        if !needs_saving || self.node_dir_error.is_some() {
             return;
         }
-        let record = CopyRecord { members, ..self.with_this_boot() };
+        let record = CopyRecord { members, ..self.record_with_this_boot() };
         let disk = self.seams.disk.clone();
         let dir = self.dir.clone();
         let save = move || record.save(&*disk, &dir).map(|()| record);
         match disk::offload(&*self.seams.disk, save).await {
-            Ok(saved) => self.adopt(saved),
-            Err(error) => self.own_error = Some(error.to_string()),
+            Ok(saved) => self.adopt_saved_record(saved),
+            Err(error) => self.node_dir_error = Some(error.to_string()),
         }
     }
 
-    fn has_quorum_at(&self, sequence: u64, version: u64) -> bool {
-        let has_reached =
-            |id: &str| self.slots.get(id).is_some_and(|it| it.has_reached(sequence, version));
-        self.record.members.has_quorum(has_reached)
+    /// Whether the slots of a quorum of the members pass a test.
+    fn has_quorum_where(&self, passes: impl Fn(&Slot) -> bool) -> bool {
+        self.record.members.has_quorum(|identity| self.slots.get(identity).is_some_and(&passes))
     }
 
     fn has_working_quorum(&self) -> bool {
-        let is_following = |id: &str| self.slots.get(id).is_some_and(Slot::is_following);
-        self.record.members.has_quorum(is_following) && self.own_error.is_none()
+        self.has_quorum_where(Slot::is_following) && self.node_dir_error.is_none()
     }
 
+    /// The state of the node's directory with its log up to `sequence`.
     fn position(&self, sequence: u64) -> Position {
         Position {
             node: self.node,
@@ -284,42 +295,56 @@ impl Copier {
         }
     }
 
+    /// Returns the log sequence that the rounds are to reach. If a round is due, that is now the end of the log.
+    fn advance_target(&self) -> u64 {
+        let mut demand = self.gate.demand.lock();
+        if demand.due.is_some_and(|due| due <= Instant::now()) {
+            demand.due = None;
+            demand.target = self.gate.wal.synced();
+        }
+        demand.target
+    }
+
+    /// Starts the next job on each volume that needs one: an erasure, else a round, else the opening of its copy.
     fn start_jobs(&mut self, is_review: bool) {
-        let target = {
-            let mut demand = self.gate.demand.lock();
-            if demand.due.take_if(|due| *due <= Instant::now()).is_some() {
-                demand.target = self.gate.wal.synced();
-            }
-            demand.target
-        };
+        let target = self.advance_target();
         let has_quorum = self.has_working_quorum();
-        if !has_quorum || self.gate.progress.borrow().mode != Mode::Copying {
-            self.unguarded_until = self.gate.wal.synced();
+        let replies_wait = has_quorum && self.gate.progress.borrow().mode == Mode::Copying;
+        if !replies_wait {
+            self.unawaited_until = self.gate.wal.synced();
         }
         let mut cut = None;
         let mut slots = std::mem::take(&mut self.slots);
         for (identity, slot) in &mut slots {
-            // Deletions wait for the copies, so full members must leave if too few others work.
-            let may_stay_full = has_quorum && self.record.members.contains(identity);
-            let has_to_leave = slot.is_full() && !may_stay_full && !slot.is_erased;
-            // The copy on a volume of another cluster may be all that is left of that cluster's metadata.
-            let is_own =
-                slot.target.cluster.is_some() && slot.target.cluster == self.source.cluster();
-            let job = if (!slot.is_wanted && is_own) || has_to_leave {
+            let job = if self.must_erase(identity, slot, has_quorum) {
                 slot.erase_job()
             } else if slot.needs_round(target, self.version, is_review) {
-                cut = cut.or_else(|| self.take_cut());
-                cut.clone()
-                    .and_then(|cut| slot.round_job(cut, self.settings.lag == Lag::ByHardware))
+                // The rounds that start together share one cut.
+                if cut.is_none() {
+                    cut = self.take_cut();
+                }
+                let detects_flash = self.settings.lag == Lag::ByHardware;
+                cut.clone().and_then(|cut| slot.round_job(cut, detects_flash))
             } else {
                 None
             };
-            let own = || self.position(self.gate.wal.synced_log().sequence);
-            if let Some(job) = job.or_else(|| slot.open_job(own)) {
+            let node_position = || self.position(self.gate.wal.synced_log().sequence);
+            if let Some(job) = job.or_else(|| slot.open_job(node_position)) {
                 self.spawn(identity.clone(), slot, job);
             }
         }
         self.slots = slots;
+    }
+
+    /// Whether a volume's copy is no longer wanted, or has to make room on a full disk.
+    fn must_erase(&self, identity: &str, slot: &Slot, has_quorum: bool) -> bool {
+        // Deletions wait for the copies, so full members must leave if too few others work.
+        let may_stay_full = has_quorum && self.record.members.contains(identity);
+        let has_to_leave = slot.is_full() && !may_stay_full && !slot.is_erased;
+        // The copy on a volume of another cluster may be all that is left of that cluster's metadata.
+        let is_in_cluster =
+            slot.target.cluster.is_some() && slot.target.cluster == self.source.cluster();
+        (!slot.is_wanted && is_in_cluster) || has_to_leave
     }
 
     fn spawn(&self, identity: String, slot: &Slot, job: Job) {
@@ -327,15 +352,20 @@ impl Copier {
         self.jobs.push(running.map(|outcome| (identity, outcome)).boxed());
     }
 
-    /// The snapshots were opened before the log, so the log reaches them. The purges are read after it.
+    /// Captures the present state of the node's directory. `None` while the files, the boot or the cluster are missing.
+    ///
+    /// The order matters. The snapshots were opened before the log, so the log reaches up to them. The purge points
+    /// are read after the log, so they cover every entry that the log lacks.
     fn take_cut(&self) -> Option<Arc<Cut>> {
         let files = self.files.clone().filter(|_| self.has_recorded_boot)?;
         let wal = &self.gate.wal;
         let log = wal.synced_log();
         let purged =
             wal.groups().into_iter().filter_map(|group| Some((group, wal.purged(group)?.0)));
-        let is_guarded = self.gate.progress.borrow().copied >= self.unguarded_until;
-        let copied_to = if is_guarded { self.record.members.checksums() } else { Vec::new() };
+        let are_unawaited_changes_copied =
+            self.gate.progress.borrow().copied >= self.unawaited_until;
+        let copied_to =
+            if are_unawaited_changes_copied { self.record.members.checksums() } else { Vec::new() };
         let label = CutLabel {
             cluster: self.source.cluster()?,
             position: Position { copied_to, ..self.position(log.sequence) },
@@ -347,27 +377,28 @@ impl Copier {
             server_files: files.server_files.clone(),
         };
         let segments = log.segments.into_iter();
-        let log = segments.map(|it| SourceFile::new(&self.dir, &it.path, it.file, it.length));
+        let log = segments
+            .map(|segment| SourceFile::new(&self.dir, &segment.path, segment.file, segment.length));
         Some(Arc::new(Cut { label, log: log.collect(), files, purged: purged.collect() }))
     }
 
+    /// Records the outcome of a job. Fails if the job has opened a copy that knows more than the node's directory.
     fn finish_job(&mut self, identity: &str, outcome: io::Result<Outcome>) -> Result<(), Error> {
         let was_opened = matches!(outcome, Ok(Outcome::Opened { .. }));
-        let own = self.position(self.gate.wal.synced_log().sequence);
+        let node_position = self.position(self.gate.wal.synced_log().sequence);
         let Some(slot) = self.slots.get_mut(identity) else { return Ok(()) };
         slot.finish(outcome);
         if !was_opened {
             return Ok(());
         }
-        // The volume may be wanted, or not, only after a review.
+        // Only a review decides whether the volume is to have a copy.
         self.gate.demand.lock().needs_review = true;
         let cluster = self.source.cluster();
         let found = slot.found_head().filter(|head| Some(head.label.cluster) == cluster);
-        let is_newer = |order| matches!(order, None | Some(Ordering::Greater));
-        if found.is_some_and(|head| is_newer(head.label.position.compare(&own)))
-            && !self.has_peers
-            && !CopyFault::OlderWins.is_planted()
-        {
+        let is_newer_or_forked = found.is_some_and(|head| {
+            matches!(head.label.position.compare(&node_position), Some(Ordering::Greater) | None)
+        });
+        if is_newer_or_forked && !self.has_peers && !CopyFault::OlderWins.is_planted() {
             // The next start names all directories of both sides.
             let other_side = vec![slot.target.dir.path.join(DIRECTORY)];
             return Err(Error::Forked { one_side: vec![self.dir.clone()], other_side });

@@ -1,4 +1,5 @@
-//! A state of the node's directory, with open files that keep it readable.
+//! A *cut*: one consistent state of the node's directory, which is copied to the data disks. Its files are open, so
+//! they stay readable after the node has deleted them.
 
 use super::head::CutLabel;
 use disk::File;
@@ -23,6 +24,7 @@ impl SourceFile {
         Self { path: Self::name(dir, path), file, length }
     }
 
+    /// `path`, relative to the node's directory `dir`.
     pub fn name(dir: &Path, path: &Path) -> String {
         path.strip_prefix(dir).unwrap_or(path).to_string_lossy().into_owned()
     }
@@ -43,6 +45,7 @@ pub struct SourceFiles {
     pub bases: BTreeSet<String>,
     /// The bytes of `node.json`.
     pub identity: Vec<u8>,
+    /// The server's small files beside the node's directory, by name.
     pub server_files: BTreeMap<String, Vec<u8>>,
 }
 

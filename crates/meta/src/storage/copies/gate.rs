@@ -1,4 +1,7 @@
-//! Makes replies, deletions of chunks and purges of the log wait for the copies.
+//! Makes replies, deletions of chunks and purges of the log wait for the copies of a single server's metadata.
+//!
+//! Callers state what they need in the [`Demand`], and the copier answers with its [`Progress`]. [`super`] defines the
+//! terms.
 
 use super::CopyFault;
 use diagnosis::CopyStatus;
@@ -31,10 +34,13 @@ pub enum Urgency {
     Idle,
     /// Within the lag, but the reply never waits.
     Background,
+    /// Within the lag. The reply waits only while an uncopied change is older than that.
     WithinLag,
+    /// The reply waits until the command is copied.
     BeforeReply,
 }
 
+/// Whether the copies protect the metadata now.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Mode {
     /// No volume has a copy, and none is to get one.
@@ -42,6 +48,7 @@ pub enum Mode {
     Unused,
     /// No takeover is possible, because the first copies are not complete, or the last ones are being erased.
     NoMembers,
+    /// A quorum of the members follows the log.
     Copying,
     /// Too few members work. Replies do not wait, and no chunk is deleted.
     NoQuorum,
@@ -58,7 +65,7 @@ pub struct Progress {
     pub snapshots: Option<BTreeMap<u32, u64>>,
     /// Whether the copier has honoured a [`CopyPause`].
     pub is_paused: bool,
-    /// Whether the disks that are away could start the store without these, and would lack what is changed here.
+    /// Whether the absent disks could start the store by themselves. They would then lack the changes made now.
     pub is_minority: bool,
     pub status: Option<CopyStatus>,
 }
@@ -72,18 +79,25 @@ pub struct Demand {
     pub target: u64,
     /// When the target is to rise to the end of the log.
     pub due: Option<Instant>,
+    /// Until when the copier is to expect changes, and so review often.
     pub active_until: Option<Instant>,
     /// Whether the copier should look at the volumes and the snapshots at once.
     pub needs_review: bool,
+    /// The number of [`CopyPause`]s that exist.
     pub pauses: usize,
 }
 
 impl Demand {
+    /// Records that replies must wait for the log up to `sequence` from `overdue_at` on.
     pub fn add_change(&mut self, sequence: u64, overdue_at: Instant) {
-        match self.uncopied.back_mut() {
-            Some((last, at)) if overdue_at < *at + COALESCE_TIME => *last = sequence.max(*last),
-            _ => self.uncopied.push_back((sequence, overdue_at)),
+        if let Some((last_sequence, last_overdue_at)) = self.uncopied.back_mut()
+            && overdue_at < *last_overdue_at + COALESCE_TIME
+        {
+            *last_sequence = sequence.max(*last_sequence);
+        } else {
+            self.uncopied.push_back((sequence, overdue_at));
         }
+        // Of the overdue entries only the last is needed, because a copy of it includes the earlier ones.
         let now = Instant::now();
         while self.uncopied.get(1).is_some_and(|(_, at)| *at <= now) {
             self.uncopied.pop_front();
@@ -135,7 +149,8 @@ impl CopyGate {
     /// Asks for rounds that reach `sequence` and begin no later than `at`.
     pub(super) fn request_round(&self, sequence: u64, at: Instant) {
         let mut demand = self.demand.lock();
-        if sequence > demand.target && demand.due.is_none_or(|due| at < due) {
+        let is_sooner = demand.due.is_none_or(|due| at < due);
+        if sequence > demand.target && is_sooner {
             demand.due = Some(at);
             self.wake_copier.notify_one();
         }
@@ -161,7 +176,8 @@ impl CopyGate {
         }
         let now = Instant::now();
         let previous = self.demand.lock().active_until.replace(now + ACTIVE_TIME);
-        if previous.is_none_or(|until| until <= now) {
+        let was_idle = previous.is_none_or(|until| until <= now);
+        if was_idle {
             self.wake_copier.notify_one();
         }
     }
@@ -180,13 +196,15 @@ impl CopyGate {
         let lag = progress.borrow().lag;
         self.demand.lock().add_change(sequence, Instant::now() + lag);
         self.request_round(sequence, Instant::now() + lag / 2);
-        while urgency != Urgency::Background && !CopyFault::NoReplyWait.is_planted() {
-            let needed = match urgency {
-                Urgency::WithinLag if !lag.is_zero() => self.demand.lock().overdue().min(sequence),
-                _ => sequence,
-            };
-            let is_free = |now: &Progress| now.mode != Mode::Copying || now.copied >= needed;
-            if is_free(&progress.borrow_and_update()) {
+        if urgency == Urgency::Background || CopyFault::NoReplyWait.is_planted() {
+            return;
+        }
+        let may_lag = urgency == Urgency::WithinLag && !lag.is_zero();
+        loop {
+            let needed =
+                if may_lag { self.demand.lock().overdue().min(sequence) } else { sequence };
+            let Progress { mode, copied, .. } = *progress.borrow_and_update();
+            if mode != Mode::Copying || copied >= needed {
                 return;
             }
             self.request_round(needed, Instant::now());
@@ -206,8 +224,10 @@ impl CopyGate {
         let mut progress = self.progress.subscribe();
         loop {
             let Progress { mode, copied, .. } = *progress.borrow_and_update();
+            if copied >= needed {
+                return Ok(());
+            }
             match mode {
-                _ if copied >= needed => return Ok(()),
                 Mode::Unused | Mode::NoMembers => return Ok(()),
                 Mode::Copying => self.request_round(needed, Instant::now()),
                 Mode::NoQuorum => {
@@ -226,15 +246,16 @@ impl CopyGate {
     /// Whether the log may be purged up to an index. A copy without a snapshot of that index could not follow the log,
     /// and replies would wait until the whole snapshot has arrived.
     pub fn may_purge(&self, partition: PartitionId, index: u64) -> bool {
-        let is_held =
-            self.progress.borrow().snapshots.as_ref().is_none_or(|snapshots| {
-                snapshots.get(&partition.0).is_some_and(|held| *held >= index)
-            });
-        if !is_held {
+        let has_snapshot = |snapshots: &BTreeMap<u32, u64>| {
+            snapshots.get(&partition.0).is_some_and(|copied| *copied >= index)
+        };
+        let may_purge = self.progress.borrow().snapshots.as_ref().is_none_or(has_snapshot);
+        if !may_purge {
+            // The copier finds the new snapshot at a review.
             self.demand.lock().active_until = Some(Instant::now() + ACTIVE_TIME);
             self.request_review();
         }
-        is_held
+        may_purge
     }
 
     /// Erases the copies, and keeps new ones from being made while the result lives. The caller may then add a peer.
@@ -246,8 +267,8 @@ impl CopyGate {
         let pause = CopyPause(self);
         self.request_review();
         let mut progress = self.progress.subscribe();
-        let is_erased = |now: &Progress| {
-            now.mode == Mode::Unused || (now.mode == Mode::NoMembers && now.is_paused)
+        let is_erased = |state: &Progress| {
+            state.mode == Mode::Unused || (state.mode == Mode::NoMembers && state.is_paused)
         };
         let erased = tokio::time::timeout(ERASE_TIMEOUT, progress.wait_for(is_erased)).await;
         if erased.is_ok() || CopyFault::CopiesBesidePeers.is_planted() {

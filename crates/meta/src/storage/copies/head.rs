@@ -1,7 +1,8 @@
 //! The head of a copy: which bytes of its files make up a node's directory.
 //!
-//! A copy has two head files, which are overwritten in turn. Each is the magic `CAIRNHD1`, the body's length, the CRC-32 of
-//! magic and body (u32 LE each), and the body: [`Head`] in postcard's encoding. All other files are named by a number.
+//! A copy has two head files, which are overwritten in turn. Each is the magic `CAIRNHD1`, the body's length, the
+//! CRC-32 of magic and body (u32 LE each), and the body: [`Head`] in postcard's encoding. All other files are named by
+//! a number.
 
 use super::{history::Position, members::MemberLists};
 use disk::{Disk, OpenMode};
@@ -15,7 +16,7 @@ use std::{
 
 const MAGIC: &[u8; 8] = b"CAIRNHD1";
 
-/// Several times the size with the largest number of partitions.
+/// Maximum size of a head file: several times what the largest number of partitions needs.
 const MAX_BYTES: u64 = 16 << 20;
 
 /// The first bytes of a file of the node, as stored in a copy.
@@ -102,11 +103,14 @@ impl Head {
                 Err(error) => read_error = Some(error),
             }
         }
-        match heads.into_iter().max_by_key(|head| head.number) {
-            None => read_error.map_or(Ok(None), Err),
-            // The next head overwrites an unreadable one.
-            newest => Ok(newest),
+        let newest = heads.into_iter().max_by_key(|head| head.number);
+        // Beside an intact head, an unreadable one does no harm: the next head overwrites it.
+        if newest.is_none()
+            && let Some(error) = read_error
+        {
+            return Err(error);
         }
+        Ok(newest)
     }
 
     /// Overwrites the older head file, durably. Returns the bytes that were written.
@@ -137,13 +141,13 @@ impl Head {
         Ok(postcard::from_bytes(body).ok().filter(Self::is_valid))
     }
 
+    /// Whether all paths stay within the node's `log` and `snapshots`, and no counter is about to overflow.
     fn is_valid(&self) -> bool {
         let is_inside = |file: &StoredFile| {
             let path = Path::new(&file.path);
-            path.components().all(|part| matches!(part, Component::Normal(_)))
-                && path
-                    .parent()
-                    .is_some_and(|dir| dir == Path::new("log") || dir.starts_with("snapshots"))
+            let is_plain = path.components().all(|part| matches!(part, Component::Normal(_)));
+            let is_known_dir = |dir: &Path| dir == Path::new("log") || dir.starts_with("snapshots");
+            is_plain && path.parent().is_some_and(is_known_dir)
         };
         // Counters are incremented without further checks.
         let mut counters = self.all_files().map(|file| file.number).chain([self.number]);

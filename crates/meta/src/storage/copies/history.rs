@@ -1,10 +1,14 @@
-//! Decides which of two states of a node's directory knows more.
+//! Decides which of two states of a node's directory is newer, such as the directory itself and one of its copies.
+//!
+//! The length of the log cannot tell, because a rolled-back directory grows again. So each state lists the boots that
+//! led to it. A state is older if the other lists its last boot, and has all that this boot wrote. If neither is older,
+//! the states have *forked*, unless a takeover has knowingly given up the last changes of one of them.
 
 use model::NodeId;
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 
-/// A state whose last boot is longer ago counts as older.
+/// The number of boots that a history lists. A state whose last boot precedes all of them counts as older.
 const KEPT_BOOTS: usize = 64;
 
 /// A start after which the node served. Two directories that start from the same state get different nonces.
@@ -51,8 +55,8 @@ pub struct Position {
     pub history: History,
     /// The sequence of the log's last frame.
     pub sequence: u64,
-    /// The checksums of the lists of members that have all but the last changes of this state. Empty if replies did
-    /// not wait for the copies.
+    /// The lists of members, by checksum, whose copies lag behind this state by no more than the allowed time. Empty if
+    /// replies did not wait for the copies.
     pub copied_to: Vec<u32>,
 }
 
@@ -62,7 +66,7 @@ impl Position {
         if self.node != other.node {
             // Only a restore gives the metadata another node.
             let order = self.history.generation?.cmp(&other.history.generation?);
-            return Some(order).filter(|order| order.is_ne());
+            return if order.is_eq() { None } else { Some(order) };
         }
         match (self.leads_to(other), other.leads_to(self)) {
             (true, true) => Some(Ordering::Equal),
@@ -74,29 +78,34 @@ impl Position {
         }
     }
 
-    /// Whether this state's own changes are only the last ones, which a takeover in the history of `later` gave up on
-    /// purpose. That is certain only if the takeover asked the members that made this state's changes copied.
+    /// Whether `later` comes from a takeover that lost only this state's last, uncopied changes. That is certain only
+    /// if the takeover read the heads of the members to which this state was being copied.
     fn was_given_up_by(&self, later: &Self) -> bool {
         let next_takeover = later.history.takeovers.get(self.history.takeovers.len());
         next_takeover.is_some_and(|members| self.copied_to.contains(members))
     }
 
-    /// Like [`Self::compare`], for two directories. A boot that a takeover has never heard of may have come after the
-    /// takeover, so its changes were not given up.
+    /// Like [`Self::compare`], for two directories, each of which may have served after a takeover.
     pub fn compare_directories(&self, other: &Self) -> Option<Ordering> {
-        let beside = |one: &Self, other: &Self| match one.has_boot_in(other) {
-            Some(_) => one.clone(),
-            None => Self { copied_to: Vec::new(), ..one.clone() },
-        };
-        beside(self, other).compare(&beside(other, self))
+        self.as_known_to(other).compare(&other.as_known_to(self))
+    }
+
+    /// This state, but without `copied_to` if `other` does not list its last boot. That boot may have come after a
+    /// takeover by `other`, so its changes must not count as given up.
+    fn as_known_to(&self, other: &Self) -> Self {
+        let is_last_boot_listed = self.is_last_boot_covered_by(other).is_some();
+        if is_last_boot_listed {
+            return self.clone();
+        }
+        Self { copied_to: Vec::new(), ..self.clone() }
     }
 
     /// Whether `later` has passed through this state, or is this state.
     pub fn is_ancestor_of(&self, later: &Self) -> bool {
-        self.node == later.node && self.has_boot_in(later).unwrap_or(false)
+        self.node == later.node && self.is_last_boot_covered_by(later) == Some(true)
     }
 
-    /// Like [`Self::is_ancestor_of`], but a state beyond the memory of `later` gets the benefit of the doubt.
+    /// Like [`Self::is_ancestor_of`], but also true for a state from before all boots that `later` lists.
     fn leads_to(&self, later: &Self) -> bool {
         let Some(first) = later.history.boots.first() else {
             return !self.history.has_boots() && self.sequence <= later.sequence;
@@ -105,19 +114,21 @@ impl Position {
             // An older release may have run on this directory for any length of time.
             return first.number == 1 && self.sequence <= first.after;
         }
-        self.has_boot_in(later).unwrap_or(self.history.boot_number() < first.number)
+        let precedes_listed_boots = self.history.boot_number() < first.number;
+        self.is_last_boot_covered_by(later).unwrap_or(precedes_listed_boots)
     }
 
     /// Whether `later` has all that this state's last boot wrote; `None` if it does not list that boot.
-    fn has_boot_in(&self, later: &Self) -> Option<bool> {
+    fn is_last_boot_covered_by(&self, later: &Self) -> Option<bool> {
         let last = self.history.boots.last()?;
         let boots = &later.history.boots;
         let index = boots.iter().position(|boot| boot == last)?;
-        let end = boots.get(index + 1).map_or(later.sequence, |next| next.after);
-        Some(self.sequence <= end)
+        let end_of_boot = boots.get(index + 1).map_or(later.sequence, |next| next.after);
+        Some(self.sequence <= end_of_boot)
     }
 
-    /// A total order that agrees with [`Self::compare`] for the positions of copies.
+    /// A sort key that agrees with [`Self::compare`] for the positions of copies: the newer state has the greater key.
+    /// The generation decides first, then the number of takeovers, the last boot, and the log.
     pub fn rank(&self) -> impl Ord + use<> {
         let history = &self.history;
         (history.generation, history.takeovers.len(), history.boot_number(), self.sequence)

@@ -6,7 +6,7 @@
 use super::CopyFault;
 use serde::{Deserialize, Serialize};
 
-/// More copies would cost more, and survive more losses than any code.
+/// Further copies would cost writes, only to survive more lost disks than the objects' erasure codes do.
 pub const MAX_MEMBERS: usize = 8;
 
 /// The identities of the members. The last list is current. An earlier one stays until a quorum of its members has
@@ -37,8 +37,8 @@ impl MemberLists {
     /// operator has given it up.
     pub fn has_quorum(&self, passes: impl Fn(&str) -> bool) -> bool {
         self.0.iter().all(|list| {
-            let counts = |member: &&String| passes(member) || !self.contains(member);
-            list.iter().filter(counts).count() >= list.len().div_ceil(2)
+            let passes_or_has_left = |member: &&String| passes(member) || !self.contains(member);
+            list.iter().filter(passes_or_has_left).count() >= list.len().div_ceil(2)
         })
     }
 
@@ -47,6 +47,7 @@ impl MemberLists {
         self.0.iter().any(|list| 2 * list.iter().filter(|id| has_head(id)).count() > list.len())
     }
 
+    /// Makes `members` the current list. Without members, all lists are dropped at once.
     pub fn change_to(&mut self, members: Vec<String>) {
         if members.is_empty() || CopyFault::ForgetOldMembers.is_planted() {
             self.0.clear();

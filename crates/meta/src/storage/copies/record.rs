@@ -11,8 +11,8 @@ const MAX_BYTES: u64 = 1 << 20;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopyRecord {
     pub(super) history: History,
-    /// The log sequence at which the last boot that served ended. A start that fails writes to the log too, and must
-    /// not make a rolled-back directory look newer than its copies.
+    /// Where the log ended when the node last stopped serving. A start that fails writes to the log too, and must not
+    /// make a rolled-back directory look newer than its copies.
     pub(super) ended_at: Option<u64>,
     pub(super) members: MemberLists,
 }

@@ -1,4 +1,7 @@
-//! The copy on one volume, and the rounds that bring it up to a cut. All functions block.
+//! The copy of the metadata on one volume. All functions block.
+//!
+//! A *round* brings the copy up to a *cut*, which is one consistent state of the node's directory. The round appends
+//! the bytes that the copy's files lack, syncs them, and then writes a *head* that lists the files and their lengths.
 
 use super::{
     CopyFault, DIRECTORY, VolumeDir,
@@ -20,11 +23,14 @@ const PIECE_BYTES: u64 = if cfg!(test) { 2 << 10 } else { 8 << 20 };
 
 const BUFFER_BYTES: u64 = 1 << 20;
 
+/// A file is synced after this many bytes, because other syncs on the disk would wait for a large one.
+const SYNC_BYTES: u64 = 8 << 20;
+
 /// Snapshot files, and each section of a base file, end with a hash and less than 4 KiB of padding. So two files that
 /// share this many bytes up to the end of a section are equal up to there.
 const TAIL_BYTES: u64 = 8 << 10;
 
-/// Nothing else reads a copy, so nothing else would find damage.
+/// The interval between verifications of a copy. Nothing else reads a copy, so nothing else would find damage.
 const VERIFY_AFTER_MICROS: u64 = 30 * 24 * 3600 * 1_000_000;
 
 /// What a round has achieved.
@@ -43,47 +49,54 @@ pub struct VolumeCopy {
     /// The newest head on the disk. Its files stay until another head is durable.
     head: Option<Head>,
     /// The bytes of the last head that this value wrote.
-    written: Option<Vec<u8>>,
+    written_head: Option<Vec<u8>>,
     /// The synced bytes of each file, by its path in the node's directory.
     files: BTreeMap<String, StoredFile>,
     snapshots: BTreeMap<u32, StoredSnapshot>,
-    /// The numbers of all files in the directory.
-    numbers: BTreeSet<u64>,
+    /// The names of all files in the directory, other than the heads.
+    file_numbers: BTreeSet<u64>,
     next_number: u64,
     /// Whether the directory's entries are known to be durable.
     is_dir_synced: bool,
     verified_at: Option<u64>,
-    /// The files that a running verification has left, with the part that it has read.
-    unverified: Vec<(StoredFile, StoredFile)>,
+    /// The files that a running verification has yet to finish.
+    unverified: Vec<UnverifiedFile>,
+}
+
+struct UnverifiedFile {
+    expected: StoredFile,
+    /// The length and the checksum of the bytes that were read so far.
+    read: StoredFile,
 }
 
 impl VolumeCopy {
-    /// Reads a volume's copy, if it has one. Keeps the files that are of use to a node at `own`.
-    pub fn open(volume: &VolumeDir, identity: &str, own: &Position) -> io::Result<Self> {
+    /// Reads a volume's copy, if it has one. Rounds continue its files only if the node has passed through its state.
+    pub fn open(volume: &VolumeDir, identity: &str, node_position: &Position) -> io::Result<Self> {
         let disk = &*volume.disk;
         let dir = volume.path.join(DIRECTORY);
         let entries = if disk.exists(&dir)? { disk.read_dir(&dir)? } else { Vec::new() };
-        let numbers = BTreeSet::from_iter(entries.iter().filter_map(|it| it.name.parse().ok()));
+        let file_numbers =
+            BTreeSet::from_iter(entries.iter().filter_map(|entry| entry.name.parse().ok()));
         let head = Head::read_newest(disk, &dir)?;
         let listed = head.iter().flat_map(Head::all_files).map(|file| file.number);
-        let last_number = listed.chain(numbers.last().copied()).max().unwrap_or(0);
+        let last_number = listed.chain(file_numbers.last().copied()).max().unwrap_or(0);
         let mut copy = Self {
             disk: volume.disk.clone(),
             volume: volume.path.clone(),
             identity: identity.to_owned(),
             dir,
             head,
-            written: None,
+            written_head: None,
             files: BTreeMap::new(),
             snapshots: BTreeMap::new(),
-            numbers,
+            file_numbers,
             next_number: last_number.saturating_add(1),
             is_dir_synced: false,
             verified_at: None,
             unverified: Vec::new(),
         };
         if let Some(head) = &copy.head
-            && head.label.position.is_ancestor_of(own)
+            && head.label.position.is_ancestor_of(node_position)
             && head.all_files().all(|file| copy.has_length(file))
         {
             let files = head.log.iter().chain(&head.kept);
@@ -99,7 +112,7 @@ impl VolumeCopy {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.head.is_none() && self.numbers.is_empty()
+        self.head.is_none() && self.file_numbers.is_empty()
     }
 
     fn has_length(&self, stored: &StoredFile) -> bool {
@@ -113,7 +126,7 @@ impl VolumeCopy {
         if !String::from_utf8_lossy(&identity).contains(&self.identity) {
             return Err(io::Error::other("another volume is there now"));
         }
-        let Some((head, written)) = self.head.as_ref().zip(self.written.as_ref()) else {
+        let Some((head, written)) = self.head.as_ref().zip(self.written_head.as_ref()) else {
             return Ok(());
         };
         let file = self.disk.open(&Head::path(&self.dir, head.number), OpenMode::Read)?;
@@ -137,10 +150,12 @@ impl VolumeCopy {
         Ok(())
     }
 
+    /// Copies a piece of the cut's snapshots. If they suffice for a start, also copies the log and writes a head.
+    ///
     /// After an error this value must be dropped.
     pub fn round(&mut self, cut: &Cut) -> io::Result<RoundResult> {
         self.check_disk()?;
-        if self.written.is_none() && !self.is_dir_synced {
+        if self.written_head.is_none() && !self.is_dir_synced {
             self.prepare_dir()?;
             // A round that ran out of space has left files that no head lists.
             self.remove_unused_files()?;
@@ -161,7 +176,9 @@ impl VolumeCopy {
         let mut snapshots = None;
         if can_start || CopyFault::HeadWithoutSnapshot.is_planted() {
             self.copy_log_and_write_head(cut)?;
-            snapshots = Some(self.snapshots.iter().map(|(id, it)| (*id, it.index)).collect());
+            let indexes =
+                self.snapshots.iter().map(|(partition, stored)| (*partition, stored.index));
+            snapshots = Some(indexes.collect());
         }
         self.remove_unused_files()?;
         Ok(RoundResult { snapshots, has_more: !has_snapshots || !self.unverified.is_empty() })
@@ -186,7 +203,7 @@ impl VolumeCopy {
             }
             let mut files = Vec::new();
             for file in &source.files {
-                self.forget_unless_start_of(file)?;
+                self.forget_if_replaced(file)?;
                 let bytes = self.missing_bytes(file).min(budget);
                 budget -= bytes;
                 let stored = self.append(file, bytes)?;
@@ -200,15 +217,16 @@ impl VolumeCopy {
         Ok(true)
     }
 
-    /// Snapshots reuse the names of their files.
-    fn forget_unless_start_of(&mut self, source: &SourceFile) -> io::Result<()> {
+    /// Forgets the stored file at the path of `source`, unless it is a prefix of `source`. A new snapshot may reuse
+    /// the name of an older file.
+    fn forget_if_replaced(&mut self, source: &SourceFile) -> io::Result<()> {
         let Some(stored) = self.files.get(&source.path) else { return Ok(()) };
         let bytes = stored.length.min(TAIL_BYTES);
         let offset = stored.length - bytes;
         let file = self.disk.open(&stored.path_in(&self.dir), OpenMode::Read)?;
-        let is_start = stored.length <= source.length
+        let is_prefix = stored.length <= source.length
             && read(&*file, offset, bytes)? == read(&*source.file, offset, bytes)?;
-        if !is_start {
+        if !is_prefix {
             self.files.remove(&source.path);
         }
         Ok(())
@@ -227,9 +245,8 @@ impl VolumeCopy {
         }
         let end = stored.length + bytes;
         while stored.length < end {
-            // Other syncs on the disk would wait for a large one.
-            let piece_end = end.min(stored.length + (8 << 20));
-            read_on(&*source.file, &mut stored, piece_end, &mut |bytes, offset| {
+            let piece_end = end.min(stored.length + SYNC_BYTES);
+            read_and_extend(&*source.file, &mut stored, piece_end, &mut |bytes, offset| {
                 file.write_all_at(&[IoSlice::new(bytes)], offset)
             })?;
             if !CopyFault::UnsyncedFile.is_planted() {
@@ -243,7 +260,7 @@ impl VolumeCopy {
     fn new_file(&mut self, source: &SourceFile) -> StoredFile {
         let number = self.next_number;
         self.next_number = number.saturating_add(1);
-        self.numbers.insert(number);
+        self.file_numbers.insert(number);
         self.is_dir_synced = false;
         StoredFile { path: source.path.clone(), number, length: 0, crc: 0 }
     }
@@ -267,7 +284,7 @@ impl VolumeCopy {
             kept,
             verified_at: *self.verified_at.get_or_insert(cut.label.time),
         };
-        self.written = Some(head.write(&*self.disk, &self.dir)?);
+        self.written_head = Some(head.write(&*self.disk, &self.dir)?);
         self.head = Some(head);
         Ok(())
     }
@@ -279,7 +296,7 @@ impl VolumeCopy {
     fn remove_unused_files(&mut self) -> io::Result<()> {
         let used = self.files_in_use().chain(self.head.iter().flat_map(Head::all_files));
         let used = BTreeSet::from_iter(used.map(|file| file.number));
-        for number in self.numbers.extract_if(.., |number| !used.contains(number)) {
+        for number in self.file_numbers.extract_if(.., |number| !used.contains(number)) {
             remove_if_present(&*self.disk, &self.dir.join(number.to_string()))?;
         }
         Ok(())
@@ -292,28 +309,26 @@ impl VolumeCopy {
             return Ok(());
         }
         if self.unverified.is_empty() {
-            let unread = |file: &StoredFile| StoredFile { length: 0, crc: 0, ..file.clone() };
-            let files =
-                BTreeMap::from_iter(self.files_in_use().map(|it| ((it.number, it.length), it)));
-            self.unverified =
-                files.into_values().map(|file| (file.clone(), unread(file))).collect();
+            self.unverified = self.files_to_verify();
         }
         let mut budget = PIECE_BYTES;
         while budget > 0
-            && let Some((stored, mut verified)) = self.unverified.pop()
+            && let Some(UnverifiedFile { expected, mut read }) = self.unverified.pop()
         {
-            if !self.numbers.contains(&stored.number) {
+            let is_removed = !self.file_numbers.contains(&expected.number);
+            if is_removed {
                 continue;
             }
-            let bytes = budget.min(stored.length - verified.length);
-            let end = verified.length + bytes;
+            let bytes = budget.min(expected.length - read.length);
+            let end = read.length + bytes;
             budget -= bytes;
-            let file = self.disk.open(&stored.path_in(&self.dir), OpenMode::Read);
+            let file = self.disk.open(&expected.path_in(&self.dir), OpenMode::Read);
             let outcome =
-                file.and_then(|file| read_on(&*file, &mut verified, end, &mut |_, _| Ok(())));
-            if outcome.is_ok() && end < stored.length {
-                self.unverified.push((stored, verified));
-            } else if verified != stored {
+                file.and_then(|file| read_and_extend(&*file, &mut read, end, &mut |_, _| Ok(())));
+            if outcome.is_ok() && end < expected.length {
+                self.unverified.push(UnverifiedFile { expected, read });
+            } else if read != expected {
+                // A failed read ends here too, because it leaves `read` too short.
                 tracing::warn!(path = %self.dir.display(), "a copy of the metadata is damaged: writing it again");
                 self.files.clear();
                 self.snapshots.clear();
@@ -326,13 +341,25 @@ impl VolumeCopy {
         Ok(())
     }
 
+    /// The files in use, each once for every length at which it has a checksum.
+    fn files_to_verify(&self) -> Vec<UnverifiedFile> {
+        let distinct =
+            BTreeMap::from_iter(self.files_in_use().map(|file| ((file.number, file.length), file)));
+        let unverified = distinct.into_values().map(|file| UnverifiedFile {
+            expected: file.clone(),
+            read: StoredFile { length: 0, crc: 0, ..file.clone() },
+        });
+        unverified.collect()
+    }
+
     /// Removes the copy.
     pub fn erase(&mut self) -> io::Result<()> {
         self.check_disk()?;
         if !self.disk.exists(&self.dir)? {
             return Ok(());
         }
-        // The older head goes first, or a crash could leave it as the newest.
+        // The older head goes first, or a crash could leave it as the newest. The two head files alternate, so the
+        // older head is in the file of the next one.
         let newest = self.head.take().map_or(0, |head| head.number);
         for number in [newest + 1, newest] {
             remove_if_present(&*self.disk, &Head::path(&self.dir, number))?;
@@ -359,8 +386,9 @@ fn read(file: &dyn File, offset: u64, bytes: u64) -> io::Result<Vec<u8>> {
     Ok(buffer)
 }
 
-/// Reads a file from the end of `part` up to `end`, and extends `part`. `each` gets the bytes with their offsets.
-pub(super) fn read_on(
+/// Reads a file from the end of `part` up to `end`, and adds the bytes to the length and the checksum of `part`. `each`
+/// gets the bytes with their offsets.
+pub(super) fn read_and_extend(
     file: &dyn File,
     part: &mut StoredFile,
     end: u64,

@@ -1,4 +1,7 @@
 //! The copier's state for one volume, and the jobs that it runs there.
+//!
+//! A job opens the volume's copy of the metadata, extends it by a round, or erases it. The job owns the copy while it
+//! runs, and [`Slot::finish`] takes the result. [`super`] defines the terms.
 
 use super::{
     CopyTarget,
@@ -29,7 +32,7 @@ const FULL_RETRY_DELAY: Duration = Duration::from_secs(30);
 const FLASH_SYNC_TIME: Duration = Duration::from_millis(3);
 
 /// The last head that this process wrote to a volume.
-pub struct Held {
+pub struct WrittenHead {
     pub sequence: u64,
     pub version: u64,
     /// The index of each partition's snapshot.
@@ -45,6 +48,7 @@ pub enum Outcome {
     Erased,
 }
 
+/// What the copier knows about one volume and its copy.
 pub struct Slot {
     pub target: CopyTarget,
     /// `None` before the copy is opened, during a job, and after an error or an erasure.
@@ -60,15 +64,17 @@ pub struct Slot {
     pub is_erased: bool,
     /// Whether the copy is too far behind for replies to wait for it.
     is_behind: bool,
-    has_more: bool,
-    pub held: Option<Held>,
+    /// Whether a round has work even if nothing changes, such as the rest of a snapshot.
+    has_unfinished_work: bool,
+    pub written_head: Option<WrittenHead>,
+    /// `None` until a round has measured the disk.
     pub is_flash: Option<bool>,
     /// The error of the last job, until a round succeeds.
     pub error: Option<io::Error>,
 }
 
 impl Slot {
-    /// A volume that is there at the start is expected to be current.
+    /// `is_late` means that the volume has appeared after the server's start. Its copy then counts as behind.
     pub fn new(target: CopyTarget, is_late: bool) -> Self {
         Self {
             target,
@@ -80,8 +86,8 @@ impl Slot {
             is_wanted: false,
             is_erased: false,
             is_behind: is_late,
-            has_more: false,
-            held: None,
+            has_unfinished_work: false,
+            written_head: None,
             is_flash: None,
             error: None,
         }
@@ -104,16 +110,22 @@ impl Slot {
 
     /// Whether the copy has a head that this process wrote, and follows the log.
     pub fn is_current(&self) -> bool {
-        self.is_following() && self.held.is_some()
+        self.is_following() && self.written_head.is_some()
     }
 
-    pub fn has_reached(&self, sequence: u64, version: u64) -> bool {
-        self.held.as_ref().is_some_and(|held| held.sequence >= sequence && held.version >= version)
+    /// Whether this process has written a head that covers the log up to `sequence`.
+    pub fn has_sequence(&self, sequence: u64) -> bool {
+        self.written_head.as_ref().is_some_and(|head| head.sequence >= sequence)
+    }
+
+    /// Whether this process has written a head with at least this [`version`](super::head::CutLabel::version).
+    pub fn has_version(&self, version: u64) -> bool {
+        self.written_head.as_ref().is_some_and(|head| head.version >= version)
     }
 
     /// The head that the volume had when it was opened, until this process has written one.
     pub fn found_head(&self) -> Option<&Head> {
-        self.copy.as_ref()?.head().filter(|_| self.held.is_none())
+        self.copy.as_ref()?.head().filter(|_| self.written_head.is_none())
     }
 
     fn is_ready(&self) -> bool {
@@ -126,47 +138,55 @@ impl Slot {
 
     /// Whether a round is due. The pieces of a snapshot wait for the next review, so that the disk has time for chunks.
     pub fn needs_round(&self, sequence: u64, version: u64, is_review: bool) -> bool {
-        let is_due = match self.is_behind {
-            true => self.has_more || is_review,
-            false => !self.has_reached(sequence, version) || (self.has_more && is_review),
+        let is_due = if self.is_behind {
+            self.has_unfinished_work || is_review
+        } else {
+            let is_up_to_date = self.has_sequence(sequence) && self.has_version(version);
+            !is_up_to_date || (self.has_unfinished_work && is_review)
         };
         self.is_ready() && self.is_wanted && self.copy.is_some() && self.may_retry() && is_due
     }
 
     pub fn has_work(&self) -> bool {
-        self.is_busy() || (self.is_wanted && self.target.is_working && self.has_more)
+        self.is_busy() || (self.is_wanted && self.target.is_working && self.has_unfinished_work)
     }
 
-    pub fn open_job(&mut self, own: impl FnOnce() -> Position) -> Option<Job> {
-        let is_done = self.is_erased && !self.is_wanted && self.is_examined;
-        if !self.is_ready() || self.copy.is_some() || is_done || !self.may_retry() {
+    /// The job that opens the copy, if that is needed and possible now. `node_position` returns the state of the
+    /// node's own directory.
+    pub fn open_job(&mut self, node_position: impl FnOnce() -> Position) -> Option<Job> {
+        let is_unused = self.is_erased && !self.is_wanted && self.is_examined;
+        let needs_opening = self.copy.is_none() && !is_unused;
+        if !self.is_ready() || !needs_opening || !self.may_retry() {
             return None;
         }
         self.busy_since = Some(Instant::now());
         let target = self.target.clone();
-        let own = own();
+        let node_position = node_position();
         Some(Box::new(move || {
             let disk_name = disk_name(&*target.dir.disk, &target.dir.path)?;
-            let copy = VolumeCopy::open(&target.dir, &target.identity, &own)?;
+            let copy = VolumeCopy::open(&target.dir, &target.identity, &node_position)?;
             Ok(Outcome::Opened { copy: Box::new(copy), disk_name })
         }))
     }
 
-    /// The caller has checked [`Self::needs_round`].
-    pub fn round_job(&mut self, cut: Arc<Cut>, needs_hardware: bool) -> Option<Job> {
+    /// The job that brings the copy up to `cut`. The caller has checked [`Self::needs_round`]. With `detects_flash`,
+    /// the first such job also measures the disk.
+    pub fn round_job(&mut self, cut: Arc<Cut>, detects_flash: bool) -> Option<Job> {
         let mut copy = self.copy.take()?;
         self.busy_since = Some(Instant::now());
         self.is_erased = false;
-        let volume = (needs_hardware && self.is_flash.is_none()).then(|| self.target.dir.clone());
+        let needs_measuring = detects_flash && self.is_flash.is_none();
+        let volume_to_measure = needs_measuring.then(|| self.target.dir.clone());
         Some(Box::new(move || {
             let result = copy.round(&cut)?;
-            let is_flash = volume.map(|volume| {
+            let is_flash = volume_to_measure.map(|volume| {
                 is_flash(&*volume.disk, &volume.path.join(super::DIRECTORY)).unwrap_or(false)
             });
             Ok(Outcome::Copied { copy, cut, result, is_flash })
         }))
     }
 
+    /// The job that erases the copy, if the copy is open and has files.
     pub fn erase_job(&mut self) -> Option<Job> {
         if !self.is_ready() || self.is_erased {
             return None;
@@ -174,17 +194,18 @@ impl Slot {
         let mut copy = self.copy.take()?;
         self.busy_since = Some(Instant::now());
         self.is_behind = true;
-        self.held = None;
+        self.written_head = None;
         Some(Box::new(move || copy.erase().map(|()| Outcome::Erased)))
     }
 
+    /// Records the result of the running job.
     pub fn finish(&mut self, outcome: io::Result<Outcome>) {
         self.busy_since = None;
         match outcome {
             Ok(Outcome::Opened { copy, disk_name }) => {
                 self.is_erased = copy.is_empty();
                 self.is_behind |= copy.head().is_none();
-                self.has_more = true;
+                self.has_unfinished_work = true;
                 self.copy = Some(copy);
                 self.disk_name = disk_name;
                 self.is_examined = true;
@@ -193,11 +214,12 @@ impl Slot {
                 self.copy = Some(copy);
                 self.error = None;
                 self.is_flash = self.is_flash.or(is_flash);
-                self.has_more = result.has_more;
+                self.has_unfinished_work = result.has_more;
                 self.is_behind = result.snapshots.is_none();
                 if let Some(snapshots) = result.snapshots {
                     let sequence = cut.label.position.sequence;
-                    self.held = Some(Held { sequence, version: cut.label.version, snapshots });
+                    self.written_head =
+                        Some(WrittenHead { sequence, version: cut.label.version, snapshots });
                 }
             }
             Ok(Outcome::Erased) => {
@@ -212,8 +234,8 @@ impl Slot {
                 self.retry_at = Some(Instant::now() + RETRY_DELAY);
                 self.error = Some(error);
                 self.is_behind = true;
-                self.has_more = false;
-                self.held = None;
+                self.has_unfinished_work = false;
+                self.written_head = None;
             }
         }
     }
@@ -245,5 +267,6 @@ fn is_flash(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
     }
     disk.remove_file(&path)?;
     times.sort();
-    Ok(times[times.len() / 2] < FLASH_SYNC_TIME)
+    let median = times[times.len() / 2];
+    Ok(median < FLASH_SYNC_TIME)
 }

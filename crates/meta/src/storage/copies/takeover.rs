@@ -1,11 +1,14 @@
-//! Compares a node's directory with its copies before the node opens it, and replaces a directory that knows less.
+//! Replaces a node's directory with its newest copy if the directory is missing, damaged or older: a *takeover*.
+//!
+//! Before the node opens its directory, the server calls [`find_copies`], then [`plan_start`], and then, if the plan
+//! says so, [`Takeover::run`]. [`super`] defines the terms.
 
 use super::{
     CopyFault, DIRECTORY, beside_queue,
     head::{Head, StoredFile},
     history::Position,
     record::CopyRecord,
-    round::read_on,
+    round::read_and_extend,
 };
 use crate::{Error, storage::identity::NodeIdentity};
 use disk::{Disk, OpenMode};
@@ -24,7 +27,8 @@ use std::{
 /// point, so it cannot be renamed.
 const BUILDING: &str = "takeover";
 
-/// What a takeover replaces. Without the first entry a directory is damaged, so that entry leaves first and comes last.
+/// What a takeover replaces. The identity file leaves first and arrives last, so that a directory which is half
+/// replaced counts as missing.
 const PARTS: [&str; 5] = [NodeIdentity::FILE, CopyRecord::FILE, "state", "log", "snapshots"];
 
 /// A volume's directory.
@@ -43,21 +47,25 @@ pub struct FoundCopy {
 
 /// The copies on some volumes, newest first. A volume that cannot be read within `patience` has none.
 pub async fn find_copies(volumes: Vec<VolumeDir>, patience: Duration) -> Vec<FoundCopy> {
-    let find = async |volume: VolumeDir| {
-        let dir = volume.path.join(DIRECTORY);
-        let disk = volume.disk.clone();
-        let reading = beside_queue(disk.clone(), move || Head::read_newest(&*disk, &dir));
-        let head = tokio::time::timeout(patience, reading).await.ok()?;
-        let path = volume.path.display();
-        let head = head.inspect_err(
-            |error| tracing::warn!(%path, %error, "cannot read a copy of the metadata"),
-        );
-        Some(FoundCopy { head: head.ok()??, volume })
-    };
-    let mut copies =
-        Vec::from_iter(join_all(volumes.into_iter().map(find)).await.into_iter().flatten());
+    let reads = volumes.into_iter().map(|volume| find_copy(volume, patience));
+    let mut copies = Vec::from_iter(join_all(reads).await.into_iter().flatten());
     copies.sort_by_key(|copy| Reverse((copy.position().rank(), copy.head.label.version)));
     copies
+}
+
+async fn find_copy(volume: VolumeDir, patience: Duration) -> Option<FoundCopy> {
+    let dir = volume.path.join(DIRECTORY);
+    let disk = volume.disk.clone();
+    let reading = beside_queue(disk.clone(), move || Head::read_newest(&*disk, &dir));
+    match tokio::time::timeout(patience, reading).await {
+        Ok(Ok(head)) => head.map(|head| FoundCopy { volume, head }),
+        Ok(Err(error)) => {
+            let path = volume.path.display();
+            tracing::warn!(%path, %error, "cannot read a copy of the metadata");
+            None
+        }
+        Err(_timed_out) => None,
+    }
 }
 
 impl FoundCopy {
@@ -112,9 +120,11 @@ impl FoundCopy {
     pub fn extract(&self, disk: &dyn Disk, to: &Path) -> Result<bool, Error> {
         let failed = |source| Error::Io { action: "write", path: to.into(), source };
         let mut dirs = BTreeSet::from([to.join("log"), to.join("snapshots")]);
-        dirs.extend(
-            self.head.named_files().filter_map(|file| Some(to.join(&file.path).parent()?.into())),
-        );
+        for file in self.head.named_files() {
+            if let Some(parent) = to.join(&file.path).parent() {
+                dirs.insert(parent.to_owned());
+            }
+        }
         dirs.iter().try_for_each(|dir| disk.create_dir_all(dir)).map_err(failed)?;
         for file in self.head.named_files() {
             if let Err(error) = self.extract_file(file, disk, to).map_err(failed)? {
@@ -126,7 +136,8 @@ impl FoundCopy {
         dirs.iter().try_for_each(|dir| disk.sync_dir(dir)).map_err(failed)?;
         let label = &self.head.label;
         let mut history = label.position.history.clone();
-        history.takeovers.push(label.members.checksums().pop().unwrap_or(0));
+        let current_members = label.members.checksums().pop().unwrap_or(0);
+        history.takeovers.push(current_members);
         let ended_at = Some(label.position.sequence);
         CopyRecord { history, ended_at, members: label.members.clone() }.save(disk, to)?;
         disk::replace_file(disk, &to.join(NodeIdentity::FILE), &label.identity).map_err(failed)?;
@@ -142,18 +153,24 @@ impl FoundCopy {
     ) -> io::Result<io::Result<()>> {
         let target = disk.open(&to.join(&stored.path), OpenMode::CreateNew)?;
         let mut extracted = StoredFile { length: 0, crc: 0, ..stored.clone() };
+        // A failed write also ends the reading. It is kept apart, so that it does not count as damage.
         let mut written = Ok(());
         let path = stored.path_in(&self.volume.path.join(DIRECTORY));
         let read = self.volume.disk.open(&path, OpenMode::Read).and_then(|source| {
-            read_on(&*source, &mut extracted, stored.length, &mut |bytes, offset| {
+            read_and_extend(&*source, &mut extracted, stored.length, &mut |bytes, offset| {
                 written = target.write_all_at(&[IoSlice::new(bytes)], offset);
-                written.as_ref().map(|_| ()).map_err(|error| error.kind().into())
+                match &written {
+                    Ok(()) => Ok(()),
+                    Err(error) => Err(error.kind().into()),
+                }
             })
         });
         written?;
         target.sync_data()?;
-        let mismatch = || io::Error::other("it does not match its checksum");
-        Ok(read.and_then(|()| (extracted == *stored).then_some(()).ok_or_else(mismatch)))
+        if read.is_ok() && extracted != *stored {
+            return Ok(Err(io::Error::other("it does not match its checksum")));
+        }
+        Ok(read)
     }
 }
 
@@ -161,7 +178,7 @@ impl FoundCopy {
 pub enum Start {
     /// Nothing: no copy knows more than the directory.
     Ordinary,
-    /// The same, but all copies are of this other cluster.
+    /// Nothing, but all copies belong to another cluster than the directory does.
     OtherCluster(ClusterId),
     Takeover(Takeover),
 }
@@ -183,30 +200,32 @@ pub fn plan_start(disk: &dyn Disk, dir: &Path, mut copies: Vec<FoundCopy>) -> Re
         return check_no_takeover_began(disk, dir).map(|()| Start::Ordinary);
     }
     let own = OwnDirectory::read(disk, dir)?;
-    let count = |cluster| copies.iter().filter(|copy| copy.cluster() == cluster).count();
     let cluster = match &own {
         Ok(own) => own.identity.cluster,
-        Err(_) => copies.iter().map(FoundCopy::cluster).max_by_key(|cluster| count(*cluster)),
+        Err(_) => most_common_cluster(&copies),
     };
-    let other_cluster = copies.first().map(FoundCopy::cluster);
+    let cluster_of_newest = copies.first().map(FoundCopy::cluster);
     copies.retain(|copy| Some(copy.cluster()) == cluster);
-    let other_cluster = other_cluster.filter(|_| copies.is_empty());
+    let start_without_takeover = match cluster_of_newest {
+        Some(other_cluster) if copies.is_empty() => Start::OtherCluster(other_cluster),
+        _ => Start::Ordinary,
+    };
     if let Ok(OwnDirectory { identity, .. }) = &own
         && (identity.has_peers || identity.joining)
     {
-        // A cluster has replaced the node that made these.
+        // Copies that another node made are obsolete: the cluster has replaced that node.
         copies.retain(|copy| copy.position().node == identity.id);
     }
     let reason = match own {
         Err(reason) => reason,
         Ok(own) => {
-            let is_older = |newest: &FoundCopy| {
+            let is_older = copies.first().is_some_and(|newest| {
                 own.position.compare(newest.position()) == Some(Ordering::Less)
-            };
-            if !copies.first().is_some_and(is_older) || CopyFault::OlderWins.is_planted() {
+            });
+            if !is_older || CopyFault::OlderWins.is_planted() {
                 check_no_fork(dir, &own.position, &copies)?;
                 own.record_end(disk, dir)?;
-                return Ok(other_cluster.map_or(Start::Ordinary, Start::OtherCluster));
+                return Ok(start_without_takeover);
             }
             own.damage.unwrap_or_else(|| "is older than its copies".to_owned())
         }
@@ -218,6 +237,11 @@ pub fn plan_start(disk: &dyn Disk, dir: &Path, mut copies: Vec<FoundCopy>) -> Re
     Ok(Start::Takeover(Takeover { reason, copies }))
 }
 
+fn most_common_cluster(copies: &[FoundCopy]) -> Option<ClusterId> {
+    let count = |cluster| copies.iter().filter(|copy| copy.cluster() == cluster).count();
+    copies.iter().map(FoundCopy::cluster).max_by_key(|cluster| count(*cluster))
+}
+
 /// The newest of several directories of one cluster, as a takeover to another disk leaves them. Passes over those that
 /// are missing or unreadable, because [`plan_start`] still compares the result with the copies. Blocks.
 ///
@@ -227,8 +251,12 @@ pub fn newest_directory<'a>(
     disk: &dyn Disk,
     dirs: &'a [PathBuf],
 ) -> Result<Option<&'a PathBuf>, Error> {
-    let read = |dir: &'a PathBuf| Some((dir, OwnDirectory::read(disk, dir).ok()?.ok()?.position));
-    let mut found = Vec::from_iter(dirs.iter().filter_map(read));
+    let mut found = Vec::new();
+    for dir in dirs {
+        if let Ok(Ok(own)) = OwnDirectory::read(disk, dir) {
+            found.push((dir, own.position));
+        }
+    }
     found.sort_by_key(|(_, position)| Reverse(position.rank()));
     let Some((newest, newest_position)) = found.first() else { return Ok(None) };
     let forked =
@@ -240,13 +268,14 @@ pub fn newest_directory<'a>(
     Err(Error::Forked { one_side: vec![PathBuf::clone(newest)], other_side })
 }
 
+/// Fails if a copy has forked from `newest`, the state in `path`. The error lists the directories of both sides.
 fn check_no_fork(path: &Path, newest: &Position, copies: &[FoundCopy]) -> Result<(), Error> {
     let has_forked = |copy: &&FoundCopy| copy.position().compare(newest).is_none();
     let forked = Vec::from_iter(copies.iter().filter(has_forked));
     if forked.is_empty() || CopyFault::OlderWins.is_planted() {
         return Ok(());
     }
-    // A copy from before the fork belongs to both sides.
+    // A copy from before the fork conflicts with neither side, and is not listed.
     let is_on_own_side = |copy: &&FoundCopy| {
         !has_forked(copy)
             && forked.iter().any(|other| other.position().compare(copy.position()).is_none())
@@ -257,7 +286,7 @@ fn check_no_fork(path: &Path, newest: &Position, copies: &[FoundCopy]) -> Result
     Err(Error::Forked { one_side, other_side: forked.into_iter().map(dir_of).collect() })
 }
 
-/// The node would take the remains of an interrupted takeover for a new directory.
+/// Fails on the remains of an interrupted takeover, which the node would take for a new directory.
 fn check_no_takeover_began(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
     let exists = |name| disk.exists(&dir.join(name)).unwrap_or(false);
     if exists(BUILDING) && !exists(NodeIdentity::FILE) {
@@ -268,6 +297,7 @@ fn check_no_takeover_began(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
     Ok(())
 }
 
+/// The node's own directory, as opposed to a copy.
 struct OwnDirectory {
     identity: NodeIdentity,
     record: CopyRecord,
@@ -295,23 +325,23 @@ impl OwnDirectory {
             Err(error) => return Err(Error::Log { path, source: error.into() }),
         };
         let sequence = record.ended_at.map_or(sequence, |ended_at| ended_at.min(sequence));
-        // A directory that loses is only set aside.
+        // This presumes that replies waited for the copies. If not, nothing is destroyed: a takeover only sets the
+        // directory aside.
         let copied_to = record.members.checksums();
         let position =
             Position { node: identity.id, history: record.history.clone(), sequence, copied_to };
         Ok(Ok(Self { identity, record, position, damage }))
     }
 
+    /// Saves [`CopyRecord::ended_at`], before this start writes to the log.
     fn record_end(self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
-        if !self.record.history.has_boots()
-            || self.record.ended_at.is_some()
-            || self.damage.is_some()
-        {
+        let lacks_end = self.record.history.has_boots() && self.record.ended_at.is_none();
+        if !lacks_end || self.damage.is_some() {
             return Ok(());
         }
         let record = CopyRecord { ended_at: Some(self.position.sequence), ..self.record };
         match record.save(disk, dir) {
-            // The node frees its ballast only when it opens.
+            // A full disk must not stop the start: the node frees its ballast only when it opens.
             Err(Error::Io { source, .. }) if disk::is_full(&source) => Ok(()),
             saved => saved,
         }
@@ -345,7 +375,8 @@ impl Takeover {
             |source| Error::Io { action: "replace the metadata in", path: dir.into(), source };
         let building = dir.join(BUILDING);
         for copy in &self.copies {
-            // A newer copy that is damaged may be the only one here with a copied change.
+            // The newer copies were damaged, and may have been the only ones here with some copied change. So the
+            // remaining copies must be a quorum by themselves.
             let is_no_newer =
                 |other: &&FoundCopy| other.position().rank() <= copy.position().rank();
             let mut witnesses = vec![copy.clone()];
@@ -369,10 +400,11 @@ pub fn has_quorum(copies: &[FoundCopy]) -> bool {
     let Some(first) = copies.first() else { return false };
     let members = &first.head.label.members;
     let volumes = BTreeSet::from_iter(copies.iter().map(|copy| copy.head.volume.as_str()));
-    volumes.into_iter().filter(|volume| members.contains(volume)).count() >= members.heads_needed()
-        || CopyFault::TakeoverWithoutQuorum.is_planted()
+    let found_members = volumes.into_iter().filter(|volume| members.contains(volume)).count();
+    found_members >= members.heads_needed() || CopyFault::TakeoverWithoutQuorum.is_planted()
 }
 
+/// Moves the old [`PARTS`] of `dir` into `aside`, and the new ones from [`BUILDING`] into `dir`.
 fn exchange_parts(disk: &dyn Disk, dir: &Path, aside: &Path) -> io::Result<()> {
     let building = dir.join(BUILDING);
     let move_part = |name: &str, from: &Path, to: &Path| {

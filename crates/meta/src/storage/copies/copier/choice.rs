@@ -1,4 +1,4 @@
-//! Chooses the volumes that get a copy, and the members among them.
+//! Chooses the volumes that get a copy of the metadata, and the *members* among them, whose copies count for a quorum.
 
 use super::Copier;
 use crate::storage::copies::{
@@ -9,13 +9,16 @@ use crate::storage::copies::{
 use std::{collections::BTreeSet, sync::Arc};
 
 impl Copier {
-    pub(super) fn follow_targets(&mut self, is_late: bool) {
+    /// Keeps one slot for each volume that the server has open now. `is_late` is as for [`Slot::new`].
+    pub(super) fn update_slots(&mut self, is_late: bool) {
         let targets = (self.settings.targets)();
-        // A slot stays until its job has returned, so that a volume never has two writers.
         self.slots.retain(|identity, slot| {
-            let is_same = |disk| Arc::ptr_eq(disk, &slot.target.dir.disk);
-            match targets.iter().find(|it| it.identity == *identity && is_same(&it.dir.disk)) {
+            let same_volume = targets.iter().find(|target| {
+                target.identity == *identity && Arc::ptr_eq(&target.dir.disk, &slot.target.dir.disk)
+            });
+            match same_volume {
                 Some(target) => slot.target = target.clone(),
+                // A slot stays until its job has returned, so that a volume never has two writers.
                 None if slot.is_busy() => slot.target.is_working = false,
                 None => return false,
             }
@@ -37,55 +40,77 @@ impl Copier {
         self.given_up = self.source.given_up();
         let given_up = &self.given_up;
         let members = &self.record.members;
-        let is_unseen = |id: &&String| !self.slots.get(*id).is_some_and(|slot| slot.is_examined);
-        let unseen =
-            members.current().iter().filter(is_unseen).filter(|id| !given_up.contains(*id));
-        let mut places = MAX_MEMBERS.saturating_sub(unseen.count());
-        let mut disks = BTreeSet::from_iter(self.disk_name.clone());
+        // A member that is away, or not examined yet, keeps its place.
+        let is_awaited = |id: &&String| {
+            let is_examined = self.slots.get(*id).is_some_and(|slot| slot.is_examined);
+            !is_examined && !given_up.contains(*id)
+        };
+        let awaited_members = members.current().iter().filter(is_awaited).count();
+        let mut free_places = MAX_MEMBERS.saturating_sub(awaited_members);
+        let mut used_disks = BTreeSet::from_iter(self.disk_name.clone());
         let mut slots = Vec::from_iter(self.slots.iter_mut().filter(|(_, slot)| slot.is_examined));
+        // False sorts first: members come before others, then volumes with space, then those chosen last time.
         slots.sort_by_key(|(id, slot)| (!members.contains(id), slot.is_full(), !slot.is_wanted));
         for (identity, slot) in slots {
-            slot.is_wanted = !self.is_off
-                && places > 0
-                && cluster.is_some()
-                && slot.target.cluster == cluster
-                && !given_up.contains(identity)
-                && (slot.target.is_declared_disk
-                    || slot.disk_name.clone().is_none_or(|name| disks.insert(name)));
-            places -= usize::from(slot.is_wanted);
+            let is_in_cluster = cluster.is_some() && slot.target.cluster == cluster;
+            let is_eligible = !self.is_off && is_in_cluster && !given_up.contains(identity);
+            slot.is_wanted = is_eligible && free_places > 0 && claim_disk(slot, &mut used_disks);
+            if slot.is_wanted {
+                free_places -= 1;
+            }
         }
     }
 
     /// The members as they should be now.
     pub(super) fn next_members(&self) -> MemberLists {
         let mut lists = self.record.members.clone();
-        let is_erased = |id: &str| self.slots.get(id).is_some_and(|slot| slot.is_erased);
-        let given_up = &self.given_up;
         if self.is_off {
-            if !lists.allows_takeover(|id| !is_erased(id) && !given_up.contains(id)) {
+            // The members stay on record until so many copies are erased that no takeover is possible.
+            if !lists.allows_takeover(|id| self.may_have_head(id)) {
                 lists.change_to(Vec::new());
             }
             return lists;
         }
-        let has_left = |id: &String| {
-            let slot = self.slots.get(id);
-            given_up.contains(id)
-                || slot.is_some_and(|it| it.is_erased && (it.is_full() || !it.is_wanted))
-        };
-        let mut members =
-            Vec::from_iter(lists.current().iter().filter(|id| !has_left(id)).cloned());
-        // One change at a time adds members, so the lists stay few.
+        let mut members = lists.current().to_vec();
+        members.retain(|id| !self.has_left(id));
+        // Members are added only between changes, so the lists stay few.
         if !lists.is_changing() {
-            let complete =
-                self.slots.iter().filter(|(_, slot)| slot.is_wanted && slot.is_current());
-            let new = complete.map(|(id, _)| id).filter(|id| !lists.contains(id) && !has_left(id));
-            members.extend(new.cloned());
+            for (id, slot) in &self.slots {
+                let has_complete_copy = slot.is_wanted && slot.is_current();
+                if has_complete_copy && !lists.contains(id) && !self.has_left(id) {
+                    members.push(id.clone());
+                }
+            }
         }
+        let knows_current_list = |slot: &Slot| slot.has_version(self.members_version);
         if members != lists.current() {
             lists.change_to(members);
-        } else if lists.is_changing() && self.has_quorum_at(0, self.members_version) {
+        } else if lists.is_changing() && self.has_quorum_where(knows_current_list) {
             lists.settle();
         }
         lists
+    }
+
+    /// Whether a takeover might still find a head on a volume.
+    fn may_have_head(&self, identity: &str) -> bool {
+        let is_erased = self.slots.get(identity).is_some_and(|slot| slot.is_erased);
+        !is_erased && !self.given_up.contains(identity)
+    }
+
+    /// Whether a volume is given up, or has no copy and is not about to get one.
+    fn has_left(&self, identity: &str) -> bool {
+        let stays_erased = |slot: &Slot| slot.is_erased && (slot.is_full() || !slot.is_wanted);
+        self.given_up.contains(identity) || self.slots.get(identity).is_some_and(stays_erased)
+    }
+}
+
+/// Adds a volume's disk to `used_disks`. Returns false if the disk is known to hold the metadata or a copy already.
+fn claim_disk(slot: &Slot, used_disks: &mut BTreeSet<String>) -> bool {
+    if slot.target.is_declared_disk {
+        return true;
+    }
+    match &slot.disk_name {
+        Some(name) => used_disks.insert(name.clone()),
+        None => true,
     }
 }

@@ -10,21 +10,43 @@ use diagnosis::CopyStatus;
 use std::{collections::BTreeMap, time::Duration};
 
 impl Copier {
+    /// For how long an acknowledged change may be missing from the copies.
     pub(super) fn lag(&self) -> Duration {
         if let Lag::Fixed(lag) = self.settings.lag {
             return lag;
         }
-        let measured =
-            self.slots.values().filter(|slot| slot.is_wanted).filter_map(|slot| slot.is_flash);
-        // False sorts first.
-        if measured.min() == Some(true) { Duration::ZERO } else { Lag::ON_HARD_DISKS }
+        let has_flash = self.wanted_slots().any(|slot| slot.is_flash == Some(true));
+        let has_hard_disk = self.wanted_slots().any(|slot| slot.is_flash == Some(false));
+        if has_flash && !has_hard_disk { Duration::ZERO } else { Lag::ON_HARD_DISKS }
     }
 
+    /// Updates the gate's [`Progress`], and wakes those who wait if it has changed.
     pub(super) fn publish(&self) {
-        let members = &self.record.members;
+        let has_members = !self.record.members.current().is_empty();
         let has_other_disk =
             self.slots.values().any(|slot| slot.is_examined && !self.is_on_own_disk(slot));
-        let mode = if members.current().is_empty() {
+        let mode = self.mode();
+        let copied = if mode == Mode::NoMembers { 0 } else { self.copied_sequence() };
+        let has_status = !self.has_peers && (has_other_disk || has_members);
+        let status = has_status.then(|| self.status(mode));
+        self.gate.progress.send_if_modified(|progress| {
+            let next = Progress {
+                mode,
+                lag: self.lag(),
+                copied: progress.copied.max(copied),
+                snapshots: self.oldest_snapshots(),
+                is_paused: self.is_off,
+                is_minority: self.is_minority(),
+                status,
+            };
+            let has_changed = next != *progress;
+            *progress = next;
+            has_changed
+        });
+    }
+
+    fn mode(&self) -> Mode {
+        if self.record.members.current().is_empty() {
             let may_have_head =
                 |slot: &Slot| slot.is_wanted || (slot.is_examined && !slot.is_erased);
             if self.slots.values().any(may_have_head) { Mode::NoMembers } else { Mode::Unused }
@@ -32,43 +54,42 @@ impl Copier {
             Mode::Copying
         } else {
             Mode::NoQuorum
-        };
-        let held = || self.slots.values().filter_map(|slot| slot.held.as_ref());
-        let copied = held().map(|held| held.sequence).filter(|it| self.has_quorum_at(*it, 0)).max();
-        let has_status = !self.has_peers && (has_other_disk || !members.current().is_empty());
-        let status = has_status.then(|| self.status(mode));
-        self.gate.progress.send_if_modified(|progress| {
-            let next = Progress {
-                mode,
-                lag: self.lag(),
-                copied: progress
-                    .copied
-                    .max(copied.filter(|_| mode != Mode::NoMembers).unwrap_or(0)),
-                snapshots: self.oldest_snapshots(),
-                is_paused: self.is_off,
-                is_minority: self.is_minority(),
-                status,
-            };
-            std::mem::replace(progress, next) != *progress
-        });
+        }
     }
 
+    /// The highest log sequence that a quorum of the members has, or 0.
+    fn copied_sequence(&self) -> u64 {
+        let heads = self.slots.values().filter_map(|slot| slot.written_head.as_ref());
+        let is_copied = |sequence: &u64| self.has_quorum_where(|slot| slot.has_sequence(*sequence));
+        heads.map(|head| head.sequence).filter(is_copied).max().unwrap_or(0)
+    }
+
+    /// See [`Progress::is_minority`].
     fn is_minority(&self) -> bool {
-        let is_present = |id: &str| self.slots.get(id).is_some_and(|slot| slot.target.is_working);
-        self.settings.is_on_data_disk && !self.is_off && !self.record.members.has_quorum(is_present)
+        self.settings.is_on_data_disk
+            && !self.is_off
+            && !self.has_quorum_where(|slot| slot.target.is_working)
     }
 
+    fn wanted_slots(&self) -> impl Iterator<Item = &Slot> {
+        self.slots.values().filter(|slot| slot.is_wanted)
+    }
+
+    /// Whether a volume shares its disk with the node's directory.
     fn is_on_own_disk(&self, slot: &Slot) -> bool {
         slot.disk_name.is_some() && slot.disk_name == self.disk_name
     }
 
+    /// See [`Progress::snapshots`]. Omits a partition of which some copy has no snapshot.
     fn oldest_snapshots(&self) -> Option<BTreeMap<u32, u64>> {
-        let current = self.slots.values().filter(|slot| slot.is_wanted && slot.is_current());
-        let mut held = current.filter_map(|slot| slot.held.as_ref());
-        let mut oldest = held.next()?.snapshots.clone();
-        for other in held {
+        let current = self.wanted_slots().filter(|slot| slot.is_current());
+        let mut heads = current.filter_map(|slot| slot.written_head.as_ref());
+        let mut oldest = heads.next()?.snapshots.clone();
+        for head in heads {
             oldest.retain(|partition, index| {
-                other.snapshots.get(partition).map(|other| *index = (*index).min(*other)).is_some()
+                let Some(other_index) = head.snapshots.get(partition) else { return false };
+                *index = (*index).min(*other_index);
+                true
             });
         }
         Some(oldest)
@@ -76,45 +97,44 @@ impl Copier {
 
     fn status(&self, mode: Mode) -> CopyStatus {
         let members = &self.record.members;
-        let is_current = |id: &&String| {
-            self.slots
-                .get(*id)
-                .is_some_and(|it| it.is_current() && it.has_reached(0, self.members_version))
-        };
-        let wanted = || self.slots.values().filter(|slot| slot.is_wanted);
-        let errors = wanted().filter_map(|slot| {
-            Some(format!("{}: {}", slot.target.dir.path.display(), slot.error.as_ref()?))
-        });
-        let errors = Vec::from_iter(self.own_error.clone().into_iter().chain(errors));
-        let has_failed = match mode {
-            Mode::NoQuorum => true,
-            Mode::NoMembers => {
-                self.own_error.is_some()
-                    || (!errors.is_empty() && wanted().all(|it| it.error.is_some()))
-            }
-            Mode::Unused | Mode::Copying => false,
-        };
-        let trouble = match errors.is_empty() {
-            _ if self.is_minority() => {
-                "half of the disks are away, so the store is read-only".to_owned()
-            }
-            true => format!(
-                "too few of the {} disks with copies are up to date",
-                members.current().len()
-            ),
-            false => errors.join("; "),
-        };
+        let member_slots = members.current().iter().filter_map(|id| self.slots.get(id));
+        let up_to_date =
+            member_slots.filter(|slot| slot.is_current() && slot.has_version(self.members_version));
+        let on_system_disk = self.slots.values().filter(|slot| self.is_on_own_disk(slot));
         CopyStatus {
             is_off: self.settings.lag == Lag::Off,
-            current: members.current().iter().filter(is_current).count() as u32,
+            current: up_to_date.count() as u32,
             needed: if members.current().is_empty() { 0 } else { members.heads_needed() as u32 },
             lag: self.lag(),
-            volumes_on_system_disk: self
-                .slots
-                .values()
-                .filter(|slot| self.is_on_own_disk(slot))
-                .count() as u32,
-            trouble: has_failed.then_some(trouble),
+            volumes_on_system_disk: on_system_disk.count() as u32,
+            trouble: self.trouble(mode),
+        }
+    }
+
+    /// Why changes are not being copied, if that is due to a failure.
+    fn trouble(&self, mode: Mode) -> Option<String> {
+        let mut errors = Vec::from_iter(self.node_dir_error.clone());
+        for slot in self.wanted_slots() {
+            if let Some(error) = &slot.error {
+                errors.push(format!("{}: {error}", slot.target.dir.path.display()));
+            }
+        }
+        let have_all_volumes_failed =
+            !errors.is_empty() && self.wanted_slots().all(|slot| slot.error.is_some());
+        let has_failed = match mode {
+            Mode::NoQuorum => true,
+            Mode::NoMembers => self.node_dir_error.is_some() || have_all_volumes_failed,
+            Mode::Unused | Mode::Copying => false,
+        };
+        if !has_failed {
+            None
+        } else if self.is_minority() {
+            Some("half of the disks are away, so the store is read-only".to_owned())
+        } else if errors.is_empty() {
+            let members = self.record.members.current().len();
+            Some(format!("too few of the {members} disks with copies are up to date"))
+        } else {
+            Some(errors.join("; "))
         }
     }
 }
