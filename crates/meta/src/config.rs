@@ -43,7 +43,7 @@ pub struct Config {
     pub volume_grace: Duration,
     /// Maximum concurrent repairs and moves across the partitions that this node leads.
     pub repairs_at_once: usize,
-    /// Whether that limit grows with the cluster, and several repairs of small chunks count as one.
+    /// Whether `repairs_at_once` grows with the cluster, and several repairs of small chunks count as one.
     pub adapts_repairs: bool,
     /// How many threads the scans of all partitions may use.
     pub scan_threads: usize,
@@ -141,9 +141,10 @@ impl Config {
 
     /// The policies of a new cluster: the built-in ones and the operator's.
     pub(crate) fn all_policies(&self) -> Vec<Policy> {
-        let is_replaced = |p: &Policy| self.policies.iter().any(|own| own.name == p.name);
+        let is_replaced =
+            |built_in: &Policy| self.policies.iter().any(|own| own.name == built_in.name);
         let mut policies: Vec<_> =
-            Policy::built_in().into_iter().filter(|p| !is_replaced(p)).collect();
+            Policy::built_in().into_iter().filter(|policy| !is_replaced(policy)).collect();
         policies.extend(self.policies.iter().cloned());
         policies.sort_by(|a, b| a.name.cmp(&b.name));
         policies

@@ -200,7 +200,8 @@ impl Error {
     }
 }
 
-/// Why a Raft group has stopped. Openraft puts the debug form of its step, and the name of a type, before the cause.
+/// Why a Raft group has stopped, in words for an operator. Strips openraft's prefix, which names its internal step and
+/// ends with a type such as `std::io::error::Error: `.
 pub(crate) fn stop_reason(fatal: &dyn std::fmt::Display) -> String {
     let text = fatal.to_string();
     let cause = text.split_once("::Error: ").map_or(text.as_str(), |(_, cause)| cause);

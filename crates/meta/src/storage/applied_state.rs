@@ -18,7 +18,8 @@ pub struct AppliedState {
 impl AppliedState {
     /// Updates the log time and the feature level from the replica's status.
     pub fn update(&self, status: &PartitionSummary) {
-        self.time.set_lead(state::micros(status.log_time.assumed_date().since(status.date)));
+        let log_time_ahead_of_date = status.log_time.assumed_date().since(status.date);
+        self.time.set_lead(state::micros(log_time_ahead_of_date));
         self.time.advance_to(status.log_time.as_micros());
         self.level.fetch_max(status.feature_level, Ordering::Relaxed);
     }

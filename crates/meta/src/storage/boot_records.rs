@@ -66,7 +66,9 @@ impl BootRecords {
         }
         // The previous boot must be the recorded one, or a later one that other peers admitted while this node was
         // away.
-        if !previous.is_some_and(|p| p == known || p.number > known.number) {
+        let follows_known_boot =
+            previous.is_some_and(|previous| previous == known || previous.number > known.number);
+        if !follows_known_boot {
             return Err(unknown_boot(node, known));
         }
         if log_end < record.synced {
@@ -103,11 +105,11 @@ impl BootRecords {
     pub fn merge(&mut self, others: impl IntoIterator<Item = (u64, PeerRecord)>) {
         for (node, other_record) in others {
             let record = self.by_node.entry(node).or_insert(other_record);
+            let is_newer_boot = other_record.boot.number > record.boot.number;
+            let has_all_synced_entries = other_record.found >= record.synced;
             if other_record.boot == record.boot {
                 record.synced = record.synced.max(other_record.synced);
-            } else if other_record.boot.number > record.boot.number
-                && other_record.found >= record.synced
-            {
+            } else if is_newer_boot && has_all_synced_entries {
                 *record = other_record;
             }
         }

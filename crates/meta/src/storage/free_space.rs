@@ -88,17 +88,15 @@ pub struct SpaceMonitor {
 impl SpaceMonitor {
     /// Watches the data directory that holds `wal`.
     pub fn new(node: NodeId, config: &Config, wal: Wal, ballast: Option<Ballast>) -> Self {
-        let (data_dir, reserve_bytes) = (config.data_dir.clone(), config.reserve_bytes);
-        let (measurement, measuring, last_rejection) = Default::default();
         Self {
             node,
-            data_dir,
-            reserve_bytes,
+            data_dir: config.data_dir.clone(),
+            reserve_bytes: config.reserve_bytes,
             wal,
             ballast,
-            last: measurement,
-            measuring,
-            last_rejection,
+            last: Mutex::default(),
+            measuring: tokio::sync::Mutex::default(),
+            last_rejection: Mutex::default(),
         }
     }
 
@@ -157,8 +155,10 @@ impl SpaceMonitor {
             self.last_measurement().and_then(|measurement| measurement.shortage);
         let measurement = self.assess(self.wal.space().await?, previous_shortage);
         *self.last.lock() = Some((Instant::now(), measurement));
+        if measurement.shortage == previous_shortage {
+            return Ok(measurement);
+        }
         match measurement.shortage {
-            now if now == previous_shortage => {}
             Some(why) => tracing::error!(
                 free = measurement.free,
                 reserve = self.reserve_bytes,
@@ -179,13 +179,15 @@ impl SpaceMonitor {
         space: wal::LogSpace,
         previous_shortage: Option<SpaceShortage>,
     ) -> SpaceMeasurement {
-        let (free, inodes) = (space.free, space.inodes.unwrap_or(u64::MAX));
-        let needed = |kind, reserve| match previous_shortage == Some(kind) {
-            true => DiskStatus::resumes_at(reserve),
-            false => reserve,
+        let free = space.free;
+        let inodes = space.inodes.unwrap_or(u64::MAX);
+        let needed = |kind, reserve| {
+            if previous_shortage == Some(kind) { DiskStatus::resumes_at(reserve) } else { reserve }
         };
-        let is_over_quota = (space.low && free >= self.reserve_bytes)
-            || self.ballast.as_ref().is_some_and(Ballast::is_over_quota);
+        // The reported free space ignores quotas, so a quota shows only when an allocation fails in spite of it.
+        let has_log_hit_quota = space.low && free >= self.reserve_bytes;
+        let is_over_quota =
+            has_log_hit_quota || self.ballast.as_ref().is_some_and(Ballast::is_over_quota);
         let shortage = if free < needed(SpaceShortage::Bytes, self.reserve_bytes) {
             Some(SpaceShortage::Bytes)
         } else if inodes < needed(SpaceShortage::Inodes, RESERVE_INODES) {
@@ -193,10 +195,12 @@ impl SpaceMonitor {
         } else {
             is_over_quota.then_some(SpaceShortage::Quota)
         };
-        let usable = match is_over_quota {
-            _ if inodes < MIN_FREE_INODES => 0,
-            true => free.min(Ballast::bytes(self.reserve_bytes)),
-            false => free,
+        let usable = if inodes < MIN_FREE_INODES {
+            0
+        } else if is_over_quota {
+            free.min(Ballast::bytes(self.reserve_bytes))
+        } else {
+            free
         };
         SpaceMeasurement { free, usable, shortage }
     }
@@ -220,21 +224,17 @@ impl SpaceMonitor {
         let is_short = |measurement: &SpaceMeasurement| {
             measurement.usable < min_free_bytes(self.reserve_bytes) + bytes
         };
-        let mut short = self.recent_measurement().await.filter(is_short);
-        if short.is_some() && self.ballast.is_some() {
+        let mut measurement = self.recent_measurement().await;
+        if measurement.as_ref().is_some_and(is_short) && self.ballast.is_some() {
+            // Deleting the ballast may free enough.
             self.maintain_ballast(true).await;
-            short = timeout(MEASURE_TIMEOUT, self.measure())
-                .await
-                .ok()
-                .and_then(Result::ok)
-                .filter(is_short);
+            measurement = timeout(MEASURE_TIMEOUT, self.measure()).await.ok().and_then(Result::ok);
         }
-        short.map_or(Ok(()), |measurement| {
-            let how = format!(
-                "full: {NOT_EVEN_DELETES}, until other files are removed from the file system of"
-            );
-            Err(self.exhausted_error(&how, measurement.shortage.unwrap_or(SpaceShortage::Bytes)))
-        })
+        let Some(measurement) = measurement.filter(is_short) else { return Ok(()) };
+        let how = format!(
+            "full: {NOT_EVEN_DELETES}, until other files are removed from the file system of"
+        );
+        Err(self.exhausted_error(&how, measurement.shortage.unwrap_or(SpaceShortage::Bytes)))
     }
 
     /// Rejects a command that grows the metadata while less than the reserve is free.
@@ -261,6 +261,7 @@ impl SpaceMonitor {
         self.recent_measurement().await.is_none_or(|measurement| measurement.usable >= ample)
     }
 
+    /// `how` says how full the disk is, and ends so that the directory's path can follow.
     fn exhausted_error(&self, how: &str, why: SpaceShortage) -> Error {
         let (node, dir) = (self.node, self.data_dir.display());
         let message = format!("the disk of metadata node {node} is {how} {dir}; {why}");

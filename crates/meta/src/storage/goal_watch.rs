@@ -1,8 +1,11 @@
-//! Notices data that is stored behind the census's back and misses its goal.
+//! Notices new data that misses its redundancy goal, and that the census has not seen.
 //!
-//! An upload may begin under an old code, lose a chunk, or take a spare on a crowded host, and commit after the census
-//! has passed its key. So from the start of a census, the leader checks every chunk map that it applies, before the
-//! command is acknowledged. It checks records and not commands, so that no way of storing data is overlooked.
+//! The *census* walks a partition's chunk maps to find out whether the goals are met. An upload may begin under an old
+//! code, lose a chunk, or take a spare on a crowded host, and commit after the census has passed its key.
+//!
+//! So from the start of a census, the leader checks every chunk map that it applies, before the command is
+//! acknowledged. It checks records and not commands, so that no way of storing data is overlooked. A record that fails
+//! the check raises an *alarm*, which means that the result of the census is out of date.
 
 use kvstore::{Change, Pair, Store};
 use model::{Extent, ExtentUse, VolumeId};
@@ -24,6 +27,17 @@ impl GoalCheck {
         usage.kind.follows_goals()
             && (self.rules.needs_rewrite(extent) || !self.rules.survives_without(extent, &self.off))
     }
+
+    /// Whether any extent in these records needs work. Records that cannot be read count as such.
+    fn finds_work_in(&self, store: &dyn Store, records: &[Pair]) -> bool {
+        if records.is_empty() {
+            return false;
+        }
+        let Ok(page) = read::chunk_maps_of_records(&*store.snapshot(), records) else {
+            return true;
+        };
+        page.extents.iter().zip(page.uses).any(|(extent, usage)| self.finds_work(extent, usage))
+    }
 }
 
 /// The watch of one replica.
@@ -38,8 +52,8 @@ struct WatchState {
 }
 
 impl GoalWatch {
-    /// Replaces the check, and returns the number of alarms so far. A record is either in every later view, or is
-    /// checked.
+    /// Replaces the check, and returns the number of alarms so far. No record escapes both the census and the check:
+    /// it is visible in every view taken after this call, or else it is checked.
     pub fn set(&self, check: Option<Arc<GoalCheck>>) -> u64 {
         let mut state = self.0.lock();
         state.check = check;
@@ -54,32 +68,31 @@ impl GoalWatch {
     /// Raises an alarm, if a check is set.
     pub fn raise_alarm(&self) {
         let mut state = self.0.lock();
-        state.alarms += u64::from(state.check.take().is_some());
+        if state.check.take().is_some() {
+            state.alarms += 1;
+        }
     }
 
     /// Writes the changes of a log entry to the store, and checks them.
     pub fn write(&self, store: &dyn Store, changes: Vec<Change>) -> Result<(), kvstore::Error> {
         let is_set = self.0.lock().check.is_some();
-        let records: Option<Vec<Pair>> = is_set.then(|| {
-            let relevant = changes.iter().filter(|(key, _)| read::has_chunk_maps(key));
-            relevant.filter_map(|(key, value)| Some((key.clone(), value.clone()?))).collect()
-        });
+        let records = is_set.then(|| records_with_chunk_maps(&changes));
         store.write(changes)?;
         let Some(check) = self.0.lock().check.clone() else { return Ok(()) };
-        let are_harmless = |records: Vec<Pair>| {
-            records.is_empty()
-                || read::chunk_maps_of_records(&*store.snapshot(), &records).is_ok_and(|page| {
-                    !page
-                        .extents
-                        .iter()
-                        .zip(page.uses)
-                        .any(|(extent, usage)| check.finds_work(extent, usage))
-                })
+        let needs_alarm = match records {
+            Some(records) => check.finds_work_in(store, &records),
+            // The check was set during the write, so the records were not kept for it.
+            None => true,
         };
-        // There are no records to check if the check was set during the write.
-        if !records.is_some_and(are_harmless) {
+        if needs_alarm {
             self.raise_alarm();
         }
         Ok(())
     }
+}
+
+/// The records with chunk maps that `changes` adds or replaces.
+fn records_with_chunk_maps(changes: &[Change]) -> Vec<Pair> {
+    let relevant = changes.iter().filter(|(key, _)| read::has_chunk_maps(key));
+    relevant.filter_map(|(key, value)| Some((key.clone(), value.clone()?))).collect()
 }

@@ -25,7 +25,7 @@ const PAGE_ACCOUNTS: u32 = 1000;
 /// The names that the scan has found.
 pub(crate) type Accounts = BTreeSet<AccountName>;
 
-/// Where the scan of a data partition continues.
+/// Where the scan of a data partition continues. It reads the accounts, then the containers, then the objects.
 pub(crate) enum GrantScan {
     Accounts(String),
     Containers(Option<ContainerId>),
@@ -35,7 +35,8 @@ pub(crate) enum GrantScan {
 impl GrantScan {
     pub(crate) const START: Self = Self::Accounts(String::new());
 
-    /// Reads one page. Returns `None` at the end of the partition.
+    /// Reads one page, and adds the accounts that its grants name to `named`. Returns `None` at the end of the
+    /// partition.
     pub(crate) fn step(
         self,
         view: &dyn Read,
@@ -57,7 +58,7 @@ impl GrantScan {
     }
 }
 
-/// The directory's commands that suspend the grants to those of the names that have no users and IAM roles.
+/// The commands that make the directory check each name, and suspend its grants if it has no user and no IAM role.
 pub(crate) fn suspensions(named: Accounts) -> Vec<Command> {
     let named = Vec::from_iter(named);
     let batches = named.chunks(PAGE_ACCOUNTS as usize);
@@ -108,13 +109,10 @@ fn collect_from_containers(
                 named.insert(account);
             }
         }
-        if let Some(policy) = &settings.policy {
-            collect_from_conditions(
-                &serde_json::from_str(policy.text()).unwrap_or_default(),
-                named,
-            );
-        }
-        for principal in settings.policy.iter().flat_map(|policy| policy.principals()) {
+        let Some(policy) = &settings.policy else { continue };
+        let json = serde_json::from_str(policy.text()).unwrap_or_default();
+        collect_from_conditions(&json, named);
+        for principal in policy.principals() {
             named.extend(match principal {
                 Principal::Account(account) => Some(account.clone()),
                 Principal::User(user) => user.account().cloned(),
@@ -126,24 +124,50 @@ fn collect_from_containers(
     Ok(next)
 }
 
-/// Collects the accounts that a policy's conditions name, with the keys that release 0.2 has for them.
+/// Searches a policy's JSON, at any depth, for the condition keys by which release 0.2 can name an account.
 fn collect_from_conditions(json: &Value, named: &mut Accounts) {
-    for item in json.as_array().into_iter().flatten() {
-        collect_from_conditions(item, named);
-    }
-    for (key, value) in json.as_object().into_iter().flatten() {
-        // The position of the account between the colons of a value.
-        let position = match key.to_ascii_lowercase().as_str() {
-            "aws:principalaccount" | "aws:userid" => 0,
-            "aws:principalarn" => 4,
-            _ => {
-                collect_from_conditions(value, named);
-                continue;
+    match json {
+        Value::Array(items) => {
+            for item in items {
+                collect_from_conditions(item, named);
             }
+        }
+        Value::Object(fields) => {
+            for (key, value) in fields {
+                match account_position(key) {
+                    Some(position) => collect_from_values(value, position, named),
+                    None => collect_from_conditions(value, named),
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Which of the colon-separated parts of a condition key's values is an account. `None` for any other key.
+fn account_position(key: &str) -> Option<usize> {
+    match key.to_ascii_lowercase().as_str() {
+        "aws:principalaccount" | "aws:userid" => Some(0),
+        "aws:principalarn" => Some(4),
+        _ => None,
+    }
+}
+
+/// Collects the account at `position` of a condition's value, or of each of its values.
+fn collect_from_values(json: &Value, position: usize, named: &mut Accounts) {
+    let values = match json {
+        Value::Array(values) => values.as_slice(),
+        value => std::slice::from_ref(value),
+    };
+    for value in values {
+        let text = match value {
+            Value::String(text) => text.clone(),
+            other => other.to_string(),
         };
-        for value in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
-            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            named.extend(text.split(':').nth(position).and_then(|name| name.parse().ok()));
+        if let Some(name) = text.split(':').nth(position)
+            && let Ok(account) = name.parse()
+        {
+            named.insert(account);
         }
     }
 }

@@ -7,9 +7,11 @@ use tokio::sync::watch;
 /// Interval between checks of the log.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A node lets others lead once a write has waited for this long, and [`PEER_FACTOR`] times as long as their writes do.
-/// Its clients then wait no longer than for a dead leader.
+/// A node lets others lead once a write has waited for this long, if their disks do better. Its clients then wait no
+/// longer than for a dead leader.
 const YIELD_AFTER: Duration = Duration::from_secs(3);
+
+/// The other nodes' disks do better if this node's write has waited more than this many times as long as theirs.
 const PEER_FACTOR: u32 = 3;
 
 /// If no other node would do better, commands queue until a write has waited for this long. On a disk that also holds
@@ -34,8 +36,10 @@ enum HangState {
 }
 
 impl HangDetector {
-    /// Checks the write in flight. Returns whether the state changed. `peak_of_peers` is the longest recent wait of the
-    /// other nodes for their disks, if there are enough of them to elect a leader.
+    /// Updates the state, and returns whether it changed. Called once in each [`CHECK_INTERVAL`].
+    ///
+    /// `write` identifies the log's write in flight, if any. `peak_of_peers` is the longest recent wait of the other
+    /// nodes for their disks, if there are enough of them to elect a leader.
     pub fn check(&self, write: Option<u64>, peak_of_peers: Option<Duration>) -> bool {
         let mut checks = self.checks.lock();
         let is_same_write = write.is_some() && write == checks.write;
@@ -58,7 +62,7 @@ impl HangDetector {
         CHECK_INTERVAL * self.checks.lock().repeats
     }
 
-    /// Whether a write has waited for so long that only the peers' waits keep the disk from counting as hung.
+    /// Whether a write has waited for [`YIELD_AFTER`], but the disk does not count as hung because no peers do better.
     pub fn is_unresponsive(&self) -> bool {
         self.wait() >= YIELD_AFTER && !self.is_hung()
     }

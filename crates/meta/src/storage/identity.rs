@@ -1,4 +1,6 @@
-//! The identity of a data directory: minted once, and never reused after a wipe.
+//! `node.json`: which node and cluster a data directory belongs to, its feature level, and its last boot.
+//!
+//! The node's id is generated once. A directory that is wiped gets a new one.
 
 use super::boot_records::Boot;
 use crate::Error;
@@ -54,7 +56,8 @@ pub fn partitions_of(disk: &dyn Disk, dir: &Path) -> Option<u32> {
 /// Whether the node of a data directory has begun neither to create a cluster nor to join one.
 pub fn is_new(disk: &dyn Disk, dir: &Path) -> bool {
     NodeIdentity::read(disk, dir).is_ok_and(|identity| {
-        identity.is_none_or(|it| it.cluster.is_none() && it.founding.is_none() && !it.joining)
+        let Some(identity) = identity else { return true };
+        identity.cluster.is_none() && identity.founding.is_none() && !identity.joining
     })
 }
 
@@ -157,15 +160,15 @@ impl NodeIdentity {
     /// The directory holds something else.
     pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, Error> {
         let path = dir.join(FILE);
-        let io = |action| {
+        let io_error = |action| {
             let path = path.clone();
             move |source| Error::Io { action, path, source }
         };
         let unusable = |why: String| Error::Identity { path: dir.into(), why };
-        if !disk.exists(&path).map_err(io("look for"))? {
+        if !disk.exists(&path).map_err(io_error("look for"))? {
             return Ok(None);
         }
-        let bytes = disk::read_file(disk, &path, MAX_BYTES).map_err(io("read"))?;
+        let bytes = disk::read_file(disk, &path, MAX_BYTES).map_err(io_error("read"))?;
         let identity: Self = serde_json::from_slice(&bytes)
             .map_err(|e| unusable(format!("{FILE} is not a valid node record ({e})")))?;
         if !(1..=FORMAT).contains(&identity.format) {
@@ -188,7 +191,8 @@ impl NodeIdentity {
 
     /// Records a feature level, which locks out releases that do not know it.
     pub fn upgrade_to(&mut self, level: u32) {
-        (self.format, self.level) = (FORMAT, self.level.max(level));
+        self.format = FORMAT;
+        self.level = self.level.max(level);
     }
 
     /// Begins a boot, reusing the last one's number if it was never admitted. Must be saved before any peer
@@ -199,7 +203,7 @@ impl NodeIdentity {
             return *boot;
         }
         let previous = self.boot.as_ref().map(|record| record.boot);
-        let boot = Boot { number: previous.map_or(1, |p| p.number + 1), nonce };
+        let boot = Boot { number: previous.map_or(1, |previous| previous.number + 1), nonce };
         self.boot = Some(BootRecord { boot, previous, found: log_end, admitted: false });
         boot
     }

@@ -4,6 +4,8 @@
 //! it stood still until the clock caught up, no object or lease would expire meanwhile. The leader therefore
 //! advances it at half speed, which lets the clock catch up.
 //!
+//! An entry's *date* is the leader's clock when it was proposed. It equals log time, unless log time is ahead.
+//!
 //! A clock that jumps ahead may be wrong, so the leader reports each jump in its entries.
 
 use model::clock::{ClockJump, MAX_TRUSTED_STEP, is_future};
@@ -14,6 +16,7 @@ use tokio::time::Instant;
 /// Derives a replica's log time from the node's clock. All times are in microseconds since 1970.
 #[derive(Debug, Default)]
 pub struct LogClock {
+    /// The log time of the last applied entry.
     applied: AtomicU64,
     /// By how much the last applied entry's date was behind its log time.
     lead: AtomicU64,
@@ -22,20 +25,27 @@ pub struct LogClock {
 
 #[derive(Debug, Default)]
 struct Readings {
-    /// The log time at which the clock was found to be behind.
-    ahead: Option<(u64, Instant)>,
-    /// The clock at the last call.
+    /// While the clock is behind log time: the log time from which it advances at half speed, and since when.
+    half_speed_start: Option<(u64, Instant)>,
+    /// The last reading of the clock, and when it was taken.
     last: Option<(u64, Instant)>,
     jump: Option<ClockJump>,
 }
 
 impl Readings {
+    /// Records a reading of the `clock`, and notes a jump if it is far ahead of the expected time.
     fn observe(&mut self, clock: u64, last_date: u64, now: Instant) {
-        // A follower may have applied an entry of the wrong clock already, so its own last reading counts.
-        let expected =
-            self.last.map_or(last_date, |(then, at)| then + (now - at).as_micros() as u64);
-        self.jump.take_if(|jump| is_future(jump.to, clock));
-        if last_date > 0 && clock > expected.saturating_add(MAX_TRUSTED_STEP) {
+        // The last reading is preferred, because a follower may have applied an entry with the wrong date already.
+        let expected = match self.last {
+            Some((last_clock, read_at)) => last_clock + (now - read_at).as_micros() as u64,
+            None => last_date,
+        };
+        let is_jump_undone = self.jump.is_some_and(|jump| is_future(jump.to, clock));
+        if is_jump_undone {
+            self.jump = None;
+        }
+        let has_entries = last_date > 0;
+        if has_entries && clock > expected.saturating_add(MAX_TRUSTED_STEP) {
             self.jump = Some(ClockJump { from: expected, to: clock });
         }
         self.last = Some((clock, now));
@@ -56,8 +66,9 @@ impl LogClock {
     /// Whether the `clock` has stepped since the last command, so that the partition's date is far off.
     pub fn has_stepped(&self, clock: u64) -> bool {
         const MIN_STEP: u64 = 10 * 60 * 1_000_000;
-        let lead = self.next(clock).saturating_sub(clock);
-        lead.abs_diff(self.lead.load(Ordering::Relaxed)) > MIN_STEP
+        let next_lead = self.next(clock).saturating_sub(clock);
+        let last_lead = self.lead.load(Ordering::Relaxed);
+        next_lead.abs_diff(last_lead) > MIN_STEP
     }
 
     /// The date of the last applied command.
@@ -71,18 +82,17 @@ impl LogClock {
         let mut readings = self.readings.lock();
         let now = Instant::now();
         readings.observe(clock, self.last_date(), now);
-        let ahead = &mut readings.ahead;
         if clock >= applied {
-            *ahead = None;
+            readings.half_speed_start = None;
             return clock;
         }
-        let (from, since) = *ahead.get_or_insert((applied, now));
+        let (from, since) = *readings.half_speed_start.get_or_insert((applied, now));
         let time = from + now.duration_since(since).as_micros() as u64 / 2;
         if time >= applied {
             return time;
         }
         // Another leader has advanced log time further.
-        *ahead = Some((applied, now));
+        readings.half_speed_start = Some((applied, now));
         applied
     }
 

@@ -29,7 +29,7 @@ pub fn copy_before_upgrade(config: &Config) -> Result<Option<PathBuf>, Error> {
 }
 
 /// The modification time of the copy of the metadata directory `dir`, in microseconds since 1970. `None` if there is no
-/// copy. Once a partition is upgraded, the copy has no later log time of that partition.
+/// copy. For a partition that is upgraded already, all log times in the copy are at most this time.
 pub(crate) fn copy_time(dir: &Path) -> Option<u64> {
     let modified = fs::metadata(copy_of(dir)).ok()?.modified().ok()?;
     Some(modified.duration_since(UNIX_EPOCH).ok()?.as_micros() as u64)
@@ -52,6 +52,7 @@ fn copy_of(dir: &Path) -> PathBuf {
     dir.with_file_name(format!("{PREFIX}{}", level::HIGHEST))
 }
 
+/// As [`copy_before_upgrade`], for an upgrade to `level`. `reserve` bytes must stay free.
 pub(crate) fn copy_if_below(
     level: u32,
     dir: &Path,
@@ -69,8 +70,8 @@ pub(crate) fn copy_if_below(
     let failed = |source| Error::Io { action: "copy the metadata to", path: copy.clone(), source };
 
     remove(&unfinished).map_err(failed)?;
-    let (needed, free) =
-        (unshared_bytes(dir).map_err(failed)?, OsDisk.space(dir).map_err(failed)?.free);
+    let needed = unshared_bytes(dir).map_err(failed)?;
+    let free = OsDisk.space(dir).map_err(failed)?.free;
     if needed.saturating_add(reserve) > free {
         return Err(Error::NoSpaceForCopy { path: copy, needed, free, reserve });
     }
@@ -78,23 +79,26 @@ pub(crate) fn copy_if_below(
         let _ = remove(&unfinished);
         return Err(failed(error));
     }
-    let replace = || {
-        remove(&copy)?;
-        fs::rename(&unfinished, &copy)?;
-        sync(parent)?;
-        for entry in fs::read_dir(parent)? {
-            let path = entry?.path();
-            let is_copy = path.file_name().is_some_and(|n| n.to_string_lossy().starts_with(PREFIX));
-            if is_copy && path != copy {
-                remove(&path)?;
-            }
-        }
-        Ok(())
-    };
-    replace().map_err(failed)?;
+    replace_copies(parent, &unfinished, &copy).map_err(failed)?;
     identity.upgrade_to(level);
     identity.save(&OsDisk, dir)?;
     Ok(Some(copy))
+}
+
+/// Renames `unfinished` to `copy`, durably, and then removes all other copies in `parent`.
+fn replace_copies(parent: &Path, unfinished: &Path, copy: &Path) -> io::Result<()> {
+    remove(copy)?;
+    fs::rename(unfinished, copy)?;
+    sync(parent)?;
+    for entry in fs::read_dir(parent)? {
+        let path = entry?.path();
+        let is_copy =
+            path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PREFIX));
+        if is_copy && path != copy {
+            remove(&path)?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a file of the data directory is immutable.
@@ -105,7 +109,7 @@ fn is_immutable(file: &Path) -> bool {
     is_table || has_extension("wal") || has_extension("snapshot")
 }
 
-/// Other programs' entries may be unreadable, as `lost+found` is, or huge, as `.snapshot` is.
+/// The copy omits the ballast, and other programs' entries: `lost+found` is unreadable, and `.snapshot` is huge.
 fn is_left_out(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     name == Ballast::DIR || disk::is_foreign(&name)
@@ -115,13 +119,17 @@ fn is_left_out(path: &Path) -> bool {
 fn unshared_bytes(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(dir)? {
-        let (path, metadata) = entry.and_then(|entry| Ok((entry.path(), entry.metadata()?)))?;
-        bytes += match metadata.is_dir() {
-            _ if is_left_out(&path) => 0,
-            true => unshared_bytes(&path)?,
-            false if is_immutable(&path) => 0,
-            false => metadata.len(),
-        };
+        let entry = entry?;
+        let path = entry.path();
+        let metadata = entry.metadata()?;
+        if is_left_out(&path) {
+            continue;
+        }
+        if metadata.is_dir() {
+            bytes += unshared_bytes(&path)?;
+        } else if !is_immutable(&path) {
+            bytes += metadata.len();
+        }
     }
     Ok(bytes)
 }
@@ -131,15 +139,19 @@ fn copy_into(from: &Path, to: &Path) -> io::Result<()> {
     fs::set_permissions(to, fs::metadata(from)?.permissions())?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        if is_left_out(&from) {
+        let source = entry.path();
+        let target = to.join(entry.file_name());
+        if is_left_out(&source) {
             continue;
         }
         if entry.file_type()?.is_dir() {
-            copy_into(&from, &to)?;
-        } else if !is_immutable(&from) || fs::hard_link(&from, &to).is_err() {
-            fs::copy(&from, &to)?;
-            sync(&to)?;
+            copy_into(&source, &target)?;
+            continue;
+        }
+        let is_linked = is_immutable(&source) && fs::hard_link(&source, &target).is_ok();
+        if !is_linked {
+            fs::copy(&source, &target)?;
+            sync(&target)?;
         }
     }
     sync(to)

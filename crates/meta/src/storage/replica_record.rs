@@ -1,4 +1,5 @@
-//! Which incarnation of a partition a node holds, or held last.
+//! Records which replica of a partition a node holds, or held last. A partition can leave a node and return to it, so
+//! each replica has a number, its *incarnation*.
 //!
 //! The record is in the shared log, encoded with postcard. So it is ordered with the replica's entries, and admission
 //! detects its rollback. A partition that never moved has no record.
@@ -11,7 +12,8 @@ use std::{
 };
 use wal::Wal;
 
-/// A record has a group of its own, because a discard drops the partition's group.
+/// Added to a partition's id, this gives the log group of its record. The record cannot be in the partition's own
+/// group, because that is dropped with the replica.
 const RECORD_GROUPS: u32 = 1 << 31;
 const REGISTER: u8 = 0;
 
@@ -38,8 +40,8 @@ impl ReplicaRecord {
         Self { incarnation, state: ReplicaState::Open, vote: None }
     }
 
-    /// `None` if a node of `set` never held the partition. Every node begins with the directory, and a node of the first
-    /// set with all partitions.
+    /// `None` if this node, which is in `set`, never held the partition. Every node begins with the directory, and a
+    /// node of the first set with all partitions.
     pub fn load(wal: &Wal, set: SetId, id: PartitionId) -> io::Result<Option<Self>> {
         let Some(bytes) = wal.get(RECORD_GROUPS | id.0, REGISTER) else {
             let is_held = set == SetId::FIRST || id == PartitionId::DIRECTORY;

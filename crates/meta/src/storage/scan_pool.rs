@@ -36,13 +36,13 @@ const FULL_QUEUE_DELAY: Duration = Duration::from_millis(100);
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// The pool for calls.
+/// The pool for the handlers of clients' calls.
 static CALLS: ScanPool = ScanPool::new("scan-call");
 
-/// The threads of that pool, shared among containers and accounts.
+/// One permit for each thread of [`CALLS`], shared among containers and accounts.
 static CALL_THREADS: LazyLock<Budget> = LazyLock::new(|| Budget::new(thread_count() as u64));
 
-/// The running turns on those threads, oldest first.
+/// The running [`Turn`]s by number, so the oldest is first.
 static TURNS: Mutex<BTreeMap<u64, Stopwatch>> = Mutex::new(BTreeMap::new());
 
 /// The pool for workers, so that listings cannot hold up repairs.
@@ -61,11 +61,11 @@ impl ScanPool {
 
     /// Adds a task that runs in this pool.
     pub fn spawn<T: Send + 'static>(&self, tasks: &mut JoinSet<T>, mut work: Work<T>) {
-        let home = Handle::current();
-        let pool = self.handle().unwrap_or(&home).clone();
+        let callers_runtime = Handle::current();
+        let pool = self.handle().unwrap_or(&callers_runtime).clone();
         let work = poll_fn(move |context| {
             // New tasks, timers and connections belong to the caller's runtime. Raft may share a connection.
-            let _home = home.enter();
+            let _entered = callers_runtime.enter();
             work.as_mut().poll(context)
         });
         tasks.spawn_on(work, &pool);
@@ -76,7 +76,7 @@ impl ScanPool {
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> T {
-        // The result takes a channel, because the code of a task is compiled again for each type of result.
+        // The task returns `()` and sends its result, or tokio's task code would be compiled again for each `T`.
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let work = async move { drop(sender.send(work.await)) };
         let mut task = JoinSet::new();
@@ -91,8 +91,9 @@ impl ScanPool {
         }
     }
 
+    /// The pool's runtime. `None` if the work has to stay on the caller's.
     fn handle(&self) -> Option<&Handle> {
-        if !has_threads() {
+        if !is_multi_threaded() {
             return None;
         }
         let runtime = self.runtime.get_or_init(|| {
@@ -130,10 +131,11 @@ pub async fn run_listing<T: Send + 'static>(
     tenant: Tenant,
     mut handler: Work<T>,
 ) -> Result<T, Error> {
-    if !has_threads() {
+    if !is_multi_threaded() {
         return Ok(CALLS.run(handler).await);
     }
     let mut thread = first_thread(tenant).await?;
+    // Each poll of the handler is one turn, and needs a thread's permit.
     let in_turns = async move {
         loop {
             let turn = Turn::begin(thread);
@@ -161,7 +163,7 @@ pub async fn run_scan<T: Send + 'static>(
     handler: Work<T>,
 ) -> Result<T, Error> {
     let thread = match tenant {
-        Some(tenant) if has_threads() => Some(first_thread(tenant).await?),
+        Some(tenant) if is_multi_threaded() => Some(first_thread(tenant).await?),
         _ => None,
     };
     let work = async move {
@@ -202,7 +204,8 @@ pub fn longest_turn() -> Duration {
     TURNS.lock().values().next().map_or(Duration::ZERO, Stopwatch::elapsed)
 }
 
-/// Has no timeout, so that the handler's work so far is not lost. The caller's deadline ends the wait.
+/// Waits for the next turn of a handler that has begun. There is no timeout, so that the handler's work so far is not
+/// lost. The caller's deadline ends the wait.
 async fn wait_for_thread(tenant: Tenant) -> Permit {
     loop {
         if let Some(thread) = CALL_THREADS.acquire(tenant, 1, QUEUE_TIMEOUT).await {
@@ -217,8 +220,9 @@ fn thread_count() -> usize {
     (2 * cores).clamp(MIN_THREADS, MAX_THREADS)
 }
 
-fn has_threads() -> bool {
-    Handle::try_current().is_ok_and(|home| home.runtime_flavor() == RuntimeFlavor::MultiThread)
+fn is_multi_threaded() -> bool {
+    Handle::try_current()
+        .is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)
 }
 
 #[cfg(test)]

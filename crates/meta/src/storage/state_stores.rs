@@ -14,8 +14,8 @@ pub struct FjallStores {
 impl OpenStores for FjallStores {
     fn open(&self, dir: &Path) -> Result<Arc<dyn PartitionStores>, kvstore::Error> {
         // A cache below 32 MiB means that memory is scarce, so the write buffers shrink with it.
-        let most = kvstore::Config::default().memtables_bytes;
-        let memtables_bytes = (self.cache_bytes / 4 * 3).clamp(most / 4, most);
+        let default_bytes = kvstore::Config::default().memtables_bytes;
+        let memtables_bytes = (self.cache_bytes / 4 * 3).clamp(default_bytes / 4, default_bytes);
         let config = kvstore::Config { cache_bytes: self.cache_bytes, memtables_bytes };
         Ok(Arc::new(FjallDatabase::open(dir, config)?))
     }

@@ -1,7 +1,7 @@
 //! Ballast: files that reserve bytes and inodes for when the disk is full.
 //!
-//! The reserve restricts only Cairn, and does not account for user and group quotas. When other programs or
-//! a quota have used up the space, the node deletes these files. It can then start, and accept the deletes
+//! The node's reserve of free space restricts only Cairn, and does not account for user and group quotas. When other
+//! programs or a quota have used up the space, the node deletes these files. It can then start, and accept the deletes
 //! that free more.
 
 use super::{MIN_FREE_INODES, RESERVE_INODES, min_free_bytes};
@@ -52,9 +52,13 @@ impl Ballast {
         if !config.keeps_ballast {
             return None;
         }
-        let (dir, reserve_bytes) = (config.data_dir.join(Self::DIR), config.reserve_bytes);
-        let (is_over_quota, lock) = Default::default();
-        let ballast = Self { disk, dir, reserve_bytes, is_over_quota, lock };
+        let ballast = Self {
+            disk,
+            dir: config.data_dir.join(Self::DIR),
+            reserve_bytes: config.reserve_bytes,
+            is_over_quota: Arc::default(),
+            lock: Arc::default(),
+        };
         let check = |opened: &Self| {
             if !opened.disk.exists(&opened.dir)? {
                 return Ok(());
@@ -74,16 +78,23 @@ impl Ballast {
     /// Creates the files if there is space. Deletes them only if the node `is_busy`: a program that is still
     /// filling the disk would consume the freed space too.
     pub(super) async fn maintain(&self, is_busy: bool) {
-        self.run(move |ballast| match ballast.disk.exists(&ballast.file(FILES - 1))? {
-            true if is_busy => ballast.delete_if_needed(),
-            true => Ok(()),
-            false => ballast.create_if_possible(),
+        self.run(move |ballast| {
+            let is_complete = ballast.disk.exists(&ballast.file(FILES - 1))?;
+            if !is_complete {
+                ballast.create_if_possible()
+            } else if is_busy {
+                ballast.delete_if_needed()
+            } else {
+                Ok(())
+            }
         })
         .await;
     }
 
+    /// Runs blocking work on the files, one piece at a time, and logs its failure.
     async fn run(&self, work: impl FnOnce(&Self) -> io::Result<()> + Send + 'static) {
-        let (this, lock) = (self.clone(), self.lock.clone().lock_owned().await);
+        let this = self.clone();
+        let lock = self.lock.clone().lock_owned().await;
         // The lock is held until the work finishes, even if the caller has gone.
         let (result, _guard) = offload(&*self.disk, move || (work(&this), lock)).await;
         if let Err(error) = result {
@@ -101,6 +112,7 @@ impl Ballast {
         Ok(space.free >= bytes && space.inodes.is_none_or(|counts| counts.free >= inodes))
     }
 
+    /// Whether a small file can be allocated. Only that reveals an exhausted quota.
     fn passes_probe(&self) -> io::Result<bool> {
         let bytes = PROBE_BYTES.min(min_free_bytes(self.reserve_bytes));
         can_allocate(&*self.disk, &self.dir.join("probe"), bytes)
@@ -168,8 +180,11 @@ impl Ballast {
             }
             self.passes_probe()
         };
-        let fits =
-            create().or_else(|error| if is_full(&error) { Ok(false) } else { Err(error) })?;
+        let fits = match create() {
+            Ok(has_passed_probe) => has_passed_probe,
+            Err(error) if is_full(&error) => false,
+            Err(error) => return Err(error),
+        };
         self.is_over_quota.store(!fits, Ordering::Relaxed);
         if fits { Ok(()) } else { self.delete() }
     }
