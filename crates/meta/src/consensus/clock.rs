@@ -1,4 +1,8 @@
 //! What a partition knows of the jumps of its leader's clock.
+//!
+//! A clock that jumps ahead may be wrong. So the log records each jump as a *step*, and the skipped time counts as
+//! passed only once the clock is *confirmed*: by an operator, by the other nodes' clocks, or by the setting
+//! `trusts_clock`. The argument `clock` is always this node's clock, in microseconds since 1970.
 
 use super::partition::{Partition, RequestError};
 use model::{RequestId, clock::ClockSteps, level};
@@ -13,7 +17,8 @@ impl Partition {
     /// expiries that the jump has made due must wait.
     pub fn clock_jump(&self, clock: u64) -> Option<u64> {
         if self.trusts_clock() {
-            // Steps from before the setting bind for a moment. A pass that they hindered would not be repeated today.
+            // Steps that were logged before the setting was made stay in force until the leader confirms them, which
+            // takes a moment. A lifecycle pass must wait for that: it would miss work, and not be repeated today.
             return self.has_logged_steps().then_some(clock);
         }
         self.recent_clock_jump(clock)
@@ -21,9 +26,11 @@ impl Partition {
 
     /// As [`Self::clock_jump`], even if the clock is trusted.
     pub(crate) fn recent_clock_jump(&self, clock: u64) -> Option<u64> {
-        let seen = self.log_clock().clock_jump(clock);
-        // The log knows of a jump before this process started.
-        let jump = seen.or_else(|| read::clock_jump(&*self.local_view()).ok()?)?;
+        let jump = match self.log_clock().clock_jump(clock) {
+            Some(jump) => jump,
+            // The log may have a jump from before this process started.
+            None => read::clock_jump(&*self.local_view()).ok().flatten()?,
+        };
         jump.is_doubted(clock).then_some(jump.to)
     }
 
@@ -47,7 +54,8 @@ impl Partition {
 
     /// Whether the log has steps of the node's `clock` that need no operator's confirmation.
     pub(crate) fn can_confirm_clock(&self, clock: u64) -> bool {
-        // A leader proposes nothing while its clock differs from that of the others.
+        // A leader proposes nothing while its clock differs from that of the others. So if it can propose the
+        // confirmation, they agree with its clock.
         let is_witnessed = || self.has_clock_witnesses() && self.recent_clock_jump(clock).is_none();
         self.has_logged_steps() && (self.trusts_clock() || is_witnessed())
     }
@@ -57,13 +65,16 @@ impl Partition {
         self.peer_set().voters().len() > 1
     }
 
-    /// Whether the date of the last entry is too far from the node's `clock`. That date decides which retentions readers
-    /// see.
+    /// Whether the log needs a new entry, because the date of its last one is too far from the node's `clock`. That
+    /// date decides which retentions readers see.
     pub(crate) fn has_outdated_date(&self, clock: u64) -> bool {
-        let time = self.log_clock();
-        let is_idle = clock > time.last_date().saturating_add(MAX_IDLE);
-        time.has_stepped(clock)
-            || is_idle && (time.clock_jump(clock).is_some() || !self.has_clock_witnesses())
+        let log_clock = self.log_clock();
+        let is_idle = clock > log_clock.last_date().saturating_add(MAX_IDLE);
+        if log_clock.has_stepped(clock) {
+            return true;
+        }
+        // A cluster's log may stay idle, unless it has a jump to record. For a single node, see `MAX_IDLE`.
+        is_idle && (log_clock.clock_jump(clock).is_some() || !self.has_clock_witnesses())
     }
 
     /// Counts the time that the node's `clock` has skipped as passed.

@@ -47,7 +47,7 @@ pub const LEASE: Duration = Duration::from_millis(1500);
 /// After this long without a message from the leader, its followers start an election.
 const MAX_LEADER_SILENCE: Duration = Duration::from_secs(3);
 
-/// The timers of a replica that are on.
+/// Which of a replica's Raft timers run.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Timers {
     /// Whether it starts an election when its leader is silent.
@@ -153,6 +153,7 @@ struct PartitionInner {
     /// The timers as they were last set.
     timers: parking_lot::Mutex<Option<Timers>>,
     is_closed: Arc<AtomicBool>,
+    /// See [`Partition::received_bytes`].
     received_bytes: AtomicU64,
     /// The applied index when this replica last acknowledged a change. The commands of an idle store do not count.
     last_change: AtomicU64,
@@ -195,8 +196,7 @@ impl Partition {
         ));
         let confirming =
             tokio::spawn(reads::confirm_reads(replica.raft.clone(), admission.clone(), requests));
-        let cursors = Mutex::default();
-        let [last_leader_message, yields_until] = [Instant::now(); 2].map(parking_lot::Mutex::new);
+        let now = Instant::now();
         Self {
             inner: Arc::new(PartitionInner {
                 id,
@@ -206,10 +206,10 @@ impl Partition {
                 space,
                 proposals,
                 readers,
-                cursors,
-                last_leader_message,
+                cursors: Mutex::default(),
+                last_leader_message: now.into(),
                 observed_silence: Duration::MAX.into(),
-                yields_until,
+                yields_until: now.into(),
                 handover_at: Default::default(),
                 timers: Default::default(),
                 is_closed: Arc::default(),
@@ -278,13 +278,17 @@ impl Partition {
         Some(CommittedEntry { partition: self.id().0, term, index: applied.index })
     }
 
-    /// An applied entry of the present term that no acknowledged change follows. It stays the same while the store is
-    /// idle, so that the volumes which save it can sleep.
+    /// An entry for the volumes to save, so that a leader whose log was rolled back can be detected by lacking it.
+    ///
+    /// The entry is applied, has the term of the last applied entry, and covers every acknowledged change. It stays the
+    /// same while the store is idle, so that the volumes can sleep.
     pub fn entry_to_remember(&self) -> Option<CommittedEntry> {
         let applied = self.last_applied()?;
         let last_change = self.inner.last_change.load(Ordering::Relaxed);
         let mut remembered = self.inner.remembered.lock();
-        if remembered.is_none_or(|entry| entry.term != applied.term || entry.index < last_change) {
+        let is_current = remembered
+            .is_some_and(|entry| entry.term == applied.term && entry.index >= last_change);
+        if !is_current {
             *remembered = Some(applied);
         }
         *remembered
@@ -301,8 +305,8 @@ impl Partition {
         self.inner.replica.raft.metrics().borrow_watched().current_leader
     }
 
-    /// Whether the partition has a leader, as far as this replica can know. With pre-votes, a follower that is cut off
-    /// keeps its leader's name.
+    /// Whether the partition has a leader that is this replica, or has sent a message recently. [`Self::leader`] alone
+    /// cannot tell: a follower that is cut off never wins a pre-vote, and so keeps its last leader.
     pub fn has_leader(&self) -> bool {
         self.leader().is_some_and(|leader| {
             self.is_on_node(leader)
@@ -327,9 +331,10 @@ impl Partition {
     /// The error for a request that has reached its [`DEADLINE`]: an overload if the replicas respond, else an outage.
     fn timeout_error(&self, kind: ErrorKind) -> RequestError {
         let is_overloaded = self.has_quorum_within(MAX_LEADER_SILENCE) && !self.is_stalled();
-        let cause = match is_overloaded {
-            true => "the request waited too long for disks or processors",
-            false => "a quorum of its replicas did not respond in time",
+        let cause = if is_overloaded {
+            "the request waited too long for disks or processors"
+        } else {
+            "a quorum of its replicas did not respond in time"
         };
         let mut message = format!("partition {}: {cause}", self.id());
         if kind == ErrorKind::Indeterminate {
@@ -395,7 +400,8 @@ impl Partition {
         self.inner.last_leader_message.lock().elapsed()
     }
 
-    /// Samples [`Self::leader_silence`], but counts only this process's `running_time` since the previous sample.
+    /// Samples [`Self::leader_silence`]. The result grows by at most `running_time`, the time for which this process
+    /// has run since the previous sample, so that a pause of this process is not blamed on the leader.
     pub fn observe_silence(&self, running_time: Duration) {
         let mut observed = self.inner.observed_silence.lock();
         *observed = self.leader_silence().min(observed.saturating_add(running_time));
@@ -429,14 +435,17 @@ impl Partition {
         let metrics = self.inner.replica.raft.metrics();
         let metrics = metrics.borrow_watched();
         let is_yielding = self.is_yielding();
-        let leader =
-            metrics.current_leader.filter(|leader| !(is_yielding && self.is_on_node(*leader)))?;
-        let node = metrics.membership_config.nodes().find(|(id, _)| **id == leader)?;
-        Some(self.inner.admission.address(leader, address_of(node.1)))
+        let leader = metrics.current_leader?;
+        if is_yielding && self.is_on_node(leader) {
+            return None;
+        }
+        let (_, node) = metrics.membership_config.nodes().find(|(id, _)| **id == leader)?;
+        Some(self.inner.admission.address(leader, address_of(node)))
     }
 
     /// Waits for Raft's result, but fails with `NotLeader` if this node's disk hangs and other nodes can lead. The
-    /// caller must then ask those nodes, because this replica may not respond for a long time.
+    /// caller must then ask those nodes, because this replica may not respond for a long time. `proposed` goes into
+    /// that error.
     async fn await_unless_disk_hangs<T>(
         &self,
         proposed: bool,
@@ -481,7 +490,8 @@ pub fn unknown_outcome(why: &str) -> RequestError {
 fn settled_peer_set_of(metrics: &RaftMetrics<TypeConfig>) -> Option<PeerSet> {
     let peer_set = peer_set_of(&metrics.membership_config);
     let is_applied = metrics.last_applied >= *metrics.membership_config.log_id();
-    (peer_set.voter_sets.len() == 1 && is_applied).then_some(peer_set)
+    let is_joint = peer_set.voter_sets.len() != 1;
+    (is_applied && !is_joint).then_some(peer_set)
 }
 
 /// Converts a group's Raft membership.

@@ -29,9 +29,11 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-/// The permits for a partition's batches in flight. A batch takes half of them, so the next one is sent while the
-/// previous one is synced. A full batch takes only its part of two send windows. A single voter has no followers to send
-/// to, so it keeps one batch in flight while the next one grows.
+/// The permits that limit a partition's batches in flight. A batch takes:
+///
+/// - usually half of them, so that the next batch is sent while the previous one is synced;
+/// - only [`full_batch_permits`] if it is full, so that enough batches are in flight to use a large send window;
+/// - all of them on a single voter, which has no followers to send to. The next batch grows meanwhile.
 const PERMITS: usize = 64;
 
 /// A batch that takes longer keeps only the permits for its bytes, so that commands do not wait for a long round trip.
@@ -85,33 +87,40 @@ pub async fn propose_batches(
     loop {
         let is_sole_voter =
             raft.metrics().borrow_watched().membership_config.voter_ids().count() == 1;
-        let full_batch_permits = || PERMITS / 2 * MIN_WINDOW_BYTES / peers.largest_window_bytes();
-        let (permits, bytes) = match (is_sole_voter, was_full) {
-            (true, _) => (PERMITS, SOLO_BATCH_BYTES),
-            (false, true) => (full_batch_permits(), MIN_WINDOW_BYTES),
-            (false, false) => (PERMITS / 2, MIN_WINDOW_BYTES),
+        let permits = if is_sole_voter {
+            PERMITS
+        } else if was_full {
+            full_batch_permits(&peers)
+        } else {
+            PERMITS / 2
         };
         let Ok(mut permit) = in_flight.clone().acquire_many_owned(permits as u32).await else {
             return;
         };
+
+        // The callers of the last batch are likely to send their next commands soon.
         let callers = last_batch_len + lanes.queued();
         let expected = if is_sole_voter && callers >= LINGER_CALLERS { callers } else { 1 };
         if !lanes.gather(expected, Instant::now() + LINGER).await {
             return;
         }
-        let mut batch = lanes.take(bytes);
+        let max_bytes = if is_sole_voter { SOLO_BATCH_BYTES } else { MIN_WINDOW_BYTES };
+        let mut batch = lanes.take(max_bytes);
         last_batch_len = batch.len();
         was_full = !is_sole_voter && lanes.has_left_commands();
         if was_full {
-            drop(permit.split(permits.saturating_sub(full_batch_permits())));
+            let excess = permits.saturating_sub(full_batch_permits(&peers));
+            drop(permit.split(excess));
         }
         if batch.is_empty() {
             continue;
         }
+
         log_time = batch.iter().map(|pending| pending.time).fold(log_time, u64::max);
         let clock = admission.now();
-        if log_time > clock
-            && batch.iter().any(|pending| pending.depends_on_expiry)
+        let may_expire_early =
+            log_time > clock && batch.iter().any(|pending| pending.depends_on_expiry);
+        if may_expire_early
             && let Err(error) = spare_unexpired(&raft, &*store, clock, &mut batch).await
         {
             for pending in batch {
@@ -119,29 +128,40 @@ pub async fn propose_batches(
             }
             continue;
         }
-        let batch_bytes: usize = batch.iter().map(|pending| pending.entry.0.len()).sum();
-        let kept = (full_batch_permits() * batch_bytes / MIN_WINDOW_BYTES).max(MIN_PERMITS);
-        let spare = if is_sole_voter {
+
+        let extra_permit = if is_sole_voter {
             None
         } else {
+            let kept = slow_batch_permits(&batch, &peers);
             permit.split(permit.num_permits().saturating_sub(kept))
         };
         let lag = transport::load::lag() + admission.loads.lag_of_peers();
-        write_batch(&raft, batch, permit, spare, lag).await;
+        write_batch(&raft, batch, permit, extra_permit, lag).await;
     }
 }
 
-/// Submits a batch to Raft. A task delivers the results, and holds `permit` until then. It holds `spare` for at
+/// The permits for a batch of [`MIN_WINDOW_BYTES`]. All permits together stand for twice the largest send window.
+fn full_batch_permits(peers: &PeerConnections) -> usize {
+    PERMITS / 2 * MIN_WINDOW_BYTES / peers.largest_window_bytes()
+}
+
+/// The permits that a batch keeps after [`SLOW_BATCH`], in proportion to its bytes.
+fn slow_batch_permits(batch: &[PendingCommand], peers: &PeerConnections) -> usize {
+    let bytes: usize = batch.iter().map(|pending| pending.entry.0.len()).sum();
+    (full_batch_permits(peers) * bytes / MIN_WINDOW_BYTES).max(MIN_PERMITS)
+}
+
+/// Submits a batch to Raft. A task delivers the results, and holds `permit` until then. It holds `extra_permit` for at
 /// most [`SLOW_BATCH`]. `lag` is that of this node and its peers together.
 async fn write_batch(
     raft: &Raft,
     batch: Vec<PendingCommand>,
     permit: OwnedSemaphorePermit,
-    spare: Option<OwnedSemaphorePermit>,
+    extra_permit: Option<OwnedSemaphorePermit>,
     lag: Duration,
 ) {
     let (entries, senders): (Vec<_>, Vec<_>) =
-        batch.into_iter().map(|p| (p.entry, p.reply_to)).unzip();
+        batch.into_iter().map(|pending| (pending.entry, pending.reply_to)).unzip();
     // Openraft preserves the order in which batches are submitted.
     let (responder, response) = ProgressResponder::complete_only();
     match raft.client_write_ff(CommandBatch(entries), Some(responder)).await {
@@ -150,14 +170,15 @@ async fn write_batch(
                 // Openraft never responds for an entry that another leader's snapshot has replaced. Later batches must
                 // not wait for it.
                 let mut response = pin!(maybe_done(timeout(DEADLINE, response)));
-                if let Some(spare) = spare {
+                if let Some(extra_permit) = extra_permit {
                     let _ = timeout(SLOW_BATCH, &mut response).await;
-                    drop(spare);
+                    drop(extra_permit);
                 }
                 response.as_mut().await;
                 drop(permit);
                 let Some(Ok(result)) = response.take_output() else { return };
-                send_replies(result.map(|r| r.map(|w| w.data)).ok(), senders, lag);
+                let result = result.ok().map(|written| written.map(|response| response.data));
+                send_replies(result, senders, lag);
             });
         }
         Err(fatal) => {
@@ -196,6 +217,7 @@ async fn spare_unexpired(
                 .map_err(failed)?;
             pending.entry = EncodedEntry(entry.encode(pending.level)?.into());
         }
+        // This changes only the batch in memory, against which the next command is checked.
         let _ = state.apply(&entry).map_err(failed)?;
     }
     Ok(())
@@ -203,6 +225,7 @@ async fn spare_unexpired(
 
 type WriteResult = Result<BatchReplies, ClientWriteError<TypeConfig>>;
 
+/// Passes the result of a batch to the callers of its commands. `None` means that Raft stopped without a result.
 fn send_replies(
     result: Option<WriteResult>,
     senders: Vec<oneshot::Sender<Result<state::Reply, RequestError>>>,
@@ -214,7 +237,8 @@ fn send_replies(
                 let _ = reply_to.send(Ok(reply));
             }
         }
-        // Openraft rejects commands once the responses of the followers are older than the lease, whatever delays them.
+        // Openraft rejects commands once the followers' responses are older than the lease. If the nodes lag this much,
+        // the likely cause is an overload, and not a new leader.
         Some(Err(ClientWriteError::ForwardToLeader(forward)))
             if forward.reason == ForwardReason::LeaseExpired && lag >= LEASE / 2 =>
         {

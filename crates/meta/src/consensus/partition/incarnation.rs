@@ -1,4 +1,6 @@
-//! A replica's place in its group, from the copy to the discard.
+//! A replica's life while partitions move between nodes: it receives a snapshot, becomes a voter, and is closed.
+//!
+//! A partition can leave a node and return to it. So a membership names each replica by its node and its *incarnation*.
 
 use super::{Partition, settled_peer_set_of};
 use crate::{
@@ -37,7 +39,8 @@ impl Partition {
         names_replica(&self.membership(), self.inner.node, self.incarnation())
     }
 
-    /// Whether this replica is an open voter. Any other may be half copied, or may no longer receive the log.
+    /// Whether this replica is a voter, and not closed. Any other replica may have only a part of the state, or may no
+    /// longer receive the log.
     pub fn is_serving(&self) -> bool {
         let membership = self.membership();
         let node = self.inner.node;
@@ -45,8 +48,8 @@ impl Partition {
         is_voter && names_replica(&membership, node, self.incarnation()) && !self.is_closed()
     }
 
-    /// Whether this replica may start an election. A later incarnation replays memberships that name its predecessor,
-    /// and openraft compares only node ids.
+    /// Whether this replica may start an election. While a later incarnation catches up, it replays memberships that
+    /// name its predecessor on this node. Openraft compares only node ids, and would take it for that voter.
     pub fn may_campaign(&self) -> bool {
         self.incarnation() == 0 || self.is_member()
     }
@@ -82,7 +85,7 @@ impl Partition {
     /// Stops the replica for good. Once this returns, no handle or task of the replica can use its log or its store.
     pub async fn close(&self, disk: &dyn Disk) {
         self.inner.is_closed.store(true, Ordering::Release);
-        // Only the core writes the log. It has ended, whatever the result.
+        // Only openraft's core task writes the log. That task has ended, whatever the shutdown returns.
         let _ = self.raft().shutdown().await;
         for task in &self.inner.tasks {
             task.abort();

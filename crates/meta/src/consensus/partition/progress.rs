@@ -1,4 +1,4 @@
-//! Watches whether the work that waits for a replica completes.
+//! Detects a *stalled* replica: one for which entries, commands or reads wait, while none of them completes.
 
 use super::Partition;
 use crate::consensus::raft::applied_sequence;
@@ -22,9 +22,9 @@ const MIN_VOTERS: usize = 3;
 /// The work that waits for a replica.
 #[derive(Default)]
 pub(super) struct ReplicaProgress {
-    /// Each command that waits for its result holds a clone.
+    /// Counts the commands that wait for their results: each holds a clone.
     pub(super) commands: Arc<()>,
-    /// Each read that waits for a quorum holds a clone.
+    /// Counts the reads that wait for a quorum: each holds a clone.
     pub(super) reads: Arc<()>,
     pub(super) confirmed_reads: AtomicU64,
     detectors: Mutex<Detectors>,
@@ -68,33 +68,35 @@ impl Partition {
             self.yield_for(YIELD_TIME);
         }
         let is_stalled = has_own_stall || are_callers_stalled;
-        match (progress.is_stalled.swap(is_stalled, Relaxed), is_stalled) {
-            (false, true) => tracing::error!(
+        let was_stalled = progress.is_stalled.swap(is_stalled, Relaxed);
+        if is_stalled && !was_stalled {
+            tracing::error!(
                 partition = %self.id(), are_entries_stalled, is_raft_stalled, are_callers_stalled,
                 "the partition is stalled: work waits, and none completes"
-            ),
-            (true, false) => {
-                tracing::info!(partition = %self.id(), "the partition is no longer stalled")
-            }
-            _ => {}
+            );
+        } else if was_stalled && !is_stalled {
+            tracing::info!(partition = %self.id(), "the partition is no longer stalled");
         }
     }
 
+    /// Returns whether committed entries wait, and none is applied.
     fn check_entries(&self, detectors: &mut Detectors) -> bool {
         let applied = *self.inner.replica.applied.borrow();
         let is_behind = self.metrics().local_committed.is_some_and(|id| id.index > applied);
-        // A snapshot changes the applied index only once it is installed whole.
+        // A snapshot changes the applied index only once it is installed whole. Until then, the store's size shows the
+        // progress.
         let is_installing =
             is_behind && !self.is_leader() && applied_sequence(&*self.local_view()).is_none();
         let progress = if is_installing { self.store().size() } else { applied };
         detectors.entries.check(is_behind, progress)
     }
 
+    /// Returns whether Raft has stopped answering an empty call. Starts the next call once the last one is answered.
     fn check_ping(&self, detectors: &mut Detectors) -> bool {
         if detectors.ping.take_if(|ping| ping.is_finished()).is_some() {
             detectors.answered_pings += 1;
         }
-        // On a leader, the callers reveal the same.
+        // A leader needs no ping: if its Raft is stuck, its commands and reads stall.
         if detectors.ping.is_none() && !self.is_leader() {
             let raft = self.raft().clone();
             detectors.ping =
@@ -103,13 +105,14 @@ impl Partition {
         detectors.pings.check(detectors.ping.is_some(), detectors.answered_pings)
     }
 
+    /// Returns whether this replica leads, and its commands or its reads wait while none completes.
     fn check_callers(&self, detectors: &mut Detectors) -> bool {
         let ReplicaProgress { commands, reads, confirmed_reads, .. } = &self.inner.progress;
         let applied = *self.inner.replica.applied.borrow();
-        let are_commands_stalled =
-            detectors.commands.check(Arc::strong_count(commands) > 1, applied);
-        let are_reads_stalled =
-            detectors.reads.check(Arc::strong_count(reads) > 1, confirmed_reads.load(Relaxed));
+        let do_commands_wait = Arc::strong_count(commands) > 1;
+        let are_commands_stalled = detectors.commands.check(do_commands_wait, applied);
+        let do_reads_wait = Arc::strong_count(reads) > 1;
+        let are_reads_stalled = detectors.reads.check(do_reads_wait, confirmed_reads.load(Relaxed));
         self.is_leader() && (are_commands_stalled || are_reads_stalled)
     }
 }

@@ -42,8 +42,10 @@ impl Partition {
         Ok(view)
     }
 
-    /// A view that includes everything acknowledged [`proto::RECENT_READ_AGE`] ago, if this replica leads and a quorum has
-    /// responded to it since. It costs no round trip. It suffices to admit a write, because a deposed leader commits nothing.
+    /// A view that includes everything acknowledged [`proto::RECENT_READ_AGE`] ago, if this replica leads and a quorum
+    /// has responded to it since.
+    ///
+    /// Such a view costs no round trip. It suffices to admit a write, because a deposed leader commits nothing.
     pub fn recent_view(&self) -> Option<Box<dyn Read>> {
         let is_recent = {
             let metrics = self.inner.replica.raft.metrics();
@@ -66,6 +68,7 @@ impl Partition {
         let deadline = Instant::now() + DEADLINE;
         match timeout_at(deadline, receiver).await {
             Ok(Ok(result)) => result,
+            // `confirm_reads` drops its readers when it is stopped, and also when a round times out.
             Ok(Err(_)) if Instant::now() < deadline => Err(stopping_error()),
             Ok(Err(_)) | Err(_) => Err(self.timeout_error(ErrorKind::Unavailable)),
         }
@@ -76,9 +79,10 @@ impl Partition {
         self.inner.replica.store.snapshot()
     }
 
-    /// Whether reads need no read-index round: this replica is the only voter, and has applied everything
-    /// acknowledged before its start and its term. No other node can then have acknowledged anything, and this one
-    /// acknowledges only applied commands. A second voter is visible here before it can help commit anything.
+    /// Whether this replica is the only voter, and [has caught up](Self::is_caught_up_leader).
+    ///
+    /// Reads then need no read-index round: no other node can have acknowledged anything, and this node acknowledges
+    /// only applied commands. A second voter is visible here before it can help commit anything.
     fn is_sole_leader(&self) -> bool {
         let metrics = self.inner.replica.raft.metrics();
         let metrics = metrics.borrow_watched();

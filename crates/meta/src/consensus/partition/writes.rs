@@ -42,16 +42,18 @@ impl Partition {
         let copies = &self.inner.replica.copies;
         let urgency = self.urgency_of_copy(&command);
         copies.note_proposal(urgency);
-        // An operator must be able to give disks up, and to revoke a key.
+        // Only changes of buckets and objects need a majority of the disks. Without one, an operator must still be able
+        // to give disks up, and to revoke a key.
         if urgency == Urgency::WithinLag && !is_startup_command(&command) {
             copies.check_majority()?;
         }
         let waiting = self.inner.progress.commands.clone();
         let appending = self.append(clock, lifetime, writer, request, command);
         let response = self.await_unless_disk_hangs(true, appending).await?;
-        // A disk that spins up for the copy does not stall the partition.
+        // The wait for the copies must not count as a stall of the partition: a disk may have to spin up.
         drop(waiting);
-        if matches!(urgency, Urgency::WithinLag | Urgency::BeforeReply) {
+        let is_acknowledged_change = matches!(urgency, Urgency::WithinLag | Urgency::BeforeReply);
+        if is_acknowledged_change {
             let applied = *self.inner.replica.applied.borrow();
             self.inner.last_change.fetch_max(applied, Ordering::Relaxed);
         }
@@ -59,10 +61,12 @@ impl Partition {
         Ok(response)
     }
 
+    /// How soon a command must reach the copies that a single server keeps of its metadata on the data disks.
     fn urgency_of_copy(&self, command: &state::Command) -> Urgency {
         use state::Command;
         match command {
-            // An idle store records the date and its workers' passes, and one that is only read the use of keys.
+            // These occur even if nobody writes, and must not wake the disks. They record the date, the workers'
+            // passes, and the use of access keys.
             Command::OutboxDelivered { indexes } if indexes.is_empty() => Urgency::Idle,
             Command::AdvanceWorker(_) | Command::RecordKeyUses(_) => Urgency::Idle,
             // A chunk server sends no heartbeat while it registers a volume, and the other disks may have to spin up.
@@ -90,7 +94,8 @@ impl Partition {
             self.inner.space.check().await?;
         }
         let applied_state = &self.inner.replica.applied_state;
-        let (time, level) = (applied_state.time.next(clock), applied_state.level());
+        let time = applied_state.time.next(clock);
+        let level = applied_state.level();
         if command.proposal_level() > level
             && self.inner.admission.awaits_upgrade.load(Ordering::Relaxed)
         {
@@ -98,7 +103,9 @@ impl Partition {
             // operator has to upgrade.
             return Err(model::Error::unavailable("the cluster is still starting").into());
         }
-        let (parts, has_inline_data) = (command.assembled_parts(), command.inline_data_bytes() > 0);
+        let parts = command.assembled_parts();
+        let has_inline_data = command.inline_data_bytes() > 0;
+        // From `level::VERSIONS` on, an entry carries the clock, and the state machine judges expiry by itself.
         let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
         let ahead = time.saturating_sub(clock);
         let jump = applied_state.time.clock_jump(clock).filter(|_| !self.trusts_clock());

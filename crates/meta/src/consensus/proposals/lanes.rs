@@ -18,6 +18,11 @@ const LANE_CAPACITY: usize = 4 * MAX_BATCH;
 /// out.
 const MAX_BATCH_PARTS: u64 = 50_000;
 
+/// The index of a command's lane in the arrays of this module.
+fn lane_of(pending: &PendingCommand) -> usize {
+    if pending.has_inline_data { 1 } else { 0 }
+}
+
 /// The sending side of both lanes.
 pub struct LaneSender([mpsc::Sender<PendingCommand>; 2]);
 
@@ -28,7 +33,7 @@ impl LaneSender {
         pending: PendingCommand,
         max_wait: Duration,
     ) -> Result<(), SendTimeoutError<PendingCommand>> {
-        self.0[usize::from(pending.has_inline_data)].send_timeout(pending, max_wait).await
+        self.0[lane_of(&pending)].send_timeout(pending, max_wait).await
     }
 }
 
@@ -41,8 +46,12 @@ struct CommandLane {
 impl CommandLane {
     /// Takes the first command whose caller is still waiting. Abandoned commands are dropped.
     fn pop(&mut self) -> Option<PendingCommand> {
-        std::iter::from_fn(|| self.front.pop_front().or_else(|| self.channel.try_recv().ok()))
-            .find(|pending| !pending.reply_to.is_closed())
+        loop {
+            let pending = self.front.pop_front().or_else(|| self.channel.try_recv().ok())?;
+            if !pending.reply_to.is_closed() {
+                return Some(pending);
+            }
+        }
     }
 }
 
@@ -56,8 +65,8 @@ pub struct CommandLanes {
 impl CommandLanes {
     /// Empty lanes.
     pub fn new() -> (LaneSender, Self) {
-        let ((plain, plain_receiver), (inline, inline_receiver)) =
-            (mpsc::channel(LANE_CAPACITY), mpsc::channel(LANE_CAPACITY));
+        let (plain, plain_receiver) = mpsc::channel(LANE_CAPACITY);
+        let (inline, inline_receiver) = mpsc::channel(LANE_CAPACITY);
         let lanes = [plain_receiver, inline_receiver]
             .map(|channel| CommandLane { front: VecDeque::new(), channel });
         (LaneSender([plain, inline]), Self { lanes, first: 0 })
@@ -105,33 +114,37 @@ impl CommandLanes {
             pending = inline.channel.recv() => pending?,
         };
         let bytes = pending.entry.0.len();
-        self.lanes[usize::from(pending.has_inline_data)].front.push_back(pending);
+        self.lanes[lane_of(&pending)].front.push_back(pending);
         Some(bytes)
     }
 
     /// Takes a batch of at most `max_bytes`, or one larger command.
     pub fn take(&mut self, max_bytes: usize) -> Vec<PendingCommand> {
         self.first = 1 - self.first;
-        let (mut batch, mut bytes, mut parts) = (Vec::new(), [0, 0], 0);
+        let mut batch = Vec::new();
+        let mut bytes_by_lane = [0, 0];
+        let mut parts = 0;
+        // A lane closes once it is empty, or its next command does not fit.
         let mut open_lanes = vec![self.first, 1 - self.first];
+        // The open lane with fewer bytes in the batch goes next. At a tie, `first` does.
         while batch.len() < MAX_BATCH
-            && let Some(lane) = open_lanes.iter().copied().min_by_key(|lane| bytes[*lane])
+            && let Some(lane) = open_lanes.iter().copied().min_by_key(|lane| bytes_by_lane[*lane])
         {
-            let fits = |next: &PendingCommand| {
-                bytes[0] + bytes[1] + next.entry.0.len() <= max_bytes
-                    && parts + next.parts <= MAX_BATCH_PARTS
+            let Some(next) = self.lanes[lane].pop() else {
+                open_lanes.retain(|open| *open != lane);
+                continue;
             };
-            match self.lanes[lane].pop() {
-                Some(next) if batch.is_empty() || fits(&next) => {
-                    bytes[lane] += next.entry.0.len();
-                    parts += next.parts;
-                    batch.push(next);
-                    continue;
-                }
-                Some(next) => self.lanes[lane].front.push_front(next),
-                None => {}
+            let next_bytes = next.entry.0.len();
+            let fits = bytes_by_lane[0] + bytes_by_lane[1] + next_bytes <= max_bytes
+                && parts + next.parts <= MAX_BATCH_PARTS;
+            if fits || batch.is_empty() {
+                bytes_by_lane[lane] += next_bytes;
+                parts += next.parts;
+                batch.push(next);
+            } else {
+                self.lanes[lane].front.push_front(next);
+                open_lanes.retain(|open| *open != lane);
             }
-            open_lanes.retain(|other| *other != lane);
         }
         batch
     }

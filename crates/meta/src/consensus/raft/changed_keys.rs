@@ -1,7 +1,7 @@
 //! The keys that each log entry changed, from which an incremental snapshot is written.
 //!
-//! The lists are stored in the entry's own batch, so they match the state after any crash. They are removed once the
-//! entry is purged from the log.
+//! An entry's keys are stored as one or more *lists*, in the same write as the entry's changes. So the lists match the
+//! state after any crash. They are removed once the entry is purged from the log.
 
 use kvstore::{Change, Read};
 use std::{
@@ -47,49 +47,62 @@ impl ChangedKeys {
         purged: u64,
         batch: &mut Vec<Change>,
     ) -> io::Result<()> {
-        let keys = batch.iter().map(|(key, _)| &key[..]).filter(|key| is_in_base(key));
+        let keys: Vec<&[u8]> =
+            batch.iter().map(|(key, _)| &key[..]).filter(|key| is_in_base(key)).collect();
         let mut records = Vec::new();
-        for (number, keys) in (0..).zip(keys.collect::<Vec<_>>().chunks(LIST_KEYS)) {
+        for (number, keys) in (0..).zip(keys.chunks(LIST_KEYS)) {
             let list = postcard::to_stdvec(keys).map_err(io::Error::other)?;
             records.push((list_key(index, number), Some(list)));
         }
-        let since = purged.clamp(self.since, self.since + REMOVED_ENTRIES);
-        if since > self.since {
-            for list in lists(view, self.since, since) {
-                records.push((list.map_err(io::Error::other)?.0, None));
+        let removed_up_to = purged.min(self.since + REMOVED_ENTRIES);
+        if removed_up_to > self.since {
+            for list in lists(view, self.since, removed_up_to) {
+                let (key, _) = list.map_err(io::Error::other)?;
+                records.push((key, None));
             }
-            self.since = since;
+            self.since = removed_up_to;
         }
-        let since = postcard::to_stdvec(&since).map_err(io::Error::other)?;
-        batch.extend(records.into_iter().chain([(SINCE_KEY.to_vec(), Some(since))]));
+        let since = postcard::to_stdvec(&self.since).map_err(io::Error::other)?;
+        records.push((SINCE_KEY.to_vec(), Some(since)));
+        batch.extend(records);
         Ok(())
     }
 }
 
 /// Whether a key belongs into the base file of an incremental snapshot.
 pub fn is_in_base(key: &[u8]) -> bool {
-    let is_lasting = |kind| !state::SHORT_LIVED_KINDS.contains(kind);
-    key.first().is_some_and(|kind| *kind != state::DRIVER_PREFIX && is_lasting(kind))
+    let Some(kind) = key.first() else { return false };
+    *kind != state::DRIVER_PREFIX && !state::SHORT_LIVED_KINDS.contains(kind)
 }
 
 /// The current values of the keys that the entries after a log index changed. A key may be repeated.
 pub fn changes_after(view: &dyn Read, index: u64) -> impl Iterator<Item = io::Result<Change>> {
-    let (mut lists, mut group) = (lists(view, index, u64::MAX).fuse(), BTreeSet::<Vec<u8>>::new());
+    let mut lists = lists(view, index, u64::MAX).fuse();
+    let mut group = BTreeSet::new();
     let mut next = move || {
         if group.is_empty() {
-            while group.len() < GROUP_KEYS
-                && let Some(list) = lists.next()
-            {
-                let (_, list) = list.map_err(io::Error::other)?;
-                let keys: Vec<&[u8]> = postcard::from_bytes(&list).map_err(io::Error::other)?;
-                group.extend(keys.into_iter().map(Vec::from));
-            }
+            fill_group(&mut group, &mut lists)?;
         }
         let Some(key) = group.pop_first() else { return Ok(None) };
         let value = view.get(&key).map_err(io::Error::other)?;
         Ok(Some((key, value)))
     };
     std::iter::from_fn(move || next().transpose())
+}
+
+/// Adds the keys of the next lists to `group`, until it has [`GROUP_KEYS`].
+fn fill_group(
+    group: &mut BTreeSet<Vec<u8>>,
+    lists: &mut impl Iterator<Item = Result<kvstore::Pair, kvstore::Error>>,
+) -> io::Result<()> {
+    while group.len() < GROUP_KEYS
+        && let Some(list) = lists.next()
+    {
+        let (_, list) = list.map_err(io::Error::other)?;
+        let keys: Vec<&[u8]> = postcard::from_bytes(&list).map_err(io::Error::other)?;
+        group.extend(keys.into_iter().map(Vec::from));
+    }
+    Ok(())
 }
 
 /// The lists of the entries after `after`, up to `last`.

@@ -38,7 +38,7 @@ pub struct LogStore {
 /// The appends that readers of the log see already, but that a crash would lose.
 #[derive(Default)]
 struct UnsyncedAppends {
-    /// The first index of each. They ascend, because a truncation waits for all earlier appends.
+    /// The first log index of each append. They ascend, because a truncation waits for all earlier appends.
     first_indexes: VecDeque<u64>,
     has_failed: bool,
 }
@@ -105,7 +105,8 @@ impl LogStore {
         self.wal.get(self.group, VOTE).map(Vec::from)
     }
 
-    /// Saves the [`Self::encoded_vote`] of an earlier incarnation, but does not follow that vote's leader.
+    /// Saves the [`Self::encoded_vote`] of an earlier incarnation, so that the node cannot vote twice in a term. The
+    /// vote is saved as not committed, so that this replica does not take its candidate for the leader.
     pub async fn inherit_vote(&self, encoded: &[u8]) -> Result<(), io::Error> {
         let mut vote: Vote = decode(encoded)?;
         vote.committed = false;
@@ -162,7 +163,8 @@ impl LogStore {
         Ok(())
     }
 
-    /// A task that outlives its replica must not send or apply the entries of the next incarnation.
+    /// Reads entries, but fails if the fence was closed meanwhile: a task that outlives its replica must not send or
+    /// apply the entries of the next incarnation.
     async fn read(
         &self,
         range: impl RangeBounds<u64>,
@@ -188,22 +190,23 @@ impl LogStore {
             Bound::Excluded(to) => *to,
             Bound::Unbounded => last + 1,
         };
-        let (from, to) = (from.max(first), to.min(last + 1));
+        let from = from.max(first);
+        let to = to.min(last + 1);
         if from >= to {
             return Ok(Vec::new());
         }
         let entries =
             self.wal.entries(self.group, from..to, max_bytes).await.map_err(io::Error::other)?;
-        entries.iter().map(|e| decode_entry(&e.payload)).collect()
+        entries.iter().map(|entry| decode_entry(&entry.payload)).collect()
     }
 }
 
 fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, io::Error> {
-    // `Bytes` in a proposal borrow while decoding; the result owns its data.
     postcard::from_bytes(bytes).map_err(io::Error::other)
 }
 
-/// As [`decode`], but the commands of the entry share its bytes.
+/// As [`decode`], but the entry's commands are slices of `bytes` instead of copies. An entry is encoded as its log id,
+/// the variant index of its payload, and that payload.
 fn decode_entry(bytes: &Bytes) -> Result<Entry, io::Error> {
     /// The variant index of `EntryPayload::Normal`.
     const NORMAL: u32 = 1;
@@ -285,7 +288,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         }
     }
 
-    /// Returns before the sync. Until it returns, the replica sends no heartbeat or entry, and confirms no read.
+    /// Does not wait for the sync, which `callback` reports. During this call the replica sends no heartbeat or entry,
+    /// and confirms no read.
     async fn append<I>(
         &mut self,
         entries: I,
@@ -302,10 +306,14 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let first = entries.first().map(|entry| entry.index);
         let last = entries.last().map(|entry| entry.index);
         self.unsynced.send_modify(|appends| appends.first_indexes.extend(first));
-        let (unsynced, on_log) = (self.unsynced.clone(), self.hooks.on_log.clone());
+        let unsynced = self.unsynced.clone();
+        let on_log = self.hooks.on_log.clone();
         let partition = PartitionId(self.group);
         let on_sync = move |result: Result<(), wal::Error>| {
-            if let (Ok(()), Some(on_log), Some(last)) = (&result, on_log, last) {
+            if result.is_ok()
+                && let Some(on_log) = on_log
+                && let Some(last) = last
+            {
                 on_log(partition, LogEvent::Synced(last));
             }
             unsynced.send_modify(|appends| {

@@ -50,7 +50,7 @@ pub struct StateMachine {
     applied: Option<LogId>,
     membership: Membership,
     /// Notifies workers and readers of the applied index.
-    changed: watch::Sender<u64>,
+    applied_watch: watch::Sender<u64>,
     applied_state: Arc<AppliedState>,
     /// The last sync that the store requested.
     syncing: Option<JoinHandle<()>>,
@@ -72,7 +72,7 @@ impl StateMachine {
         store: Arc<dyn Store>,
         snapshots: SnapshotDir,
         log: LogStore,
-        changed: watch::Sender<u64>,
+        applied_watch: watch::Sender<u64>,
         applied_state: Arc<AppliedState>,
     ) -> io::Result<Self> {
         let purged = log.purged();
@@ -84,7 +84,7 @@ impl StateMachine {
             log,
             applied: None,
             membership: Membership::default(),
-            changed,
+            applied_watch,
             applied_state,
             syncing: None,
             large_bytes: u64::MAX,
@@ -95,7 +95,7 @@ impl StateMachine {
             // Any data was left by an interrupted snapshot install.
             state_machine.store.clear().map_err(io::Error::other)?;
         }
-        let applied = state_machine.applied.map(|id| id.index);
+        let applied = state_machine.applied_index();
         let is_behind_purge = purged.is_some() && applied < purged;
         if is_behind_purge {
             tracing::warn!(
@@ -104,40 +104,52 @@ impl StateMachine {
             );
             state_machine.rebuild(purged)?;
         }
-        let (applied, end) =
-            (state_machine.applied.map(|id| id.index), state_machine.log.last_index());
-        // Entries are synced to the log before they are applied. The exception is a snapshot received
-        // from another member, which the log does not reflect yet.
+        // Entries are synced to the log before they are applied, so the state cannot be ahead of the log. The exception
+        // is a snapshot received from another member, which the log does not reflect yet.
+        let applied = state_machine.applied_index();
+        let log_end = state_machine.log.last_index();
         let is_from_snapshot =
             state_machine.has_other_voter() && state_machine.snapshots.newest_index()? >= applied;
-        if applied > end && !is_from_snapshot {
-            let number = |index: Option<u64>| index.map_or("none".to_owned(), |i| i.to_string());
-            let (applied, end) = (number(applied), number(end));
-            let dir = snapshot_dir(Path::new(""), partition, state_machine.log.incarnation());
-            let (source_name, paths_to_remove) = match is_behind_purge {
-                true => (
-                    "newest snapshot",
-                    format!(
-                        "`state` and the `.snapshot` file with the highest number in \
-                         `{}` (both, if two have that number)",
-                        dir.display()
-                    ),
-                ),
-                false => ("state", "`state`".to_owned()),
-            };
-            return Err(io::Error::new(
-                io::ErrorKind::InvalidData,
-                format!(
-                    "partition {partition}: its {source_name} has applied entry {applied}, but the \
-                     last entry of its log is {end}: the directory `log` is an older copy, or \
-                     the end of the log is lost. If the whole data directory was copied while \
-                     the node was running, remove {paths_to_remove} from it; the node then starts with \
-                     the contents of the log. Otherwise restore the newest log, or do not \
-                     start this node"
-                ),
-            ));
+        if applied > log_end && !is_from_snapshot {
+            return Err(state_machine.ahead_of_log_error(log_end, is_behind_purge));
         }
         Ok(state_machine)
+    }
+
+    /// The error for a state that has applied entries beyond `log_end`. `was_rebuilt` means that the state has just
+    /// come from the newest snapshot.
+    fn ahead_of_log_error(&self, log_end: Option<u64>, was_rebuilt: bool) -> io::Error {
+        let number = |index: Option<u64>| index.map_or("none".to_owned(), |i| i.to_string());
+        let partition = self.partition;
+        let applied = number(self.applied_index());
+        let end = number(log_end);
+        let source_name = if was_rebuilt { "newest snapshot" } else { "state" };
+        let paths_to_remove = if was_rebuilt {
+            let dir = snapshot_dir(Path::new(""), partition, self.log.incarnation());
+            format!(
+                "`state` and the `.snapshot` file with the highest number in \
+                 `{}` (both, if two have that number)",
+                dir.display()
+            )
+        } else {
+            "`state`".to_owned()
+        };
+        io::Error::new(
+            io::ErrorKind::InvalidData,
+            format!(
+                "partition {partition}: its {source_name} has applied entry {applied}, but the \
+                 last entry of its log is {end}: the directory `log` is an older copy, or \
+                 the end of the log is lost. If the whole data directory was copied while \
+                 the node was running, remove {paths_to_remove} from it; the node then starts with \
+                 the contents of the log. Otherwise restore the newest log, or do not \
+                 start this node"
+            ),
+        )
+    }
+
+    /// `None` before the first entry, which compares as less than any index.
+    fn applied_index(&self) -> Option<u64> {
+        self.applied.map(|id| id.index)
     }
 
     /// Whether the applied membership has a voter on another node, or an earlier incarnation on this one.
@@ -147,6 +159,7 @@ impl StateMachine {
         self.membership.voter_ids().any(|id| id != node || !is_member)
     }
 
+    /// Refills the store from the newest intact snapshot, which must reach the `purged` index.
     fn rebuild(&mut self, purged: Option<u64>) -> io::Result<()> {
         let snapshot = self.snapshots.newest()?;
         let newest = snapshot.filter(|(meta, _)| meta.last_log_id.map(|id| id.index) >= purged);
@@ -176,13 +189,15 @@ impl StateMachine {
     pub async fn catch_up_to_snapshot(&mut self) -> io::Result<()> {
         self.replay_as_sole_voter().await?;
         let log = self.log.clone();
-        let applied = self.applied.map(|id| id.index);
+        let applied = self.applied_index();
         if self.snapshots.newest_index()? <= applied {
             return Ok(());
         }
         if let Some((last, _)) = self.snapshot_known_to_log().await? {
             return self.replay(&log, last.index).await;
         }
+        // The log does not confirm the newest snapshot's header, so only a verified snapshot counts. That may be an
+        // older one.
         let Some((meta, file)) = self.snapshots.newest()? else { return Ok(()) };
         let Some(last) = meta.last_log_id.filter(|last| Some(last.index) > applied) else {
             return Ok(());
@@ -215,24 +230,21 @@ impl StateMachine {
     /// Applies the log for as long as this replica is the only voter, in which case every entry is committed. Openraft
     /// would read the whole log into memory, which may be hundreds of megabytes.
     async fn replay_as_sole_voter(&mut self) -> io::Result<()> {
-        loop {
-            let next = self.applied.map_or(0, |applied| applied.index + 1);
-            let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await?;
-            if entries.first().map(|entry| entry.log_id.index) != Some(next) {
-                return Ok(());
-            }
+        while let Some(entries) = self.entries_after(self.applied).await? {
             for entry in entries {
                 let members = match &entry.payload {
                     EntryPayload::Membership(members) => members,
                     _ => self.membership.membership(),
                 };
-                if !members.voter_ids().eq([self.log.node()]) {
+                let is_sole_voter = members.voter_ids().eq([self.log.node()]);
+                if !is_sole_voter {
                     return Ok(());
                 }
                 self.apply_entry(entry)?;
             }
-            self.changed.send_replace(self.applied.map_or(0, |id| id.index));
+            self.applied_watch.send_replace(self.applied_index().unwrap_or(0));
         }
+        Ok(())
     }
 
     /// Applies the entries that the log has on record as committed, as openraft does at a start.
@@ -260,7 +272,8 @@ impl StateMachine {
 
     /// Returns the changes that the unapplied entries would make, whether committed or not. The store is not modified.
     pub async fn unapplied_changes(&self) -> io::Result<Vec<Change>> {
-        let (view, mut last) = (self.store.snapshot(), self.applied);
+        let view = self.store.snapshot();
+        let mut last = self.applied;
         let mut batch = state::EntryBatch::new(&*view);
         while let Some(entries) = self.entries_after(last).await? {
             for Entry { log_id, payload } in entries {
@@ -295,7 +308,7 @@ impl StateMachine {
                 self.apply_entry(entry)?;
             }
         }
-        self.changed.send_replace(upto);
+        self.applied_watch.send_replace(upto);
         Ok(())
     }
 
@@ -306,22 +319,15 @@ impl StateMachine {
         self.load()
     }
 
+    /// Reads the applied log id, the membership and the partition's status from the store.
     fn load(&mut self) -> io::Result<()> {
         let view = self.store.snapshot();
-        let get = |key| view.get(key).map_err(io::Error::other);
-        self.applied = get(APPLIED_KEY)?
-            .map(|bytes| postcard::from_bytes(&bytes))
-            .transpose()
-            .map_err(io::Error::other)?;
-        self.membership = get(MEMBERSHIP_KEY)?
-            .map(|bytes| postcard::from_bytes(&bytes))
-            .transpose()
-            .map_err(io::Error::other)?
-            .unwrap_or_default();
+        self.applied = read_raft_record(&*view, APPLIED_KEY)?;
+        self.membership = read_raft_record(&*view, MEMBERSHIP_KEY)?.unwrap_or_default();
         self.changed_keys = ChangedKeys::load(&*view)?;
         let status = state::read::status(&*view).map_err(io::Error::other)?;
         self.applied_state.update(&status);
-        self.changed.send_replace(self.applied.map_or(0, |id| id.index));
+        self.applied_watch.send_replace(self.applied_index().unwrap_or(0));
         Ok(())
     }
 
@@ -335,7 +341,9 @@ impl StateMachine {
         if self.syncing.is_some() || self.store.sync_need() == SyncNeed::None {
             return;
         }
-        let (partition, disk, store) = (self.partition, self.disk.clone(), self.store.clone());
+        let partition = self.partition;
+        let disk = self.disk.clone();
+        let store = self.store.clone();
         self.syncing = Some(tokio::spawn(async move {
             if let Err(error) = disk::offload(&*disk, move || store.sync()).await {
                 tracing::error!(%partition, %error, "cannot sync a state store");
@@ -349,7 +357,7 @@ impl StateMachine {
         Ok(self.record_applied(applied))
     }
 
-    /// Applies one log entry. If that may take long, a blocking thread does it, so that this one serves on.
+    /// Applies one log entry. If that may take long, a blocking thread does it, so that this thread can serve requests.
     async fn apply_beside_requests(&mut self, entry: Entry) -> io::Result<BatchReplies> {
         let write = self.prepare(entry)?;
         let applied = if self.disk.blocks() && write.may_take_long() {
@@ -360,6 +368,7 @@ impl StateMachine {
         Ok(self.record_applied(applied))
     }
 
+    /// Decodes an entry into a write that any thread can run. A new membership takes effect here.
     fn prepare(&mut self, entry: Entry) -> io::Result<EntryWrite> {
         let log_id = entry.log_id;
         let commands = match entry.payload {
@@ -370,6 +379,8 @@ impl StateMachine {
             }
             EntryPayload::Normal(batch) => Some(decode_all(log_id.index, batch)?),
         };
+        // Only the lists of changed keys need the purge point.
+        let purged = if self.changed_keys.is_some() { self.log.purged() } else { None };
         Ok(EntryWrite {
             partition: self.partition,
             store: self.store.clone(),
@@ -378,7 +389,7 @@ impl StateMachine {
             commands,
             raft_records: raft_records(Some(log_id), &self.membership)?,
             changed_keys: self.changed_keys,
-            purged: self.changed_keys.and_then(|_| self.log.purged()).unwrap_or(0),
+            purged: purged.unwrap_or(0),
         })
     }
 
@@ -391,10 +402,19 @@ impl StateMachine {
 
 /// The sequence number up to which a view has applied all commands. `None` while a snapshot is being installed.
 pub fn applied_sequence(view: &dyn kvstore::Read) -> Option<u64> {
-    let applied: LogId = postcard::from_bytes(&view.get(APPLIED_KEY).ok()??).ok()?;
+    let applied: LogId = read_raft_record(view, APPLIED_KEY).ok().flatten()?;
     Some(sequence(applied.index, super::MAX_BATCH - 1))
 }
 
+fn read_raft_record<T: serde::de::DeserializeOwned>(
+    view: &dyn kvstore::Read,
+    key: &[u8],
+) -> io::Result<Option<T>> {
+    let Some(bytes) = view.get(key).map_err(io::Error::other)? else { return Ok(None) };
+    postcard::from_bytes(&bytes).map(Some).map_err(io::Error::other)
+}
+
+/// The changes that store the applied log id and the membership.
 pub(super) fn raft_records(
     applied: Option<LogId>,
     membership: &Membership,
@@ -422,7 +442,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let log_id = entry.log_id;
-            // After a crash, a store that is ahead of its log could not be told from a log that has lost entries.
+            // The store must never get ahead of the synced log. After a crash, that would look like lost entries.
             self.log.wait_until_synced(log_id.index).await?;
             let started = log_id.index.is_multiple_of(TIMED_ENTRIES).then(Instant::now);
             let replies = self.apply_beside_requests(entry).await.inspect_err(|error| {
@@ -432,7 +452,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 let micros = started.elapsed().as_micros() as u64 * TIMED_ENTRIES;
                 self.applied_state.apply_micros.fetch_add(micros, Ordering::Relaxed);
             }
-            self.changed.send_replace(log_id.index);
+            self.applied_watch.send_replace(log_id.index);
             if let Some(responder) = responder {
                 responder.send(replies);
             }
@@ -445,7 +465,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
-        let (last_log_id, level) = (self.applied, self.applied_state.level());
+        let last_log_id = self.applied;
+        let level = self.applied_state.level();
+        // Once a store is large, it records its changed keys, and its snapshots are incremental.
         if level >= level::INCREMENTAL_SNAPSHOTS && self.store.size() >= self.large_bytes {
             let since = last_log_id.map_or(0, |id| id.index);
             self.changed_keys.get_or_insert(ChangedKeys { since });
@@ -470,9 +492,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         if let Some(last) = meta.last_log_id {
             self.log.report(LogEvent::Synced(last.index));
         }
-        let (store, last) = (self.store.clone(), (meta.last_log_id, meta.last_membership.clone()));
+        let store = self.store.clone();
+        let last_log_id = meta.last_log_id;
+        let membership = meta.last_membership.clone();
         let restored = disk::offload(&*self.disk, move || {
-            snapshot::restore(&file, &*store, raft_records(last.0, &last.1)?)
+            snapshot::restore(&file, &*store, raft_records(last_log_id, &membership)?)
         })
         .await;
         restored.and_then(|()| self.load()).inspect_err(|error| {
@@ -480,8 +504,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         })
     }
 
-    /// Openraft calls this at a start, for the log id alone, and to send the snapshot, which the follower verifies. It
-    /// would install a snapshot only if that is ahead of the store.
+    /// A snapshot that is not ahead of the store is returned unverified, because openraft will not install it. At a
+    /// start, openraft needs only its log id. Later it sends the file to a follower, which verifies it.
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         if let Some((last, snapshot)) = self.snapshot_known_to_log().await?
             && Some(last) <= self.applied
@@ -522,7 +546,8 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
     type SnapshotData = SnapshotFile;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let (snapshots, meta) = (self.snapshots.clone(), self.meta.clone());
+        let snapshots = self.snapshots.clone();
+        let meta = self.meta.clone();
         let Some(source) = self.source.get_mut().take() else {
             return Err(io::Error::other("a snapshot builder can be used only once"));
         };

@@ -94,8 +94,10 @@ pub struct RaftConnection {
     target: u64,
     /// The only incarnation on the target that accepts the messages.
     incarnation: u64,
+    /// Whether the partition is moving between this node's replica set and the target's. The bytes that such a move
+    /// copies are limited to a rate.
     is_in_other_set: bool,
-    /// The commit index at the first message. The entries up to there are the copy of a move.
+    /// The commit index at the first message. During a move, the entries up to there count as its copy.
     copy_end: OnceLock<Option<u64>>,
     address: String,
     window: Arc<SendWindow>,
@@ -294,12 +296,15 @@ impl RaftConnection {
         snapshot: Snapshot,
     ) -> Result<SnapshotResponse<TypeConfig>, Status> {
         self.check_admitted()?;
-        let (send, receive) = tokio::sync::mpsc::channel(PARTS_AHEAD);
+        let (part_sender, part_receiver) = tokio::sync::mpsc::channel(PARTS_AHEAD);
         let mut header = postcard::to_stdvec(&vote).map_err(failed)?;
-        let meta = snapshot.snapshot.header().await;
-        header.extend(
-            meta.inspect_err(|_| snapshot.snapshot.require_verification()).map_err(failed)?,
-        );
+        match snapshot.snapshot.header().await {
+            Ok(meta) => header.extend(meta),
+            Err(error) => {
+                snapshot.snapshot.require_verification();
+                return Err(failed(error));
+            }
+        }
         let first = v1::SnapshotPart {
             partition: self.partition.0,
             target: self.target,
@@ -310,20 +315,24 @@ impl RaftConnection {
         };
         let file = snapshot.snapshot.clone();
         let limit = self.is_in_other_set.then_some(&*self.peers);
-        let mut reading = std::pin::pin!(send_parts(first, snapshot.snapshot, send, limit));
+        let mut reading = std::pin::pin!(send_parts(first, snapshot.snapshot, part_sender, limit));
         let mut peer = self.peer().map_err(failed)?;
-        let mut request = tonic::Request::new(tokio_stream::wrappers::ReceiverStream::new(receive));
+        let mut request =
+            tonic::Request::new(tokio_stream::wrappers::ReceiverStream::new(part_receiver));
         request.set_timeout(SNAPSHOT_DEADLINE);
         let mut call = std::pin::pin!(peer.install_snapshot(request));
+        // The file is read while the call runs. The call's outcome ends the transfer, even before the last part.
         let mut is_sent = false;
         let outcome = loop {
             tokio::select! {
                 biased;
                 outcome = &mut call => break outcome,
-                sent = &mut reading, if !is_sent => match sent {
-                    true => is_sent = true,
-                    false => return Err(failed("cannot send the snapshot")),
-                },
+                has_sent_all = &mut reading, if !is_sent => {
+                    if !has_sent_all {
+                        return Err(failed("cannot send the snapshot"));
+                    }
+                    is_sent = true;
+                }
             }
         };
         // A snapshot that is rejected after a complete transfer may be damaged.
@@ -341,7 +350,8 @@ async fn send_parts(
     sender: tokio::sync::mpsc::Sender<v1::SnapshotPart>,
     limit: Option<&PeerConnections>,
 ) -> bool {
-    let (partition, target) = (first.partition, first.target);
+    let partition = first.partition;
+    let target = first.target;
     let mut part = first;
     let mut offset = 0;
     while sender.send_timeout(part, PART_TIMEOUT).await.is_ok() {

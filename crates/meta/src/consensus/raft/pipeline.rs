@@ -1,6 +1,7 @@
 //! Sends log entries to a follower without waiting for its responses to the previous ones.
 //!
-//! Each message is a call of its own, so messages can overtake each other. The follower restores their order.
+//! Each message is a call of its own, so messages can overtake each other. Every message but the first of a stream is
+//! marked as *pipelined*, and the follower holds it back until the previous entries have arrived.
 
 use super::{Raft, TypeConfig, command_bytes};
 use crate::peers::window::{Reservation, SendWindow};
@@ -64,8 +65,9 @@ impl<'a, S: Stream<Item = AppendRequest> + Unpin + Send + 'a> Pipeline<'a, S> {
 
     /// Calls `send` with each message and whether it is pipelined. Yields the results in the order of the messages.
     ///
-    /// The stream ends at a conflict of a pipelined message, which may only have overtaken its predecessor. Raft would
-    /// conclude that the follower has lost acknowledged entries. Instead, it starts again after the last acknowledged one.
+    /// A pipelined message may conflict only because it has overtaken its predecessor. If Raft saw that conflict, it
+    /// would conclude that the follower has lost acknowledged entries. So the stream ends instead, and Raft starts a
+    /// new one after the last acknowledged entry.
     pub fn run<E, F>(
         self,
         send: impl Fn(AppendRequest, bool) -> F + Send + 'a,
@@ -92,6 +94,7 @@ impl<'a, S: Stream<Item = AppendRequest> + Unpin + Send + 'a> Pipeline<'a, S> {
                     }
                 }
             });
+        // `scan` ends the stream at the first `None`.
         calls.buffered(MAX_IN_FLIGHT).scan((), |(), result| std::future::ready(result)).boxed()
     }
 
@@ -113,7 +116,8 @@ impl<'a, S: Stream<Item = AppendRequest> + Unpin + Send + 'a> Pipeline<'a, S> {
         })
     }
 
-    /// A request that only announces a commit waits for the messages in flight. A later request replaces it.
+    /// Raft's next request. A request without entries only announces a commit, so it waits until no message is in
+    /// flight. If a later request arrives meanwhile, that one is sent in its place.
     async fn next_request(&mut self) -> Option<AppendRequest> {
         let mut request = self.requests.next().await?;
         while request.entries.is_empty() {

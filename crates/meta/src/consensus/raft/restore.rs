@@ -13,8 +13,8 @@ use std::{collections::BTreeMap, io, ops::Bound::Unbounded};
 /// Any term works, because no node of the old cluster is a member.
 const TERM: u64 = 1;
 
-/// Writes two snapshots of the store, and a log that is purged up to `index`. The vote has the same term:
-/// openraft never commits an entry with an earlier term than its snapshot.
+/// Makes `store` the state of a new group at log `index`, with `node` as its only member. Writes two snapshots of the
+/// store, as a purge requires, and a log that is purged up to `index`.
 pub async fn create_group(
     node: &model::Node,
     index: u64,
@@ -36,5 +36,6 @@ pub async fn create_group(
     )?;
     snapshots.copy_newest()?;
     log.purge(last).await?;
+    // The vote needs the snapshot's term: openraft never commits an entry with an earlier term than its snapshot.
     log.save_vote(&Vote::new(TERM, id)).await
 }

@@ -16,8 +16,8 @@ pub async fn with_seed<T>(seed: u64, opening: impl Future<Output = T>) -> T {
     SEED.scope(Cell::new(seed), opening).await
 }
 
-/// Returns the task's seed, and replaces it. A task without a seed always gets the same number, which would only
-/// spread elections less.
+/// Draws a number from the task's seed, and advances that seed. A task without a seed always gets 0. That is safe: the
+/// election timeouts would only vary less.
 fn next_seed() -> u64 {
     let advance = |seed: &Cell<u64>| {
         let (next, drawn) = StdRng::seed_from_u64(seed.get()).random();

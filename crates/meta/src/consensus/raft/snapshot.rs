@@ -1,4 +1,7 @@
 //! A partition's snapshot files. Each is read back and verified before anything depends on it.
+//!
+//! A snapshot is written or received as a `.tmp` file, and then renamed to `INDEX.snapshot`, after its log index. An
+//! [`incremental`] snapshot is named `INDEX.N.snapshot`, and continues in its *base*, the file `N.base`.
 
 use crate::storage::copies::{SourceFile, SourceSnapshot};
 use bytes::Bytes;
@@ -28,6 +31,9 @@ pub use incremental::IncrementalSource;
 
 /// Bytes of a snapshot that are copied at a time.
 const COPY_BYTES: usize = 256 * 1024;
+
+/// Bytes of a snapshot that are written to a store at a time.
+const RESTORE_BATCH_BYTES: usize = 1 << 20;
 
 /// Snapshots kept per partition. Two, because a single-member group has no other copy: the log is purged
 /// only up to the older one.
@@ -79,21 +85,26 @@ impl SnapshotFile {
         &self.path
     }
 
+    /// Reads as if the base were appended to the file.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let read = self.file.read_at(buf, offset)?;
-        let Some((base, base_bytes)) = self.base.as_ref().filter(|_| read < buf.len()) else {
-            return Ok(read);
-        };
-        let offset = offset.saturating_sub(self.file.len()?);
-        let wanted = base_bytes.saturating_sub(offset).min((buf.len() - read) as u64) as usize;
-        Ok(read + base.read_at(&mut buf[read..read + wanted], offset)?)
+        let from_file = self.file.read_at(buf, offset)?;
+        let Some((base, base_bytes)) = &self.base else { return Ok(from_file) };
+        if from_file >= buf.len() {
+            return Ok(from_file);
+        }
+        let rest = &mut buf[from_file..];
+        let base_offset = offset.saturating_sub(self.file.len()?);
+        let wanted = base_bytes.saturating_sub(base_offset).min(rest.len() as u64) as usize;
+        let from_base = base.read_at(&mut rest[..wanted], base_offset)?;
+        Ok(from_file + from_base)
     }
 
     fn scan(&self, each: &mut EachChange<'_>) -> io::Result<Meta> {
         format::scan(&|buf, offset| self.read_at(buf, offset), each)
     }
 
-    /// The metadata as the file encodes it. Releases up to 0.3 wrote an id into it, and compare that when they receive the file.
+    /// The metadata, byte for byte as in the file. Releases up to 0.3 wrote an id into it, and compare that id when
+    /// they receive the file.
     pub async fn header(&self) -> io::Result<Vec<u8>> {
         let file = self.clone();
         disk::offload(&*self.disk, move || format::read_header(&|buf, at| file.read_at(buf, at)))
@@ -119,7 +130,8 @@ impl SnapshotFile {
 
     /// Verifies a received file, and adds it to the retained snapshots.
     pub async fn verify_and_retain(self, dir: &SnapshotDir, meta: &Meta) -> io::Result<Self> {
-        let (dir, meta) = (dir.clone(), meta.clone());
+        let dir = dir.clone();
+        let meta = meta.clone();
         let disk = self.disk.clone();
         disk::offload(&*disk, move || dir.verify_and_retain(self, &meta)).await
     }
@@ -150,18 +162,25 @@ impl SnapshotDir {
     pub fn open(disk: Arc<dyn Disk>, dir: PathBuf) -> io::Result<Self> {
         disk.create_dir_all(&dir)?;
         let entries = own_files(&*disk, &dir)?;
-        // The base of a snapshot that was set aside stays, because it may be the last copy of the state.
+        // This includes the snapshots that were set aside as `.snapshot.damaged`. Their bases stay, because one may be
+        // the last copy of the state.
         let snapshots = entries.iter().filter(|entry| entry.name.contains(".snapshot"));
-        let used: Vec<_> = snapshots.map(|entry| base_number(&entry.name)).collect();
+        let used_bases: Vec<_> = snapshots.map(|entry| base_number(&entry.name)).collect();
         for entry in entries {
-            let is_unused =
-                entry.name.ends_with(".base") && !used.contains(&base_number(&entry.name));
-            if is_unused || entry.name.ends_with(".tmp") {
+            let is_unused_base =
+                entry.name.ends_with(".base") && !used_bases.contains(&base_number(&entry.name));
+            if is_unused_base || entry.name.ends_with(".tmp") {
                 disk.remove_file(&dir.join(entry.name))?;
             }
         }
-        let (temporaries, write_lock, rename_lock, verified) = Default::default();
-        Ok(Self { disk, dir, temporaries, write_lock, rename_lock, verified })
+        Ok(Self {
+            disk,
+            dir,
+            temporaries: Arc::default(),
+            write_lock: Arc::default(),
+            rename_lock: Arc::default(),
+            verified: Arc::default(),
+        })
     }
 
     /// Removes the snapshot directory of a discarded replica.
@@ -184,8 +203,9 @@ impl SnapshotDir {
     fn names(&self) -> io::Result<Vec<String>> {
         let mut names: Vec<String> = Vec::new();
         for name in self.all_names()? {
-            let base = base_number(&name);
-            names.retain(|older| base.is_none() || base_number(older) != base);
+            if let Some(base) = base_number(&name) {
+                names.retain(|older| base_number(older) != Some(base));
+            }
             names.push(name);
         }
         Ok(names)
@@ -199,8 +219,10 @@ impl SnapshotDir {
     /// The index up to which the log may be purged: that of the oldest snapshot, once there are enough snapshots.
     pub fn purge_limit(&self) -> io::Result<Option<u64>> {
         let names = self.names()?;
-        let oldest = names.first().filter(|_| names.len() >= RETAINED);
-        Ok(oldest.and_then(|name| index_in(name)))
+        if names.len() < RETAINED {
+            return Ok(None);
+        }
+        Ok(names.first().and_then(|oldest| index_in(oldest)))
     }
 
     /// The bytes of the retained snapshots and their bases.
@@ -218,8 +240,8 @@ impl SnapshotDir {
     /// [`MAX_INCOMING`] snapshots are already being received, or the disk fails.
     pub fn receive(&self) -> io::Result<SnapshotFile> {
         let entries = own_files(&*self.disk, &self.dir)?;
-        if entries.iter().filter(|entry| entry.name.starts_with("received")).count() >= MAX_INCOMING
-        {
+        let incoming = entries.iter().filter(|entry| entry.name.starts_with("received")).count();
+        if incoming >= MAX_INCOMING {
             return Err(io::Error::other("other snapshots are being received"));
         }
         self.temporary("received")
@@ -230,9 +252,14 @@ impl SnapshotDir {
         let path = self.dir.join(format!("{kind}-{number}.tmp"));
         let file = self.disk.open(&path, OpenMode::CreateNew)?;
         let temporary = TemporaryFile { disk: self.disk.clone(), path: path.clone() };
-        let _temporary = Some(Arc::new(temporary));
-        let (disk, verified) = (self.disk.clone(), self.verified.clone());
-        Ok(SnapshotFile { disk, path, file, base: None, verified, _temporary })
+        Ok(SnapshotFile {
+            disk: self.disk.clone(),
+            path,
+            file,
+            base: None,
+            verified: self.verified.clone(),
+            _temporary: Some(Arc::new(temporary)),
+        })
     }
 
     /// The log index of the newest snapshot, intact or not.
@@ -241,17 +268,15 @@ impl SnapshotDir {
         Ok(names.last().and_then(|name| index_in(name)))
     }
 
-    /// Opens the newest snapshot without verifying it, to copy it. Also returns the base files of all snapshots. `root`
-    /// is the node's directory.
+    /// Opens the newest snapshot without verifying it, for the copies of the metadata on the data disks. Also returns
+    /// the paths of all snapshots' bases, relative to the node's directory `root`.
     pub fn open_newest(&self, root: &Path) -> io::Result<(Option<SourceSnapshot>, Vec<String>)> {
         let _guard = self.rename_lock.lock();
         let names = self.names()?;
         let bases = names.iter().filter_map(|name| base_number(name));
         let bases = bases.map(|number| SourceFile::name(root, &self.base_path(number))).collect();
-        let Some((name, index)) = names.last().and_then(|name| Some((name, index_in(name)?)))
-        else {
-            return Ok((None, bases));
-        };
+        let Some(name) = names.last() else { return Ok((None, bases)) };
+        let Some(index) = index_in(name) else { return Ok((None, bases)) };
         let path = self.dir.join(name);
         let file = self.disk.open(&path, OpenMode::Read)?;
         let mut files = vec![SourceFile::new(root, &path, file.clone(), file.len()?)];
@@ -284,7 +309,8 @@ impl SnapshotDir {
     pub fn copy_newest(&self) -> io::Result<()> {
         let Some((meta, newest)) = self.newest()? else { return Ok(()) };
         let copy = self.temporary("written")?;
-        let (mut bytes, mut offset) = (vec![0; COPY_BYTES], 0);
+        let mut bytes = vec![0; COPY_BYTES];
+        let mut offset = 0;
         while let read @ 1.. = newest.read_at(&mut bytes, offset)? {
             copy.file.write_all_at(&[IoSlice::new(&bytes[..read])], offset)?;
             offset += read as u64;
@@ -363,12 +389,13 @@ pub fn fill_store(
     let mut batch = Vec::new();
     let mut bytes = 0;
     read(&mut |key, value| {
-        if key.first() == Some(&0) {
+        let is_driver_record = key.first() == Some(&0);
+        if is_driver_record {
             return Ok(());
         }
         bytes += key.len() + value.map_or(0, <[u8]>::len);
         batch.push((key.to_vec(), value.map(Vec::from)));
-        if bytes >= 1 << 20 {
+        if bytes >= RESTORE_BATCH_BYTES {
             bytes = 0;
             store.write(std::mem::take(&mut batch)).map_err(io::Error::other)?;
             if let Some(pause) = store.take_pause() {

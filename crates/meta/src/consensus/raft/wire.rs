@@ -51,7 +51,7 @@ pub fn decode_vote_request(bytes: &[u8]) -> postcard::Result<VoteRequest<TypeCon
     Ok(VoteRequest { vote, last_log_id, leadership_transfer_from })
 }
 
-/// Encodes a response as the `Ok` of a result.
+/// Encodes a response as the `Ok` of a result, which is what older releases expect.
 pub fn encode_response(response: &impl Serialize) -> postcard::Result<Bytes> {
     super::encode(&Ok::<_, ()>(response))
 }

@@ -19,6 +19,7 @@ pub(super) struct EntryWrite {
     pub(super) log_id: LogId,
     /// `None` for Raft's own entries.
     pub(super) commands: Option<Vec<state::Entry>>,
+    /// The new applied log id, and the membership.
     pub(super) raft_records: Vec<Change>,
     pub(super) changed_keys: Option<ChangedKeys>,
     /// The index up to which the log is purged.
@@ -95,7 +96,8 @@ pub(super) fn apply_all(
     commands.iter().map(|command| batch.apply(command).map_err(io::Error::other)).collect()
 }
 
-/// Whether a command may pass the tombstones of all objects that a container once had, or of all parts and packs.
+/// Whether a command scans a range of keys that may hold any number of tombstones: the objects of a container, or all
+/// parts and packs.
 fn scans_container(command: &Command) -> bool {
     state::scans_container(command) || matches!(command, Command::RecordScan(_))
 }

@@ -40,7 +40,7 @@ pub type EachChange<'a> = dyn FnMut(&[u8], Option<&[u8]>) -> io::Result<()> + 'a
 /// Reads as [`File::read_at`] does.
 pub type ReadAt<'a> = dyn Fn(&mut [u8], u64) -> io::Result<usize> + 'a;
 
-/// The extent of a base.
+/// How far a base reaches, and how it ends. The default describes an empty base.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct BaseInfo {
     /// Its length. Later bytes of its file are ignored.
@@ -98,7 +98,8 @@ pub fn pad(file: &dyn File, end: u64) -> io::Result<u64> {
 /// Encodes a section, one block at a time.
 pub struct SnapshotEncoder {
     format: SnapshotFormat,
-    /// The bytes before the next block; `None` after the last.
+    /// The bytes that precede the next block: at first the magic and the header, then none. `None` after the last
+    /// block.
     pending: Option<Vec<u8>>,
     hash: blake3::Hasher,
 }
@@ -137,7 +138,8 @@ impl SnapshotEncoder {
         Ok((offset, self.hash().into()))
     }
 
-    /// The next bytes. Every call must get the same fused iterator.
+    /// The next bytes of the section: one block, with the header before the first and the hash after the last. Every
+    /// call must get the same fused iterator.
     pub fn next(
         &mut self,
         changes: &mut dyn Iterator<Item = io::Result<Change>>,
@@ -145,17 +147,17 @@ impl SnapshotEncoder {
         let Some(mut bytes) = self.pending.take() else { return Ok(None) };
         let pairs = next_pairs(changes)?;
         let is_last = pairs.is_empty();
-        let block = match is_last || self.format == SnapshotFormat::Plain {
-            true => pairs,
-            false => lz4_flex::block::compress_prepend_size(&pairs),
-        };
+        let is_compressed = !is_last && self.format != SnapshotFormat::Plain;
+        let block =
+            if is_compressed { lz4_flex::block::compress_prepend_size(&pairs) } else { pairs };
         bytes.extend((block.len() as u32).to_le_bytes());
         bytes.extend(crc32fast::hash(&block).to_le_bytes());
         bytes.extend(block);
         self.hash.update(&bytes);
-        match is_last {
-            true => bytes.extend(self.hash().as_bytes()),
-            false => self.pending = Some(Vec::new()),
+        if is_last {
+            bytes.extend(self.hash().as_bytes());
+        } else {
+            self.pending = Some(Vec::new());
         }
         Ok(Some(bytes))
     }
@@ -171,17 +173,27 @@ impl SnapshotEncoder {
     }
 }
 
+/// Encodes the pairs of one block. Empty once `changes` has ended.
 fn next_pairs(changes: &mut dyn Iterator<Item = io::Result<Change>>) -> io::Result<Vec<u8>> {
     let mut block = Vec::new();
     while block.len() < BLOCK_BYTES
         && let Some((key, value)) = changes.next().transpose()?
     {
-        for part in [Some(key), value] {
-            block.extend(part.as_ref().map_or(REMOVED, |part| part.len() as u32).to_le_bytes());
-            block.extend(part.unwrap_or_default());
-        }
+        put_part(&mut block, Some(&key));
+        put_part(&mut block, value.as_deref());
     }
     Ok(block)
+}
+
+/// Appends a key or a value to a block. `None` stands for a removed value.
+fn put_part(block: &mut Vec<u8>, part: Option<&[u8]>) {
+    match part {
+        Some(bytes) => {
+            block.extend((bytes.len() as u32).to_le_bytes());
+            block.extend(bytes);
+        }
+        None => block.extend(REMOVED.to_le_bytes()),
+    }
 }
 
 pub fn damaged(why: &str) -> io::Error {
@@ -230,25 +242,27 @@ pub fn scan(read_at: &ReadAt<'_>, each: &mut EachChange<'_>) -> io::Result<Meta>
     Ok(meta)
 }
 
-/// Reads and verifies the sections by which a base grew from one extent to another.
+/// Reads and verifies the sections of a base between the end of `from` and the end of `to`.
 pub fn scan_base(
     read_at: &ReadAt<'_>,
     from: BaseInfo,
     to: BaseInfo,
     each: &mut EachChange<'_>,
 ) -> io::Result<()> {
-    let (mut offset, mut last_hash) = (from.bytes, from.last_hash);
+    let mut offset = from.bytes;
+    let mut last_hash = from.last_hash;
     while offset < to.bytes {
         let section = scan_section(read_at, &mut offset, each)?;
         if section.base.last_hash != last_hash {
             return Err(damaged("the sections of its base do not follow each other"));
         }
-        (offset, last_hash) = (offset.next_multiple_of(ALIGN_BYTES), section.hash.into());
+        offset = offset.next_multiple_of(ALIGN_BYTES);
+        last_hash = section.hash.into();
     }
-    match last_hash == to.last_hash {
-        true => Ok(()),
-        false => Err(damaged("its base belongs to another snapshot")),
+    if last_hash != to.last_hash {
+        return Err(damaged("its base belongs to another snapshot"));
     }
+    Ok(())
 }
 
 /// As [`scan`], for a snapshot without a base that starts at `offset`. Advances `offset` past it, and returns its hash.
@@ -287,8 +301,8 @@ pub fn scan_section(
         .find(|format| magic == format.magic());
     let format =
         format.ok_or_else(|| damaged("it does not start with a snapshot's magic number"))?;
-    let header = reader.read_u32()? as usize;
-    let header = reader.take(header)?;
+    let header_len = reader.read_u32()? as usize;
+    let header = reader.take(header_len)?;
     let header = match format {
         SnapshotFormat::Incremental => postcard::from_bytes(&header),
         _ => postcard::from_bytes(&header).map(|meta| (meta, BaseInfo::default())),
@@ -319,10 +333,12 @@ pub fn scan_section(
 }
 
 fn decompress(block: &[u8]) -> io::Result<Vec<u8>> {
-    let sized = lz4_flex::block::uncompressed_size(block).ok();
-    let bounded = sized.filter(|(length, _)| *length <= MAX_BLOCK_BYTES);
-    let pairs = bounded.and_then(|(length, bytes)| lz4_flex::block::decompress(bytes, length).ok());
-    pairs.ok_or_else(|| damaged("a block cannot be decompressed"))
+    let invalid = || damaged("a block cannot be decompressed");
+    let (length, compressed) = lz4_flex::block::uncompressed_size(block).map_err(|_| invalid())?;
+    if length > MAX_BLOCK_BYTES {
+        return Err(invalid());
+    }
+    lz4_flex::block::decompress(compressed, length).map_err(|_| invalid())
 }
 
 fn for_each_pair(mut block: &[u8], each: &mut EachChange<'_>) -> io::Result<()> {
@@ -336,8 +352,8 @@ fn for_each_pair(mut block: &[u8], each: &mut EachChange<'_>) -> io::Result<()> 
 /// Takes a key or a value from the start of a block. `None` stands for a removed value.
 fn take_part<'a>(block: &mut &'a [u8]) -> io::Result<Option<&'a [u8]>> {
     let truncated = || damaged("a key-value pair is truncated");
-    let len;
-    (len, *block) = block.split_first_chunk().ok_or_else(truncated)?;
+    let (len, rest) = block.split_first_chunk().ok_or_else(truncated)?;
+    *block = rest;
     match u32::from_le_bytes(*len) {
         REMOVED => Ok(None),
         len => block.split_off(..len as usize).map(Some).ok_or_else(truncated),

@@ -16,7 +16,10 @@ use disk::{File, OpenMode};
 use kvstore::{Change, Pairs, Read, Store};
 use std::{
     io,
-    ops::Bound::{Excluded, Included, Unbounded},
+    ops::{
+        Bound::{Excluded, Included, Unbounded},
+        RangeInclusive,
+    },
     path::PathBuf,
     sync::Arc,
 };
@@ -65,24 +68,28 @@ impl Base {
         super::sync_for_verification(&*self.file)
     }
 
-    /// Verifies the bytes appended after `before`. Whenever the base file has grown by an eighth, the whole file is
-    /// verified, because no other reader would detect bit rot.
-    fn verify(&mut self, mut before: BaseInfo) -> io::Result<()> {
-        if self.info.bytes > self.info.scrubbed_bytes + self.info.scrubbed_bytes / 8 {
-            (before, self.info.scrubbed_bytes) = (BaseInfo::default(), self.info.bytes);
+    /// Verifies the bytes after the part that is `known_intact`. Whenever the base file has grown by an eighth, the
+    /// whole file is verified, because no other reader would detect bit rot.
+    fn verify(&mut self, mut known_intact: BaseInfo) -> io::Result<()> {
+        let is_scrub_due =
+            self.info.bytes > self.info.scrubbed_bytes + self.info.scrubbed_bytes / 8;
+        if is_scrub_due {
+            known_intact = BaseInfo::default();
+            self.info.scrubbed_bytes = self.info.bytes;
         }
         let read_at = |buf: &mut [u8], offset| self.file.read_at(buf, offset);
-        format::scan_base(&read_at, before, self.info, &mut |_, _| Ok(()))
+        format::scan_base(&read_at, known_intact, self.info, &mut |_, _| Ok(()))
     }
 
-    /// Whether a full copy would be much smaller. It has no more bytes than the store, unless the store compresses
-    /// better; the second condition covers that case. Deletions shrink the store, but add little to a base.
+    /// Whether a new base would be much smaller than this one.
     fn is_bloated(&self, store_bytes: u64) -> bool {
         let BaseInfo { bytes, full_bytes, .. } = self.info;
-        let has_grown = bytes > store_bytes + store_bytes / 4
-            && bytes > full_bytes + MIN_GROWTH_BYTES.max(full_bytes / 8);
+        let is_larger_than_store = bytes > store_bytes + store_bytes / 4;
+        // If the store compresses better, even a new base is larger than the store. So the base must also have grown.
+        let has_grown = bytes > full_bytes + MIN_GROWTH_BYTES.max(full_bytes / 8);
+        // Deletions shrink the store, but add little to a base.
         let has_store_shrunk = bytes > 2 * store_bytes + UNCOUNTED_STORE_BYTES;
-        has_grown || has_store_shrunk
+        (is_larger_than_store && has_grown) || has_store_shrunk
     }
 }
 
@@ -96,36 +103,54 @@ impl SnapshotDir {
         let IncrementalSource { view, all, short_lived, changed_keys, store_bytes } = source;
         let _writing = self.write_lock.lock();
         self.remove_unused_bases()?;
-        let known = changed_keys.since..=meta.last_log_id.map_or(0, |id| id.index);
-        // The view is dropped before the long steps, because it keeps all of the store's garbage.
-        let extended = self.older_base().and_then(move |older| {
-            let is_usable = |(index, base): &(u64, Base)| {
-                known.contains(index) && !base.is_bloated(store_bytes)
-            };
-            let Some((index, mut base)) = older.filter(is_usable) else { return Ok(None) };
-            // The new snapshot will count as intact, so a base from before the start is verified whole.
-            let before =
-                if self.is_base_verified(base.number) { base.info } else { BaseInfo::default() };
-            base.append(changes_after(&*view, index))?;
-            drop(view);
-            base.verify(before).map(|()| Some(base))
-        });
+        let usable_indexes = changed_keys.since..=meta.last_log_id.map_or(0, |id| id.index);
+        let extended = self.extend_older_base(view, usable_indexes, store_bytes);
         let extended = extended.unwrap_or_else(|error| {
             let dir = self.dir.display();
             tracing::error!(%dir, %error, "cannot extend the older snapshot: writing a full one");
             None
         });
-        let base = extended.map_or_else(|| self.new_base(all), Ok)?;
+        let base = match extended {
+            Some(base) => {
+                // An open scan keeps the store's garbage, as a view does.
+                drop(all);
+                base
+            }
+            None => self.new_base(all)?,
+        };
 
         let mut target = self.temporary("written")?;
         let pairs = format::as_changes(short_lived.into_iter().flatten());
         SnapshotEncoder::incremental(meta, base.info)?.write(&*target.file, 0, pairs)?;
         super::sync_for_verification(&*target.file)?;
-        base_of(&*target.file)?;
+        verify_first_file(&*target.file)?;
         target.base = Some((base.file, base.info.bytes));
         let retained = self.retain(target, meta, &format!("{}.snapshot", base.number))?;
         self.remove_unused_bases()?;
         Ok(retained)
+    }
+
+    /// Appends the changes since the older snapshot to its base, and verifies them. Returns `None` if a new base is
+    /// needed. `view` knows the changes only for a snapshot at one of the `usable_indexes`.
+    ///
+    /// Takes the view by value, to drop it before the long steps: a view keeps all of the store's garbage.
+    fn extend_older_base(
+        &self,
+        view: Box<dyn Read>,
+        usable_indexes: RangeInclusive<u64>,
+        store_bytes: u64,
+    ) -> io::Result<Option<Base>> {
+        let Some((index, mut base)) = self.older_base()? else { return Ok(None) };
+        if !usable_indexes.contains(&index) || base.is_bloated(store_bytes) {
+            return Ok(None);
+        }
+        // The new snapshot will count as intact, so a base that this process has not verified yet is verified whole.
+        let known_intact =
+            if self.is_base_verified(base.number) { base.info } else { BaseInfo::default() };
+        base.append(changes_after(&*view, index))?;
+        drop(view);
+        base.verify(known_intact)?;
+        Ok(Some(base))
     }
 
     /// The log index and the base of the snapshot that the next one replaces.
@@ -134,7 +159,7 @@ impl SnapshotDir {
         let names = self.names()?;
         let Some(name) = names.iter().rev().nth(RETAINED - 1) else { return Ok(None) };
         let Some((index, number)) = index_in(name).zip(base_number(name)) else { return Ok(None) };
-        let info = base_of(&*self.disk.open(&self.dir.join(name), OpenMode::Read)?)?;
+        let info = verify_first_file(&*self.disk.open(&self.dir.join(name), OpenMode::Read)?)?;
         let file = self.disk.open(&self.base_path(number), OpenMode::ReadWrite)?;
         if file.len()? < info.bytes {
             return Err(damaged("its base file is truncated"));
@@ -142,17 +167,23 @@ impl SnapshotDir {
         Ok(Some((index, Base { number, file, info })))
     }
 
+    /// Writes and verifies a base with a full copy of the lasting records among `pairs`.
     fn new_base(&self, pairs: Pairs<'_>) -> io::Result<Base> {
         let entries = super::own_files(&*self.disk, &self.dir)?;
-        let used = entries.iter().filter_map(|entry| base_number(&entry.name)).max();
-        let number = used.map_or(1, |used| used + 1);
+        let highest = entries.iter().filter_map(|entry| base_number(&entry.name)).max();
+        let number = highest.unwrap_or(0) + 1;
         let file = self.disk.open(&self.base_path(number), OpenMode::CreateNew)?;
         self.disk.sync_dir(&self.dir)?;
         let mut base = Base { number, file, info: BaseInfo::default() };
-        let lasting = pairs.filter(|pair| !pair.as_ref().is_ok_and(|(key, _)| !is_in_base(key)));
+        let lasting = pairs.filter(|pair| match pair {
+            Ok((key, _)) => is_in_base(key),
+            // An error has to reach the encoder.
+            Err(_) => true,
+        });
         base.append(format::as_changes(lasting))?;
         base.info.full_bytes = base.info.bytes;
-        base.verify(BaseInfo::default()).map(|()| base)
+        base.verify(BaseInfo::default())?;
+        Ok(base)
     }
 
     /// Removes the base files of snapshots that were replaced or never finished. The caller holds `write_lock`.
@@ -162,7 +193,9 @@ impl SnapshotDir {
             let used: Vec<_> = self.names()?.iter().map(|name| base_number(name)).collect();
             let names =
                 super::own_files(&*self.disk, &self.dir)?.into_iter().map(|entry| entry.name);
-            names.filter(|n| n.ends_with(".base") && !used.contains(&base_number(n))).collect()
+            names
+                .filter(|name| name.ends_with(".base") && !used.contains(&base_number(name)))
+                .collect()
         };
         unused.iter().try_for_each(|name| self.disk.remove_file(&self.dir.join(name)))
     }
@@ -172,8 +205,8 @@ impl SnapshotDir {
     }
 }
 
-/// Verifies the first file of a snapshot, and returns what it says about the base.
-fn base_of(file: &dyn File) -> io::Result<BaseInfo> {
+/// Verifies an `INDEX.N.snapshot` file, and returns what it says about its base.
+fn verify_first_file(file: &dyn File) -> io::Result<BaseInfo> {
     let read_at = |buf: &mut [u8], offset| file.read_at(buf, offset);
     let section = format::scan_section(&read_at, &mut 0, &mut |_, _| Ok(()))?;
     match section.format {
@@ -182,7 +215,7 @@ fn base_of(file: &dyn File) -> io::Result<BaseInfo> {
     }
 }
 
-/// The number in the name of a base file, or of a snapshot that has one.
+/// The `N` in the name `N.base` or `INDEX.N.snapshot`.
 pub(super) fn base_number(name: &str) -> Option<u64> {
     name.strip_suffix(".base").or_else(|| name.split('.').nth(1))?.parse().ok()
 }

@@ -1,5 +1,7 @@
-//! Verifies the snapshots that an earlier process has written. That reads them whole, so it waits until a store is
-//! rebuilt from one, the log is purged behind one, or a follower rejects one.
+//! Verifies the snapshots that an earlier process has written.
+//!
+//! A verification reads the whole snapshot, which would delay every start. So it is put off until the snapshot matters:
+//! a store is rebuilt from it, the log is purged up to it, or a follower has rejected it.
 
 use super::{Meta, RETAINED, SnapshotDir, SnapshotFile, base_number, format, index_in};
 use disk::OpenMode;
@@ -8,8 +10,8 @@ use std::{collections::BTreeMap, io, path::PathBuf};
 /// What this process knows about a partition's snapshots.
 #[derive(Default)]
 pub(super) struct Verifications {
-    /// The snapshots that passed. Openraft requests a snapshot on every attempt to reach a follower that needs one, and
-    /// applies no entries until the request returns.
+    /// The snapshots that passed, so that none is read twice. Openraft requests a snapshot on every attempt to reach a
+    /// follower that needs one, and applies no entries until the request returns.
     pub(super) intact: BTreeMap<PathBuf, Meta>,
     /// Whether the use of a snapshot has failed. None is presumed intact from then on.
     has_doubts: bool,
@@ -23,7 +25,7 @@ impl Verifications {
 
 impl SnapshotDir {
     /// The newest snapshot, of which only the header was read. The header has no checksum of its own, so the caller
-    /// must confirm its log id. `None` if there is no snapshot, or a reason to verify it.
+    /// must confirm its log id. `None` if there is no snapshot, or if there is a reason to doubt it.
     pub fn presumed_newest(&self) -> io::Result<Option<(Meta, SnapshotFile)>> {
         let _guard = self.rename_lock.lock();
         let Some(name) = self.names()?.pop() else { return Ok(None) };
@@ -31,13 +33,14 @@ impl SnapshotDir {
         if self.verified.lock().has_doubts || file.lacks_base(&name) {
             return Ok(None);
         }
-        let header = format::read_header(&|buf, offset| file.read_at(buf, offset)).ok();
-        let meta = header.and_then(|header| postcard::from_bytes::<Meta>(&header).ok());
-        let matches_name = |meta: &Meta| meta.last_log_id.map(|id| id.index) == index_in(&name);
-        Ok(meta.filter(matches_name).map(|meta| (meta, file)))
+        let header = format::read_header(&|buf, offset| file.read_at(buf, offset));
+        let Ok(header) = header else { return Ok(None) };
+        let Ok(meta) = postcard::from_bytes::<Meta>(&header) else { return Ok(None) };
+        let matches_name = meta.last_log_id.map(|id| id.index) == index_in(&name);
+        Ok(matches_name.then_some((meta, file)))
     }
 
-    /// The newest intact snapshot.
+    /// The newest intact snapshot. Newer ones that are damaged are set aside.
     pub fn newest(&self) -> io::Result<Option<(Meta, SnapshotFile)>> {
         loop {
             let (name, file) = {
@@ -84,19 +87,25 @@ impl SnapshotDir {
     fn open_snapshot(&self, name: &str) -> io::Result<SnapshotFile> {
         let path = self.dir.join(name);
         let file = self.disk.open(&path, OpenMode::Read)?;
-        let base = base_number(name).map(|n| self.disk.open(&self.base_path(n), OpenMode::Read));
-        let base = match base {
-            Some(Ok(base)) => Some((base.clone(), base.len()?)),
-            Some(Err(error)) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            // A snapshot whose base is missing fails the verification.
-            _ => None,
-        };
-        let (disk, verified) = (self.disk.clone(), self.verified.clone());
+        let mut base = None;
+        if let Some(number) = base_number(name) {
+            match self.disk.open(&self.base_path(number), OpenMode::Read) {
+                Ok(base_file) => {
+                    let bytes = base_file.len()?;
+                    base = Some((base_file, bytes));
+                }
+                // A snapshot whose base is missing fails the verification.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let disk = self.disk.clone();
+        let verified = self.verified.clone();
         Ok(SnapshotFile { disk, path, file, base, verified, _temporary: None })
     }
 
     /// Returns the metadata of an intact snapshot. A damaged one is logged and set aside: nothing may depend on it,
-    /// least of all a log purge. The reading holds no `rename_lock`, for which the copies of the metadata would wait.
+    /// least of all a log purge.
     fn verify_or_set_aside(&self, name: &str, file: &SnapshotFile) -> io::Result<Option<Meta>> {
         let path = &file.path;
         if file.lacks_base(name) {
@@ -105,6 +114,8 @@ impl SnapshotDir {
         if let Some(meta) = self.verified.lock().intact.get(path) {
             return Ok(Some(meta.clone()));
         }
+        // The scan runs without `rename_lock`, because the copies of the metadata would wait for it. So the file may
+        // have been removed or replaced by the time it ends.
         let scanned = file.scan(&mut |_, _| Ok(()));
         let _guard = self.rename_lock.lock();
         let is_retained = self.disk.exists(path)?;
