@@ -138,7 +138,8 @@ impl PartitionHandle {
         self.node.volumes_are_full() || self.node.lacks_space_for(policy, method)
     }
 
-    /// The log time to which the operator can still roll this server back, if any.
+    /// The latest log time in the pre-upgrade copy of the metadata, to which the operator can still roll a single
+    /// server back. [`LogTime::MAX`] until this partition is upgraded, and `None` without such a copy.
     pub fn rollback_time(&self) -> Option<LogTime> {
         if !self.node.is_single() {
             return None;
@@ -185,7 +186,7 @@ impl PartitionHandle {
 
     /// Moves objects into a pack whose chunks are durable, and returns how many were still at their old location.
     /// `data_bytes` is the total size of the pack's objects. The pack is recorded once any object was moved.
-    /// `relabel` is [`StorePack::relabel`].
+    /// `relabel` is [`StorePack::relabel`]. A locked object stays where it is if the pack has less redundancy.
     ///
     /// # Errors
     /// After any error the pack may still be recorded, now or later.
@@ -197,18 +198,19 @@ impl PartitionHandle {
         relabel: &[PolicyName],
     ) -> Result<usize, Error> {
         let map = self.node.registry.map()?;
-        let places = moves.iter().map(|next| next.from.location);
+        let places = moves.iter().map(|pack_move| pack_move.from.location);
         let effect = self.effect_on_small(places, &extent.policy, map.encoding_of(extent))?;
         let mut permitted = Vec::new();
-        for next in moves {
-            if !(effect.weakens(next.from.location) && self.is_locked(&next.from.key())?) {
-                permitted.push(next.clone());
+        for pack_move in moves {
+            let from = &pack_move.from;
+            let is_forbidden = effect.weakens(from.location) && self.is_locked(&from.key())?;
+            if !is_forbidden {
+                permitted.push(pack_move.clone());
             }
         }
         let mut moved = 0;
-        for command in
-            StorePack::split(extent, data_bytes, permitted, self.pack_grace_micros(extent.blob))
-        {
+        let delete_grace = self.pack_grace_micros(extent.blob);
+        for command in StorePack::split(extent, data_bytes, permitted, delete_grace) {
             let command = StorePack { relabel: relabel.to_vec(), ..command };
             match self.propose_conversion(Conversion::StorePack(Box::new(command)), &effect).await {
                 Ok(CommandResponse::Moved { contents, .. }) => moved += contents as usize,
@@ -233,15 +235,17 @@ impl PartitionHandle {
         small_object: &SmallObjectInfo,
         extent: Extent,
     ) -> Result<bool, Error> {
-        let (from, delete_grace) = (small_object.at.clone(), self.pack_grace_micros(extent.blob));
+        let from = small_object.at.clone();
+        let delete_grace = self.pack_grace_micros(extent.blob);
         let map = self.node.registry.map()?;
         let new = map.encoding_of(&extent);
         let effect = self.effect_on_small([from.location], &small_object.policy, new)?;
         self.check_lock(&from.key(), &effect)?;
         let unpack = Unpack { from, extent, delete_grace, reserved: None };
         match self.propose_conversion(Conversion::Unpack(Box::new(unpack)), &effect).await {
+            Ok(_) => Ok(true),
             Err(error) if error.kind == ErrorKind::Conflict => Ok(false),
-            response => response.map(|_| true),
+            Err(error) => Err(error),
         }
     }
 
@@ -254,7 +258,8 @@ impl PartitionHandle {
     /// How long to keep the old packs whose objects move into the blob `into`, in microseconds.
     fn pack_grace_micros(&self, into: BlobId) -> u64 {
         let grace = self.node.config.bounded_pack_grace();
-        (if into.makes_room() { grace.min(SHORT_GRACE) } else { grace }).as_micros() as u64
+        let grace = if into.makes_room() { grace.min(SHORT_GRACE) } else { grace };
+        grace.as_micros() as u64
     }
 
     pub(super) fn read<T>(

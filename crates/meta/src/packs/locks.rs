@@ -1,4 +1,5 @@
-//! Keeps conversions from lowering the redundancy of locked versions.
+//! Keeps conversions from lowering the redundancy of locked versions. A *conversion* stores a version's data anew, by
+//! packing, unpacking or re-encoding it. A version is *locked* while it is under retention or a legal hold.
 //!
 //! The workers ask before they copy data. From feature level 13 on, the state machine decides again when it applies
 //! the conversion; below that level, the last check is the one before the proposal.
@@ -15,15 +16,17 @@ use state::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// How long after its replacement a code may still have been promised. The clocks of two leaders differ by less.
+/// An object that was written up to this long after its policy's code was replaced still counts as written under the
+/// former code. The two times come from different leaders, whose clocks differ by less.
 const FORMER_CODE_SLACK: Duration = Duration::from_secs(5);
 
 /// The effect of a conversion on redundancy.
 #[derive(Default)]
 pub(super) struct Effect {
-    /// As [`RatedConversion::weakened`].
+    /// The extents and packs whose data would get less redundancy. [`BlobId::NONE`] stands for inline data.
     weakened: BTreeSet<BlobId>,
-    /// Whether the parity of the codes alone gives another result.
+    /// Whether the state machine must be told `weakened`, in a [`RatedConversion`]. By itself it compares only the
+    /// parity of the codes, which would give another result here.
     needs_rating: bool,
 }
 
@@ -36,8 +39,11 @@ impl Effect {
         !self.weakened.is_empty()
     }
 
+    /// `weakens` is the real effect on the blob's data, and `lowers_parity` what the state machine would conclude.
     fn add(&mut self, blob: BlobId, weakens: bool, lowers_parity: bool) {
-        self.weakened.extend(weakens.then_some(blob));
+        if weakens {
+            self.weakened.insert(blob);
+        }
         self.needs_rating |= weakens != lowers_parity;
     }
 }
@@ -76,8 +82,8 @@ impl PartitionHandle {
         Ok(effect.weakens_any())
     }
 
-    /// The policy in which to write inline objects. That is `current`, unless one of them is locked and was promised a
-    /// code with more parity.
+    /// The policy in which to write the inline objects with these sequence numbers. That is `current`, unless one of
+    /// them is locked, and the policy had a code with more parity while they waited.
     pub fn policy_for_inline(&self, current: &Policy, numbers: &[u64]) -> Result<Policy, Error> {
         if numbers.is_empty() {
             return Ok(current.clone());
@@ -97,20 +103,21 @@ impl PartitionHandle {
 
     /// The code with the most parity that a policy has had since the oldest inline object was written.
     fn promised_code(&self, name: &PolicyName) -> Result<Method, Error> {
-        let own = self.node.registry.map()?.policy(name)?.method;
+        let current = self.node.registry.map()?.policy(name)?.method;
         let directory = self.node.directory().local_view();
         let former = read::former_codes(&*directory, name).map_err(to_error)?;
         if former.is_empty() {
-            return Ok(own);
+            return Ok(current);
         }
-        let Some(oldest) = self.read(read::oldest_unpacked)? else { return Ok(own) };
-        // The partition's log time may be ahead of the directory's.
+        let Some(oldest) = self.read(read::oldest_unpacked)? else { return Ok(current) };
+        // The log times of two partitions cannot be compared, because either may be ahead of the clock. So the object's
+        // log time is converted to a date.
         let oldest = self.read(|view| read::date_at(view, oldest))?.unwrap_or(Date::MIN);
-        // If the directory's log time is ahead, a code counts for too long, which is safe.
+        // `until` is a log time of the directory. If that was ahead, a former code counts for too long, which is safe.
         let recent =
             former.iter().filter(|code| oldest <= code.until.assumed_date() + FORMER_CODE_SLACK);
-        let codes = recent.map(|code| code.method).chain([own]);
-        Ok(codes.max_by_key(|method| method.parity()).unwrap_or(own))
+        let codes = recent.map(|code| code.method).chain([current]);
+        Ok(codes.max_by_key(|method| method.parity()).unwrap_or(current))
     }
 
     /// The effect of replacing an extent.
@@ -133,7 +140,9 @@ impl PartitionHandle {
         let mut effect = Effect::default();
         for blob in BTreeSet::from_iter(places.into_iter().map(blob_of)) {
             if blob == BlobId::NONE {
-                effect.add(blob, map.parity(new) < self.promised_code(policy)?.parity(), false);
+                // Inline data has no code yet, so the state machine has no parity to compare.
+                let weakens = map.parity(new) < self.promised_code(policy)?.parity();
+                effect.add(blob, weakens, false);
             } else if let Some(pack) = self.pack(&blob)? {
                 let old = map.encoding_of(&pack.extent);
                 // A recovery moves objects whose old pack is gone, so any code is a gain.
@@ -153,6 +162,7 @@ impl PartitionHandle {
         Ok(())
     }
 
+    /// Proposes a conversion, together with its effect if the state machine needs that and supports it.
     pub(super) async fn propose_conversion(
         &self,
         conversion: Conversion,

@@ -16,6 +16,7 @@ use std::sync::Arc;
 pub enum BlobPurpose {
     /// The chunks of one object.
     Unpack,
+    /// A pack of small objects.
     Pack,
     /// A pack that replaces fragmented packs when the cluster is full. Full volumes write it into their reserve, and
     /// the old packs are deleted within seconds.
@@ -63,7 +64,8 @@ impl BlobPlacer {
 
     /// An extent of one empty metachunk, placed as the blob's would be now.
     pub(super) fn sample(&self) -> Result<Extent, Error> {
-        let volumes = self.place_one(&*self.map()?, &[])?.volumes.into_iter().map(Some).collect();
+        let placement = self.place_one(&*self.map()?, &[])?;
+        let volumes = placement.volumes.into_iter().map(Some).collect();
         let metachunks =
             vec![Metachunk { length: 0, write: self.write, volumes, rewritten: Vec::new() }];
         let Policy { name: policy, method, chunk_blocks, .. } = self.policy.clone();
@@ -77,21 +79,30 @@ impl BlobPlacer {
         })
     }
 
-    /// A blob that has the code of its goal also gets the goal's volume class, whatever its policy's name is.
+    /// Chooses the volumes of one metachunk.
     fn place_one(&self, map: &ClusterMap, avoid: &[VolumeId]) -> Result<Placement, Error> {
-        let current = map.policy(self.services.node.registry.goals()?.resolve(&self.policy.name));
-        let current = current.ok().filter(|current| current.method == self.policy.method);
         let node = &self.services.node;
+        // A goal may replace the blob's policy with another. If the blob has the code of that policy, it gets that
+        // policy's volume class too.
+        let goal_policy = map.policy(node.registry.goals()?.resolve(&self.policy.name));
+        let policy = match goal_policy {
+            Ok(goal_policy) if goal_policy.method == self.policy.method => goal_policy,
+            _ => &self.policy,
+        };
         let unreachable = node.reports.links.unreachable_volumes(&node.config.address, map);
-        self.services.place(map, current.unwrap_or(&self.policy), &[avoid, &unreachable].concat())
+        self.services.place(map, policy, &[avoid, &unreachable].concat())
     }
 
+    /// The cluster map. For a pack that frees space, full volumes get the lowest score at which they are still chosen.
     fn map(&self) -> Result<Arc<ClusterMap>, Error> {
         let mut map = self.services.node.registry.map()?;
         if let BlobPurpose::FreeSpace { .. } = self.purpose {
             let reserve = self.services.node.config.reserve_bytes;
-            let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
-            volumes.filter(|volume| is_full(volume, reserve)).for_each(|volume| volume.score = 1);
+            for volume in &mut Arc::make_mut(&mut map).volumes {
+                if is_full(volume, reserve) {
+                    volume.score = 1;
+                }
+            }
         }
         Ok(map)
     }

@@ -1,4 +1,4 @@
-//! Compares a pack with the one that would replace it.
+//! Compares the redundancy of a pack with that of the pack that would replace it.
 
 use model::{ClusterMap, Extent, Policy, Volume};
 use placement::FailureDomains;
@@ -12,17 +12,21 @@ pub struct PackRedundancy {
 }
 
 impl PackRedundancy {
+    /// The redundancy of a stored pack.
     pub(super) fn of(volumes: &[Volume], pack: &Extent) -> Self {
-        let (domains, metachunks) = (FailureDomains::new(volumes), || pack.metachunks.iter());
-        Self {
-            chunks: metachunks().map(|metachunk| metachunk.durable()).min().unwrap_or(0),
-            survives_a_host: metachunks()
-                .all(|metachunk| domains.survives_host_loss(pack.method, &metachunk.volumes)),
-        }
+        let domains = FailureDomains::new(volumes);
+        let chunks = pack.metachunks.iter().map(|metachunk| metachunk.durable()).min().unwrap_or(0);
+        let survives_a_host = pack
+            .metachunks
+            .iter()
+            .all(|metachunk| domains.survives_host_loss(pack.method, &metachunk.volumes));
+        Self { chunks, survives_a_host }
     }
 
+    /// The most that a pack of `policy` could get now. Each volume that accepts chunks counts as one chunk.
     pub(super) fn for_new_pack(map: &ClusterMap, policy: &Policy) -> Self {
-        let (volumes, class) = (&map.pool_of(&policy.name), map.classes.get(&policy.name));
+        let volumes = &map.pool_of(&policy.name);
+        let class = map.classes.get(&policy.name);
         Self {
             chunks: volumes.iter().filter(|volume| volume.takes_chunks()).count(),
             survives_a_host: FailureDomains::new(volumes).spreads_over_hosts(class, policy.method),
@@ -31,6 +35,6 @@ impl PackRedundancy {
 
     /// Whether this redundancy is at least `other` in every respect.
     pub fn covers(self, other: Self) -> bool {
-        self.chunks >= other.chunks && self.survives_a_host >= other.survives_a_host
+        self.chunks >= other.chunks && (self.survives_a_host || !other.survives_a_host)
     }
 }

@@ -1,4 +1,7 @@
-//! The access of the worker `reencode` to one partition.
+//! What the worker `reencode` reads and proposes in one partition.
+//!
+//! The worker rewrites stored data with another code or volume class. It does so for a *transition*, which requests a
+//! policy for one version, and for a *goal*, by which one policy replaces others for all of their data.
 
 use super::{BlobPlacer, BlobPurpose, handle::to_error, locks::Effect};
 use crate::node::packer::{
@@ -28,7 +31,7 @@ const MIN_FREE_DIVISOR: u128 = 10;
 
 /// The policy to which data is re-encoded, as it is defined now.
 pub struct ReencodeTarget {
-    /// The policy. No goal replaces its name.
+    /// The final policy: if a goal replaces the requested one, this is the goal's.
     pub policy: Policy,
     map: Arc<ClusterMap>,
 }
@@ -51,16 +54,12 @@ impl ReencodeTarget {
 
     /// Rejects re-encoding that would make a nearly full volume class fuller.
     pub fn check_space(&self, old: &Extent) -> Result<(), Error> {
-        let cross = |a: Method, b: Method| a.width() * b.data();
         // A link shares its old chunks, and an old pack is kept for days.
-        let (new, old_stays) = (self.policy.method, old.blob != old.origin || old.blob.is_pack());
-        let grows =
-            old_stays || !self.has_class(old) || cross(new, old.method) > cross(old.method, new);
-        let sum = |bytes: fn(&Volume) -> u64| -> u128 {
-            let in_use = self.volumes().filter(|volume| volume.takes_chunks() || volume.is_full());
-            in_use.map(|volume| u128::from(bytes(volume))).sum()
-        };
-        if grows && sum(|volume| volume.free) * MIN_FREE_DIVISOR < sum(|volume| volume.capacity) {
+        let old_chunks_stay = old.blob != old.origin || old.blob.is_pack();
+        let uses_more_space = old_chunks_stay
+            || !self.has_class(old)
+            || has_more_overhead(self.policy.method, old.method);
+        if uses_more_space && self.is_nearly_full() {
             let why = format!(
                 "the volumes of policy {} are over 90 % full: add volumes, delete data, or wait until \
                  replaced data is deleted",
@@ -69,6 +68,16 @@ impl ReencodeTarget {
             return Err(Error::new(ErrorKind::Exhausted, Subject::Volume, why));
         }
         Ok(())
+    }
+
+    fn is_nearly_full(&self) -> bool {
+        let mut free = 0;
+        let mut capacity = 0;
+        for volume in self.volumes().filter(|volume| volume.takes_chunks() || volume.is_full()) {
+            free += u128::from(volume.free);
+            capacity += u128::from(volume.capacity);
+        }
+        free * MIN_FREE_DIVISOR < capacity
     }
 
     fn has_class(&self, extent: &Extent) -> bool {
@@ -82,17 +91,27 @@ impl ReencodeTarget {
     }
 }
 
-/// Whether an extent depends on one host only because others accept no chunks now. Unlike an upload, it can wait.
+/// Whether `new` stores more bytes for each byte of data than `old` does. Compares `width / data` without dividing.
+fn has_more_overhead(new: Method, old: Method) -> bool {
+    new.width() * old.data() > old.width() * new.data()
+}
+
+/// Whether an extent would not survive the loss of a host, only because some volumes accept no chunks now. An upload
+/// has to accept such a placement, but re-encoding can wait.
 fn is_crowded(map: &ClusterMap, extent: &Extent) -> bool {
-    let (pool, one_host) = (map.pool_of(&extent.policy), Failures { hosts: 1, disks: 0 });
+    let pool = map.pool_of(&extent.policy);
     let domains = FailureDomains::new(&pool);
-    let in_service =
-        Vec::from_iter(pool.iter().filter(|volume| volume.administrative == Administrative::In));
-    !extent
+    let survives_host_loss = extent
         .metachunks
         .iter()
-        .all(|metachunk| domains.survives_host_loss(extent.method, &metachunk.volumes))
-        && placement::assess_code(&in_service, one_host, extent.method).is_some()
+        .all(|metachunk| domains.survives_host_loss(extent.method, &metachunk.volumes));
+    if survives_host_loss {
+        return false;
+    }
+    let in_service =
+        Vec::from_iter(pool.iter().filter(|volume| volume.administrative == Administrative::In));
+    let one_host = Failures { hosts: 1, disks: 0 };
+    placement::assess_code(&in_service, one_host, extent.method).is_some()
 }
 
 impl PartitionHandle {
@@ -108,12 +127,14 @@ impl PartitionHandle {
         if self.partition.recovery().is_some() {
             return Some(AWAITS_RECOVERY);
         }
-        // Repairs that move no bytes may be hopeless until the data has a narrower code.
-        let partitions = self.node.partitions.values().filter(|partition| partition.is_leader());
-        partitions
-            .map(|partition| self.node.repairs.progress(partition.id()).current())
-            .any(|(counts, rate)| counts.active > 0 && rate > 0)
-            .then_some("re-encoding waits for repairs")
+        for partition in self.node.partitions.values().filter(|partition| partition.is_leader()) {
+            let (counts, rate) = self.node.repairs.progress(partition.id()).current();
+            // Repairs that move no bytes do not count: they may succeed only once the data has a narrower code.
+            if counts.active > 0 && rate > 0 {
+                return Some("re-encoding waits for repairs");
+            }
+        }
+        None
     }
 
     /// The node's limit in bytes of object data per second; 0 means none.
@@ -124,10 +145,8 @@ impl PartitionHandle {
     /// The epoch of the cluster map, and the goals that were set since the last restore.
     pub fn active_goals(&self) -> Result<(u64, Vec<Goal>), Error> {
         let (map, goals) = self.node.registry.map_and_goals()?;
-        Ok((
-            map.epoch,
-            goals.goals.iter().filter(|goal| !goals.is_dormant(goal)).cloned().collect(),
-        ))
+        let active = goals.goals.iter().filter(|goal| !goals.is_dormant(goal));
+        Ok((map.epoch, active.cloned().collect()))
     }
 
     /// The policy with this name, or the one that replaces it.
@@ -139,7 +158,8 @@ impl PartitionHandle {
         })
     }
 
-    /// When the last census began, and the margins at which it found data to rewrite, in ascending order.
+    /// When the last census began, and the margins at which it found data to rewrite, in ascending order. An extent's
+    /// *margin* is the number of further volumes that it can lose, so the first margin is the most urgent.
     pub fn outdated_margins(&self) -> Option<(u64, Vec<i32>)> {
         let last = self.node.workers.census.last(self.id())?;
         Some((last.census.began, last.outdated.keys().copied().collect()))
@@ -150,36 +170,42 @@ impl PartitionHandle {
         self.node.workers.census.note_change(self.id());
     }
 
-    /// A page of the data that goals rewrite, up to a margin, each with its target. Also returns the next cursor.
+    /// A page of the extents and packs that a goal has to rewrite, each with the goal's policy. Omits those with more
+    /// than this `margin`. Also returns the next cursor.
     pub async fn outdated_data(
         &self,
         after: ChunkMapCursor,
         margin: i32,
     ) -> Result<(Vec<(ReencodeData, PolicyName)>, Option<ChunkMapCursor>), Error> {
-        let ((map, goals), partition) =
-            (self.node.registry.map_and_goals()?, self.partition.clone());
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        let partition = self.partition.clone();
         let now = self.node.lock_clock();
         let scan = move || {
-            let (rules, view) = (GoalRules::new(map, goals.clone()), partition.local_view());
-            let (page, mut found) = (read::chunk_maps(&*view, &after, PAGE_RECORDS)?, Vec::new());
-            // The job for a pack looks at the lock of each object.
+            let rules = GoalRules::new(map, goals.clone());
+            let view = partition.local_view();
+            let page = read::chunk_maps(&*view, &after, PAGE_RECORDS)?;
+            // Packs are left out, because the job for a pack looks at the lock of each object.
             let locks =
                 page.locks.iter().filter(|(blob, lock, _)| !blob.is_pack() && now.binds(*lock));
             let locked = BTreeSet::from_iter(locks.map(|(blob, ..)| *blob));
+            let mut found = Vec::new();
             for (extent, usage) in page.extents.iter().zip(&page.uses) {
-                if let Some(goal) = goals.covering(&extent.policy)
-                    && !goals.is_dormant(goal)
+                let Some(goal) = goals.covering(&extent.policy) else { continue };
+                let is_outdated = !goals.is_dormant(goal)
                     && usage.kind.follows_goals()
-                    && rules.needs_rewrite(extent)
-                    && rules.margin(extent) <= margin
-                    && !(locked.contains(&extent.blob) && rules.weakens(extent))
-                {
-                    let data = match read::find_pack(&*view, &extent.blob)? {
-                        Some(_) => ReencodeData::Pack(extent.blob),
-                        None => ReencodeData::Extent(extent.blob),
-                    };
-                    found.push((data, goal.policy.clone()));
+                    && rules.needs_rewrite(extent);
+                if !is_outdated || rules.margin(extent) > margin {
+                    continue;
                 }
+                let is_forbidden_by_lock = locked.contains(&extent.blob) && rules.weakens(extent);
+                if is_forbidden_by_lock {
+                    continue;
+                }
+                let data = match read::find_pack(&*view, &extent.blob)? {
+                    Some(_) => ReencodeData::Pack(extent.blob),
+                    None => ReencodeData::Extent(extent.blob),
+                };
+                found.push((data, goal.policy.clone()));
             }
             Ok((found, page.next))
         };
@@ -202,12 +228,12 @@ impl PartitionHandle {
         Ok(self.read(|view| read::find_container(view, id))?.map(|container| container.account))
     }
 
-    /// As [`read::version_content`].
+    /// Where the data of a version is, as [`read::version_content`].
     pub fn version_content(&self, at: &VersionKey) -> Result<VersionContent, Error> {
         self.read(|view| read::version_content(view, at))
     }
 
-    /// As [`read::extent_source`].
+    /// The extent of a blob and the version that it belongs to, as [`read::extent_source`].
     pub fn extent_source(&self, blob: &BlobId) -> Result<Option<ExtentSource>, Error> {
         self.read(|view| read::extent_source(view, blob))
     }
@@ -217,10 +243,12 @@ impl PartitionHandle {
         let view = &*self.partition.local_view();
         let (at, bytes) = match data {
             ReencodeData::Pack(id) => {
-                return Some((format!("pack {id}"), self.pack(id).ok()??.usage.bytes));
+                let pack = self.pack(id).ok().flatten()?;
+                return Some((format!("pack {id}"), pack.usage.bytes));
             }
             ReencodeData::Extent(blob) => {
-                self.extent_source(blob).ok()?.map(|source| (source.at, source.extent.length()))?
+                let source = self.extent_source(blob).ok().flatten()?;
+                (source.at, source.extent.length())
             }
             ReencodeData::Version(at) => {
                 let object = read::show_object(view, &at.container, &at.object, Some(at.version));
@@ -228,13 +256,11 @@ impl PartitionHandle {
             }
         };
         let container = read::find_container(view, &at.container).ok()??;
-        Some((
-            format!(
-                "version {} of {}/{}/{}",
-                at.version, container.account, container.name, at.object
-            ),
-            bytes,
-        ))
+        let name = format!(
+            "version {} of {}/{}/{}",
+            at.version, container.account, container.name, at.object
+        );
+        Some((name, bytes))
     }
 
     /// As [`Self::begin_blob`], but fails unless the blob can be placed as [`Self::check_placement`] demands.
@@ -248,10 +274,11 @@ impl PartitionHandle {
         Ok(placer)
     }
 
-    /// Rejects an extent that lacks a chunk, or that does not survive the failures of its goal or an avoidable
-    /// loss of a host.
+    /// Rejects an extent that lacks a chunk, would not survive the failures that its goal names, or depends on one host
+    /// although that is avoidable.
     pub fn check_placement(&self, extent: &Extent) -> Result<(), Error> {
-        let ((map, goals), width) = (self.node.registry.map_and_goals()?, extent.method.width());
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        let width = extent.method.width();
         let needs = if extent.metachunks.iter().any(|metachunk| metachunk.durable() < width) {
             format!("{width} writable volumes")
         } else if is_crowded(&map, extent) || !GoalRules::new(map, goals).survives(extent) {
@@ -283,7 +310,8 @@ impl PartitionHandle {
             .map(drop)
     }
 
-    /// Gives the name `policy` to the extents in `rename`, and ends the request if all of the version's data has it.
+    /// Ends the transition of a version to `policy`, if all of its data has that policy now. `request` is the name that
+    /// was requested. The extents in `rename` have the right code and class already, and only get the policy's name.
     pub async fn finish_transition(
         &self,
         at: &VersionKey,
@@ -295,8 +323,12 @@ impl PartitionHandle {
         self.check_lock(at, &effect)?;
         loop {
             let batch = rename.split_off(rename.len().saturating_sub(state::MAX_EXTENTS));
-            let (at, request, policy) = (at.clone(), request.clone(), policy.clone());
-            let finish = FinishTransition { at, request, policy, rename: batch };
+            let finish = FinishTransition {
+                at: at.clone(),
+                request: request.clone(),
+                policy: policy.clone(),
+                rename: batch,
+            };
             self.propose_conversion(Conversion::FinishTransition(finish), &effect).await?;
             if rename.is_empty() {
                 return Ok(());
@@ -304,7 +336,8 @@ impl PartitionHandle {
         }
     }
 
-    /// Inline data is packed later, in the code of the policy that it has then.
+    /// The effect of giving a version another policy without rewriting it. Only inline data is affected: it is packed
+    /// later, in the code of the policy that it has then.
     fn effect_of_renaming(&self, at: &VersionKey, policy: &PolicyName) -> Result<Effect, Error> {
         if let VersionContent::Small(object) = self.version_content(at)?
             && matches!(object.at.location, SmallPlace::Waiting { .. })
