@@ -44,37 +44,40 @@ impl Node {
             response.id == id
                 && response.boot.map_or(id != self.id().0, |other| boot == other.into())
         };
+        let has_new_address = !announced.is_empty() && announced != known;
         let has_moved = async {
-            !announced.is_empty()
-                && announced != known
+            has_new_address
                 && self.identify(announced).await.is_ok_and(|responder| is_this_boot(&responder))
         };
         let conflict = |why| Err(model::Error::new(ErrorKind::Conflict, Subject::Node, why));
-        let verified_address = match tokio::join!(biased; self.identify(&known), has_moved) {
-            (Ok(responder), _) if responder.id == id && !is_this_boot(&responder) => {
+        let (at_known, has_moved) = tokio::join!(biased; self.identify(&known), has_moved);
+        let verified_address = match at_known {
+            Ok(responder) if responder.id == id && !is_this_boot(&responder) => {
                 return conflict(format!(
                     "it is already running at {known}; this data directory is a copy of that \
                      node's, so do not start it while the other process runs"
                 ));
             }
-            (_, true) => announced,
-            (Ok(responder), false) if responder.id == id => &known,
-            (Ok(responder), false) if announced.is_empty() || announced == known => {
+            _ if has_moved => announced,
+            Ok(responder) if responder.id == id => &known,
+            Ok(responder) if !has_new_address => {
                 let why = format!(
                     "its address in the cluster is {known}, but metadata node {} responds \
                      there; start each node with its own data directory at its own address",
                     responder.id
                 );
-                // A conflict stops the node, but a host name may only have an outdated IP address.
-                return match known.parse::<std::net::SocketAddr>() {
-                    Ok(_) => conflict(why),
-                    Err(_) => Err(model::Error::unavailable(why)),
+                // A conflict stops the node. That is too harsh for a host name, which may just resolve to an outdated
+                // IP address.
+                let is_ip_address = known.parse::<std::net::SocketAddr>().is_ok();
+                return if is_ip_address {
+                    conflict(why)
+                } else {
+                    Err(model::Error::unavailable(why))
                 };
             }
-            (_, false) => {
-                let addresses = BTreeSet::from([known.as_str(), announced])
-                    .into_iter()
-                    .filter(|address| !address.is_empty());
+            _ => {
+                let mut addresses = BTreeSet::from([known.as_str(), announced]);
+                addresses.remove("");
                 let addresses = Vec::from_iter(addresses).join(" or ");
                 return Err(model::Error::unavailable(format!(
                     "metadata node {id} does not respond at {addresses}"
@@ -90,7 +93,8 @@ impl Node {
     /// # Errors
     /// Neither address leads to this process, or the known one leads to a copy of it.
     pub(crate) async fn check_own_address(&self) -> Result<(), Error> {
-        let (id, address) = (self.id(), &self.config.address);
+        let id = self.id();
+        let address = &self.config.address;
         if self.peer_set().nodes.get(&id.0).is_none_or(|known| known == address) {
             return Ok(());
         }

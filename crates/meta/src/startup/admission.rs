@@ -1,17 +1,19 @@
 //! Admission of a starting node: its peers check that its data directory has not been rolled back.
 //!
 //! Until the node is admitted it neither sends nor receives Raft messages, so it cannot vote twice or acknowledge
-//! entries on top of ones it has forgotten. It asks the known members and the configured addresses. It proceeds when
-//! all voters have responded, or after [`ADMISSION_GRACE`] with a quorum: a cluster restarts normally after a full
-//! power cut, and one lost node does not block the others. The node then announces that it participates; each peer
-//! checks it again and records the boot before accepting its messages. A late rejection still stops the node. The first
-//! request leaves no record, so an older copy of the directory that one peer fails to reject cannot lock out the newest
-//! copy.
+//! entries on top of ones it has forgotten. Admission has two steps:
+//!
+//! 1. The node *asks* the known members and the configured addresses. It proceeds when all voters have responded, or
+//!    after [`ADMISSION_GRACE`] with a quorum. So a cluster restarts normally after a full power cut, and one lost node
+//!    does not block the others. The peers record nothing in this step. Otherwise an older copy of the directory that
+//!    one peer fails to reject could lock out the newest copy.
+//! 2. The node *announces* that it takes part. Each peer checks it again, and records the boot before accepting its
+//!    messages. A late rejection still stops the node.
 //!
 //! With several replica sets, the voters of the node's own set count too (`peers::set_voters`).
 //!
 //! The announcement repeats every few seconds. It carries new memberships and addresses to nodes that were offline. A
-//! node without peers admits itself; `single` finds out whether it has forgotten them.
+//! node without peers admits itself; `single` finds out whether it once had peers and has forgotten them.
 //!
 //! A peer also verifies the address of the starting process (`address_check`), and rejects a second instance.
 //!
@@ -28,7 +30,7 @@ use crate::{
     storage::identity::NodeIdentity,
 };
 use diagnosis::outage::RestoreAdvice;
-use round::AdmissionRound;
+use round::{AdmissionPeer, AdmissionRound, RoundKind};
 use std::{
     sync::{Arc, Weak, atomic::Ordering},
     time::Duration,
@@ -87,7 +89,8 @@ impl Node {
             self.start_participating()?;
         }
         // Running peers learn of the admission immediately, so they accept this node's first messages.
-        let (mut announcement, started) = (AdmissionRound::new(self, true), Instant::now());
+        let mut announcement = AdmissionRound::new(self, RoundKind::Announcement);
+        let started = Instant::now();
         while !announcement.is_complete(self) && started.elapsed() < ADMIT_TIMEOUT {
             announcement.advance().await.map_err(|error| self.admission_failure(error))?;
         }
@@ -98,8 +101,9 @@ impl Node {
     }
 
     async fn wait_for_agreement(&self) -> Result<(), AdmissionError> {
-        let mut round = AdmissionRound::new(self, false);
-        let (started, mut last_logged) = (Instant::now(), Instant::now());
+        let mut round = AdmissionRound::new(self, RoundKind::Request);
+        let started = Instant::now();
+        let mut last_logged = Instant::now();
         while !round.is_complete(self) {
             if started.elapsed() >= ADMISSION_GRACE && round.has_majority(self) {
                 tracing::warn!(
@@ -159,18 +163,18 @@ impl Node {
     }
 }
 
-/// Repeats the announcement. A rejection is fatal however late it arrives, except that a node removed while
-/// running stays up: its process may serve volumes.
+/// Repeats the announcement. A rejection is fatal however late it arrives, with one exception: a node that is removed
+/// after its first round stays up, because its process may serve volumes.
 async fn keep_announcing(mut announcement: AdmissionRound) {
-    let mut began = Instant::now();
+    let mut round_began = Instant::now();
     let mut is_first_round = true;
     loop {
         let outcome = announcement.advance().await;
         let Some(node) = announcement.node() else { return };
         match outcome {
-            Ok(()) if began.elapsed() >= ANNOUNCE_INTERVAL => {
-                announcement = AdmissionRound::new(&node, true);
-                began = Instant::now();
+            Ok(()) if round_began.elapsed() >= ANNOUNCE_INTERVAL => {
+                announcement = AdmissionRound::new(&node, RoundKind::Announcement);
+                round_began = Instant::now();
                 is_first_round = false;
             }
             Ok(()) if node.workers.idle.is_idle() => {
@@ -201,7 +205,8 @@ async fn keep_announcing(mut announcement: AdmissionRound) {
 async fn keep_reporting(node: Weak<NodeState>) {
     let remaining = || node.upgrade()?.former_members.remaining();
     while let Some(members) = remaining() {
-        let peers = Vec::from_iter(members.nodes);
+        let peers = members.nodes.into_iter().map(|(id, address)| AdmissionPeer { id, address });
+        let peers = Vec::from_iter(peers);
         for rejection in round::rejections(&node, &peers).await {
             if let AdmissionError::Removed { members, .. } = rejection
                 && let Some(node) = node.upgrade()

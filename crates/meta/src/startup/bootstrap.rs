@@ -16,6 +16,12 @@ use std::{collections::BTreeMap, time::Duration};
 /// Delay between attempts to reach the peers.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
+/// Timeout for asking a peer who it is.
+const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Delay between attempts to read or to change the cluster map.
+const MAP_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// A blocked node logs the reason once in this many attempts.
 const ATTEMPTS_PER_LOG_LINE: u32 = 50;
 
@@ -38,9 +44,10 @@ impl Node {
             });
         }
         self.warn_of_unknown_peers();
-        match self.is_joining() {
-            true => Box::pin(self.join()).await?,
-            false => self.request_admission().await?,
+        if self.is_joining() {
+            Box::pin(self.join()).await?;
+        } else {
+            self.request_admission().await?;
         }
         if !self.is_initialized().await? {
             let members = self.wait_for_peers().await?;
@@ -83,7 +90,7 @@ impl Node {
         for address in self.config.peers.iter().filter(|a| **a != self.config.address) {
             let Ok(mut peer) = self.peers.get(address) else { continue };
             let mut request = tonic::Request::new(v1::IdentifyRequest {});
-            request.set_timeout(Duration::from_secs(2));
+            request.set_timeout(IDENTIFY_TIMEOUT);
             let Ok(response) = peer.identify(request).await else { continue };
             let peer_cluster = ClusterId::try_from(&response.into_inner().cluster[..]).ok();
             if let (Some(own_cluster), Some(peer_cluster)) = (own_cluster, peer_cluster)
@@ -139,26 +146,29 @@ impl Node {
 
     /// Waits until all peers respond. Returns the members if this node is the one to bootstrap.
     async fn wait_for_peers(&self) -> Result<Option<Vec<(NodeId, String)>>, Error> {
+        // A bootstrap that was interrupted continues with the members that it has persisted.
         if let Some(members) = self.identity.lock().founding.clone() {
             return Ok(Some(members));
         }
-        let mut round = 0u32;
+        let mut attempt = 0u32;
         loop {
             // Another node may have bootstrapped the cluster meanwhile, with this one as a member.
             if self.is_initialized().await? {
                 return Ok(None);
             }
             match self.identify_all().await {
-                Ok(members) if members.first().map(|m| m.0) == Some(self.id) => {
-                    return Ok(Some(members));
+                Ok(members) => {
+                    let has_lowest_id = members.first().is_some_and(|(id, _)| *id == self.id);
+                    if has_lowest_id {
+                        return Ok(Some(members));
+                    }
                 }
-                Ok(_) => {}
-                Err(why) if round.is_multiple_of(ATTEMPTS_PER_LOG_LINE) => {
+                Err(why) if attempt.is_multiple_of(ATTEMPTS_PER_LOG_LINE) => {
                     tracing::info!(%why, "waiting for the other metadata nodes");
                 }
                 Err(_) => {}
             }
-            round += 1;
+            attempt += 1;
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }
@@ -173,7 +183,7 @@ impl Node {
             }
             let mut peer = self.peers.get(address).map_err(|e| e.message)?;
             let mut request = tonic::Request::new(v1::IdentifyRequest {});
-            request.set_timeout(Duration::from_secs(2));
+            request.set_timeout(IDENTIFY_TIMEOUT);
             let response = peer.identify(request).await;
             let failed = |s: tonic::Status| format!("{address}: {}", s.message());
             let response = response.map_err(failed)?.into_inner();
@@ -237,7 +247,7 @@ impl Node {
                     }
                 }
             }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            tokio::time::sleep(MAP_POLL_INTERVAL).await;
         }
     }
 
@@ -259,7 +269,7 @@ impl Node {
                     }
                 }
             }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            tokio::time::sleep(MAP_POLL_INTERVAL).await;
         }
     }
 

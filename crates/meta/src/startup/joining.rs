@@ -20,10 +20,12 @@ impl Node {
             && self.directory().feature_level() >= level::MEMBERS;
         // The field is not needed on a node that was bootstrapped with others, which is never taken for a single
         // server.
-        if has_peers
-            && !self.is_joining()
-            && self.config.peers.len() <= 1
-            && !self.identity.lock().has_peers
+        let was_bootstrapped_with_others = self.config.peers.len() > 1;
+        if !has_peers || self.is_joining() || was_bootstrapped_with_others {
+            return;
+        }
+        let is_recorded = self.identity.lock().has_peers;
+        if !is_recorded
             && let Err(error) = self.update_identity(|identity| identity.has_peers = true)
         {
             tracing::warn!(%error, "cannot record in the data directory that this node has peers");
@@ -38,19 +40,22 @@ impl Node {
         }
         self.request_admission().await?;
         loop {
-            let map = self.registry.logged_map().ok();
-            if let Some(map) = map.filter(|_| self.has_joined_groups()) {
+            if let Ok(map) = self.registry.logged_map()
+                && self.has_joined_groups()
+            {
                 tracing::info!(cluster = %map.cluster, "this node has joined: see `cairn member list`");
                 return self.update_identity(|identity| {
-                    (identity.cluster, identity.joining, identity.has_peers) =
-                        (Some(map.cluster), false, true)
+                    identity.cluster = Some(map.cluster);
+                    identity.joining = false;
+                    identity.has_peers = true;
                 });
             }
             sleep(RETRY_DELAY).await;
         }
     }
 
-    /// Ignores the replicas that a move is filling or will discard: their groups may never add this node.
+    /// Whether the Raft groups of this node's replicas have all added it. Ignores the replicas that a move is filling
+    /// or will discard: their groups may never add this node.
     fn has_joined_groups(&self) -> bool {
         let Ok(layout) = self.registry.layout() else { return false };
         let is_awaited = |partition: &&Partition| {
@@ -73,7 +78,9 @@ impl Node {
         let known =
             self.peer_set().nodes.into_values().filter(|member| *member != self.config.address);
         let addresses: Vec<String> = self.configured_peers().cloned().chain(known).collect();
-        let (mut leader, mut last_logged) = (None, None::<Instant>);
+        // The leader that the last response has named, which is asked next.
+        let mut leader = None;
+        let mut last_logged: Option<Instant> = None;
         for address in addresses.iter().cycle() {
             let address = leader.take().unwrap_or_else(|| address.clone());
             let sent_at = Instant::now();
@@ -94,26 +101,12 @@ impl Node {
                 peer.join_set(request).await
             };
             let Err(status) = response else { return Ok(()) };
-            let mut error = proto::from_status(&status);
-            // A daemon is denied only the methods that the receiver does not know.
-            if self.set != SetId::FIRST && error.kind == ErrorKind::Denied {
-                error = model::Error::unavailable(
-                    "that node's release has no replica sets: upgrade the cluster",
-                );
-            }
-            // The leader cannot distinguish the request's delay from a clock that is behind.
-            if error.condition() == Some(ErrorCondition::JoinClockSkew)
-                && sent_at.elapsed() > MAX_JOIN_SKEW
-            {
-                error.message = format!(
-                    "the request took {:.1} s, too long to compare the clocks; trying again",
-                    sent_at.elapsed().as_secs_f64()
-                );
-            }
-            if matches!(
+            let error = self.explain_join_failure(&status, sent_at);
+            let is_final = matches!(
                 error.kind,
                 ErrorKind::Invalid | ErrorKind::Unauthenticated | ErrorKind::Denied
-            ) {
+            );
+            if is_final {
                 return Err(rejected(format!("{address} reports: {error}")));
             }
             leader = proto::leader_of(&status).map(str::to_owned);
@@ -121,12 +114,13 @@ impl Node {
                 let has_responded = proto::level_of(&status).is_some();
                 let lacks_leader = !has_responded || error.subject == Subject::Partition;
                 // The servers of a cluster seldom start at the same moment, so the first line has no advice.
-                let advice = match lacks_leader && last_logged.is_some() {
-                    true => format!(
+                let advice = if lacks_leader && last_logged.is_some() {
+                    format!(
                         ". If it has lost most of its metadata nodes, {}",
                         RestoreAdvice::default().text()
-                    ),
-                    false => String::new(),
+                    )
+                } else {
+                    String::new()
                 };
                 last_logged = Some(Instant::now());
                 tracing::warn!(address, %error, "waiting to join the cluster{advice}");
@@ -134,5 +128,26 @@ impl Node {
             sleep(RETRY_DELAY).await;
         }
         Err(rejected("no other metadata node is known: specify one with --join".to_owned()))
+    }
+
+    /// The error of a failed join request, reworded where the receiver's own would mislead.
+    fn explain_join_failure(&self, status: &tonic::Status, sent_at: Instant) -> model::Error {
+        let mut error = proto::from_status(status);
+        // A daemon is denied only the methods that the receiver does not know, here `JoinSet`.
+        if self.set != SetId::FIRST && error.kind == ErrorKind::Denied {
+            error = model::Error::unavailable(
+                "that node's release has no replica sets: upgrade the cluster",
+            );
+        }
+        // The leader cannot distinguish the request's delay from a clock that is behind.
+        if error.condition() == Some(ErrorCondition::JoinClockSkew)
+            && sent_at.elapsed() > MAX_JOIN_SKEW
+        {
+            error.message = format!(
+                "the request took {:.1} s, too long to compare the clocks; trying again",
+                sent_at.elapsed().as_secs_f64()
+            );
+        }
+        error
     }
 }

@@ -18,15 +18,32 @@ use std::{
 };
 use tokio::{task::JoinSet, time::timeout};
 
-/// A node's id, 0 where only the address is known, and its address.
-pub(super) type AdmissionPeer = (u64, String);
+/// The id of a peer of which only the address is known.
+pub(super) const UNKNOWN_ID: u64 = 0;
+
+/// A node to ask.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct AdmissionPeer {
+    pub(super) id: u64,
+    pub(super) address: String,
+}
+
+/// The step of the admission that a round belongs to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RoundKind {
+    /// This node only asks for admission, and the peers record nothing.
+    Request,
+    /// This node is admitted, and announces that it takes part in the cluster. The peers record its boot.
+    Announcement,
+}
 
 /// A peer's response.
 enum PeerVerdict {
-    /// `is_member` is true if the peer belongs to the cluster, and so would know of any reason to reject this node.
     Agrees {
         id: u64,
+        /// Whether the peer belongs to the cluster, and so would know of any reason to reject this node.
         is_member: bool,
+        /// The addresses that the peer has failed to reach for the length of the grace period.
         absent: Vec<String>,
         set_voters: SetVoters,
     },
@@ -39,9 +56,7 @@ enum PeerVerdict {
 
 pub(super) struct AdmissionRound {
     node: Weak<NodeState>,
-    /// False while this node only asks for admission. True once it is admitted and announces that it takes part in the
-    /// cluster; only then do the peers record its boot.
-    takes_part: bool,
+    kind: RoundKind,
     calls: JoinSet<(AdmissionPeer, PeerVerdict)>,
     /// Peers that have a request in flight, or have responded.
     asked: BTreeSet<AdmissionPeer>,
@@ -51,11 +66,12 @@ pub(super) struct AdmissionRound {
     agreed: BTreeMap<u64, bool>,
     /// The addresses that an agreeing peer has failed to reach for the length of the grace period.
     absent: BTreeSet<String>,
-    /// From the response with the highest epoch, because this node's own directory may be an older copy.
+    /// The voters of this node's replica set. They come from the response with the highest epoch, because this node's
+    /// own replica of the directory may be an older copy.
     set_voters: SetVoters,
     /// Why peers have given no verdict yet, by address.
     pub(super) silent: BTreeMap<String, String>,
-    /// Those of them that run with another cluster secret, or require TLS.
+    /// The silent peers that run with another cluster secret, or require TLS.
     pub(super) distrusted: BTreeSet<String>,
 }
 
@@ -65,17 +81,16 @@ impl AdmissionRound {
         model::text::listed(self.silent.iter().map(|(address, why)| format!("{address} ({why})")))
     }
 
-    pub(super) fn new(node: &Node, takes_part: bool) -> Self {
-        let (calls, asked, reached, silent) = Default::default();
-        let agreed = [(node.id.0, true)].into();
+    pub(super) fn new(node: &Node, kind: RoundKind) -> Self {
         Self {
             node: Arc::downgrade(&node.inner),
-            takes_part,
-            calls,
-            asked,
-            reached,
-            agreed,
-            silent,
+            kind,
+            calls: JoinSet::new(),
+            asked: BTreeSet::new(),
+            reached: BTreeSet::new(),
+            // This node counts as a member that agrees.
+            agreed: BTreeMap::from([(node.id.0, true)]),
+            silent: BTreeMap::new(),
             absent: BTreeSet::new(),
             set_voters: SetVoters::default(),
             distrusted: BTreeSet::new(),
@@ -93,14 +108,21 @@ impl AdmissionRound {
             return !node.is_joining()
                 && node.configured_peers().all(|address| self.reached.contains(address));
         }
-        // The peer's link may be the fault, so a request of this node must have failed too.
-        let is_gone = |address: &String| {
-            self.absent.contains(address) && (self.takes_part || self.silent.contains_key(address))
+        let is_settled = |id: &u64| {
+            if self.agreed.contains_key(id) {
+                return true;
+            }
+            let is_gone = peer_set.nodes.get(id).is_some_and(|address| self.is_long_gone(address));
+            is_gone && self.has_majority(node)
         };
-        peer_set.voters().iter().chain(self.set_voters.all()).all(|id| {
-            self.agreed.contains_key(id)
-                || peer_set.nodes.get(id).is_some_and(is_gone) && self.has_majority(node)
-        })
+        peer_set.voters().iter().chain(self.set_voters.all()).all(is_settled)
+    }
+
+    /// Whether another peer has reported the node at `address` as absent. That peer's own link may be the fault, so
+    /// before the admission a request of this node must have failed too.
+    fn is_long_gone(&self, address: &str) -> bool {
+        self.absent.contains(address)
+            && (self.kind == RoundKind::Announcement || self.silent.contains_key(address))
     }
 
     /// Whether a majority of the directory's voters has agreed, and a majority of this node's set.
@@ -123,63 +145,89 @@ impl AdmissionRound {
     pub(super) fn refresh_set_voters(&mut self, node: &Node) {
         if !self.has_majority_of_set() {
             let set_voters = std::mem::take(&mut self.set_voters);
-            *self = Self { set_voters, ..Self::new(node, self.takes_part) };
+            *self = Self { set_voters, ..Self::new(node, self.kind) };
         }
     }
 
     /// The peers that have not agreed, plus the configured addresses, to which they may have moved.
     fn pending_peers(&self, node: &Node) -> Vec<AdmissionPeer> {
         let nodes = node.peer_set().nodes;
-        let mut pending: Vec<AdmissionPeer> =
-            nodes.clone().into_iter().filter(|(id, _)| !self.agreed.contains_key(id)).collect();
+        let mut pending = Vec::new();
+        for (id, address) in &nodes {
+            if !self.agreed.contains_key(id) {
+                pending.push(AdmissionPeer { id: *id, address: address.clone() });
+            }
+        }
         if nodes.is_empty() || !pending.is_empty() {
             let unknown = node
                 .configured_peers()
                 .filter(|address| nodes.values().all(|known| known != *address));
-            pending.extend(unknown.map(|address| (0, address.clone())));
+            pending.extend(
+                unknown.map(|address| AdmissionPeer { id: UNKNOWN_ID, address: address.clone() }),
+            );
         }
         pending
     }
 
     /// Sends a request to each peer without one in flight, and waits briefly for a response.
     pub(super) async fn advance(&mut self) -> Result<(), AdmissionError> {
-        let pending = self.node().map(|node| self.pending_peers(&node)).unwrap_or_default();
-        for peer in pending.into_iter().filter(|peer| self.asked.insert(peer.clone())) {
-            let (node, takes_part) = (self.node.clone(), self.takes_part);
-            self.calls.spawn(async move {
-                let response =
-                    ask_peer(node, &peer, takes_part).await.unwrap_or_else(PeerVerdict::Undecided);
-                if matches!(response, PeerVerdict::Undecided(_) | PeerVerdict::Distrusted(_)) {
-                    tokio::time::sleep(RETRY_DELAY).await;
-                }
-                (peer, response)
-            });
-        }
-        let (peer, response) = tokio::select! {
+        self.ask_pending_peers();
+        let (peer, verdict) = tokio::select! {
             biased;
             Some(Ok(ended)) = self.calls.join_next() => ended,
             () = tokio::time::sleep(RETRY_DELAY) => return Ok(()),
         };
-        self.distrusted.remove(&peer.1);
-        match response {
+        self.record_verdict(peer, verdict)
+    }
+
+    fn ask_pending_peers(&mut self) {
+        let pending = self.node().map(|node| self.pending_peers(&node)).unwrap_or_default();
+        for peer in pending {
+            let is_new = self.asked.insert(peer.clone());
+            if !is_new {
+                continue;
+            }
+            let node = self.node.clone();
+            let kind = self.kind;
+            self.calls.spawn(async move {
+                let verdict =
+                    ask_peer(node, &peer, kind).await.unwrap_or_else(PeerVerdict::Undecided);
+                // The peer is asked again as soon as this task ends.
+                if matches!(verdict, PeerVerdict::Undecided(_) | PeerVerdict::Distrusted(_)) {
+                    tokio::time::sleep(RETRY_DELAY).await;
+                }
+                (peer, verdict)
+            });
+        }
+    }
+
+    /// Fails if the verdict is a rejection.
+    fn record_verdict(
+        &mut self,
+        peer: AdmissionPeer,
+        verdict: PeerVerdict,
+    ) -> Result<(), AdmissionError> {
+        self.distrusted.remove(&peer.address);
+        match verdict {
             PeerVerdict::Agrees { id, is_member, absent, set_voters } => {
                 if set_voters.epoch > self.set_voters.epoch {
                     self.set_voters = set_voters;
                 }
                 self.absent.extend(absent);
-                self.silent.remove(&peer.1);
-                self.agreed.insert(id.max(peer.0), is_member);
-                self.reached.insert(peer.1);
+                self.silent.remove(&peer.address);
+                // Either id may be unknown, which is 0: a response of release 0.1 has none.
+                self.agreed.insert(id.max(peer.id), is_member);
+                self.reached.insert(peer.address);
             }
             PeerVerdict::Rejects(error) => return Err(error),
             PeerVerdict::Undecided(why) => {
                 self.asked.remove(&peer);
-                self.silent.insert(peer.1, why);
+                self.silent.insert(peer.address, why);
             }
             PeerVerdict::Distrusted(why) => {
                 self.asked.remove(&peer);
-                self.distrusted.insert(peer.1.clone());
-                self.silent.insert(peer.1, why);
+                self.distrusted.insert(peer.address.clone());
+                self.silent.insert(peer.address, why);
             }
         }
         Ok(())
@@ -193,7 +241,7 @@ pub(super) async fn rejections(
 ) -> Vec<AdmissionError> {
     let mut calls = Vec::new();
     for peer in peers {
-        calls.push(timeout(ADMIT_TIMEOUT, ask_peer(node.clone(), peer, false)));
+        calls.push(timeout(ADMIT_TIMEOUT, ask_peer(node.clone(), peer, RoundKind::Request)));
     }
     let mut rejections = Vec::new();
     for verdict in join_all(calls).await {
@@ -207,13 +255,14 @@ pub(super) async fn rejections(
 /// Asks a peer once. Holds no strong reference to the node meanwhile, so that the node can be closed and reopened.
 async fn ask_peer(
     node: Weak<NodeState>,
-    (id, address): &AdmissionPeer,
-    takes_part: bool,
+    AdmissionPeer { id, address }: &AdmissionPeer,
+    kind: RoundKind,
 ) -> Result<PeerVerdict, String> {
     let upgrade = || node.upgrade().map(|inner| Node { inner }).ok_or("this node has stopped");
     let (mut peer, request) = {
         let node = upgrade()?;
-        (node.peers.get(address).map_err(|e| e.message)?, admit_request(&node, *id, takes_part)?)
+        let peer = node.peers.get(address).map_err(|e| e.message)?;
+        (peer, admit_request(&node, *id, kind)?)
     };
     match peer.admit(request).await.map_err(|status| proto::from_status(&status)) {
         Ok(response) => Ok(interpret(&upgrade()?, address, response.into_inner())),
@@ -238,7 +287,7 @@ async fn ask_peer(
 fn admit_request(
     node: &Node,
     target: u64,
-    takes_part: bool,
+    kind: RoundKind,
 ) -> Result<tonic::Request<v1::AdmitRequest>, String> {
     let identity = node.identity.lock().clone();
     let record = identity.boot.ok_or("this node has no boot record")?;
@@ -250,7 +299,7 @@ fn admit_request(
         found: record.found,
         seen: node.admission.peer_records().into_iter().map(record_to_proto).collect(),
         target,
-        takes_part,
+        takes_part: kind == RoundKind::Announcement,
         address: node.config.address.clone(),
         circle: Some(node.peer_set().into()),
         is_removed: node.is_removed(),
@@ -266,33 +315,50 @@ fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVer
             response.refused
         )));
     }
-    if response.members.is_empty() || response.members.contains(&node.id.0) {
-        let set_voters = SetVoters::from_response(&response);
-        node.adopt_peer_set(response.circle);
-        node.admission.merge_records(response.seen.iter().filter_map(record_from_proto));
-        let must_name_voters =
-            node.set != SetId::FIRST && node.peer_set().voters().contains(&response.id);
-        if must_name_voters && set_voters.epoch == 0 {
-            return PeerVerdict::Undecided(
-                "it has not caught up with the directory's leader".to_owned(),
-            );
-        }
-        return PeerVerdict::Agrees {
-            id: response.id,
-            is_member: !response.members.is_empty(),
-            absent: response.absent,
-            set_voters,
-        };
+    let has_no_cluster = response.members.is_empty();
+    if has_no_cluster || response.members.contains(&node.id.0) {
+        interpret_agreement(node, response)
+    } else {
+        interpret_exclusion(node, address, response)
     }
+}
+
+/// Adopts the membership and the boot records of a peer that has no objection.
+fn interpret_agreement(node: &Node, response: v1::AdmitResponse) -> PeerVerdict {
+    let set_voters = SetVoters::from_response(&response);
+    node.adopt_peer_set(response.circle);
+    node.admission.merge_records(response.seen.iter().filter_map(record_from_proto));
+    // A node outside set 0 learns the voters of its own set from the directory's voters. Epoch 0 means that the
+    // response names none.
+    let must_name_voters =
+        node.set != SetId::FIRST && node.peer_set().voters().contains(&response.id);
+    if must_name_voters && set_voters.epoch == 0 {
+        return PeerVerdict::Undecided(
+            "it has not caught up with the directory's leader".to_owned(),
+        );
+    }
+    PeerVerdict::Agrees {
+        id: response.id,
+        is_member: !response.members.is_empty(),
+        absent: response.absent,
+        set_voters,
+    }
+}
+
+/// The verdict of a peer whose cluster does not list this node as a member.
+fn interpret_exclusion(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVerdict {
     let members = response.circle.map(PeerSet::from);
-    let is_behind = members.as_ref().is_some_and(|theirs| node.peer_set().is_newer_than(theirs));
-    if is_behind || node.is_joining() {
+    let is_peer_behind =
+        members.as_ref().is_some_and(|theirs| node.peer_set().is_newer_than(theirs));
+    if is_peer_behind || node.is_joining() {
         return PeerVerdict::Undecided("it does not know this node yet".to_owned());
     }
     let id = node.id;
     let nodes = node.former_members.remaining().unwrap_or_else(|| node.peer_set()).nodes;
     // Ignore a responder that this node does not know as a member: it may be a test restore at a member's address.
-    if !nodes.is_empty() && response.id != 0 && !nodes.contains_key(&response.id) {
+    let is_stranger =
+        !nodes.is_empty() && response.id != UNKNOWN_ID && !nodes.contains_key(&response.id);
+    if is_stranger {
         return PeerVerdict::Undecided(
             "another node responds there, and does not list this node as a member".to_owned(),
         );

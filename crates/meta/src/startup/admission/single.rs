@@ -1,7 +1,13 @@
-//! The checks of a node that takes itself for the only one, and so has nobody to admit it. Its directory may be a copy
-//! from before the cluster grew, or from before a restore.
+//! The checks of a node that takes itself for the only one, and so has nobody to admit it. Its data directory may be a
+//! copy from before the cluster grew, or from before a restore.
+//!
+//! The evidence comes from the server's volumes. They remember the cluster's *generation*, a number that rises with
+//! each restore, and the addresses of that generation's nodes.
 
-use super::{AdmissionError, round};
+use super::{
+    AdmissionError,
+    round::{self, AdmissionPeer, UNKNOWN_ID},
+};
 use crate::{
     Error,
     consensus::partition::{DEADLINE, Partition},
@@ -25,7 +31,10 @@ impl Node {
     #[boxed]
     pub async fn check_is_single(&self, generation: v1::Era, volumes: usize) -> Result<(), Error> {
         let cluster = self.identity.lock().cluster;
-        let Some(cluster) = cluster.filter(|_| self.is_single()) else { return Ok(()) };
+        let Some(cluster) = cluster else { return Ok(()) };
+        if !self.is_single() {
+            return Ok(());
+        }
         let mut others = BTreeSet::from_iter(self.configured_peers().cloned());
         if generation.cluster == cluster.0
             && let Ok(own_generation) = self.registry.generation()
@@ -33,38 +42,43 @@ impl Node {
             if generation.number > own_generation {
                 self.check_not_superseded(&generation, volumes)?;
             }
-            // A single address is this node's own, before a change.
+            // If the volumes remember only one address, it is this node's own, even if that has changed since.
             if generation.number == own_generation && generation.nodes.len() > 1 {
                 self.check_has_had_peers(&generation.nodes).await?;
                 others.extend(generation.nodes);
             }
         }
         others.remove(&self.config.address);
-        let peers = Vec::from_iter(others.into_iter().map(|address| (0, address)));
+        let peers = others.into_iter().map(|address| AdmissionPeer { id: UNKNOWN_ID, address });
+        let peers = Vec::from_iter(peers);
         let rejections = round::rejections(&Arc::downgrade(&self.inner), &peers).await;
-        // The nodes from before a restore do not list the restored one, so only a record of this node counts.
+        // Only a peer that has seen a newer state of this node counts. Other rejections prove nothing: the nodes from
+        // before a restore do not list a restored node as a member.
         match rejections.into_iter().find(|it| matches!(it, AdmissionError::RolledBack(_))) {
             Some(rejection) => Err(self.admission_failure(rejection)),
             None => Ok(()),
         }
     }
 
-    /// The rule of `worker::generation`, for the volumes that need not be asked.
+    /// Fails if the server's own `volumes`, which remember a `newer` generation, are a majority of the cluster's
+    /// volumes. `worker::generation` applies the same rule to the volumes of other servers.
     fn check_not_superseded(&self, newer: &v1::Era, volumes: usize) -> Result<(), Error> {
         let Ok(map) = self.registry.logged_map() else { return Ok(()) };
-        if volumes <= map.volumes.iter().filter(|volume| volume.exists()).count() / 2 {
+        let all_volumes = map.volumes.iter().filter(|volume| volume.exists()).count();
+        if volumes <= all_volumes / 2 {
             return Ok(());
         }
         Err(Error::Superseded { path: self.config.data_dir.clone(), nodes: newer.nodes.join(", ") })
     }
 
-    /// Volumes learn of nodes only from this cluster's map. So a directory that has never seen a second node is older
-    /// than they are, whether or not those nodes respond.
+    /// Fails if this node has never had a peer, although its volumes remember several nodes. Volumes learn of nodes
+    /// only from this cluster's map, so the data directory is then older than the volumes, whether or not those nodes
+    /// respond.
     async fn check_has_had_peers(&self, remembered: &[String]) -> Result<(), Error> {
         if self.identity.lock().has_peers {
             return Ok(());
         }
-        // A node may have been joining at the last stop.
+        // Another node may have been joining at the last stop. The map shows that node once the log is replayed.
         let deadline = Instant::now() + REPLAY_TIMEOUT;
         while self.directory().linearizable_view().await.is_err() {
             if Instant::now() >= deadline {
