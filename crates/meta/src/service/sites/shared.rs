@@ -249,9 +249,9 @@ impl Services {
     }
 
     /// Marks an access key of this site's own as a copy, if it has the ID, the user and the secret of the source's key.
-    /// That happens when both sites declare the same key, for example in a server's environment variables. The key's
-    /// user is marked too, but only if this is its only key; otherwise nothing is marked. Returns whether the key was
-    /// adopted.
+    /// That happens when both sites declare the same key, for example in a server's environment variables. If the key's
+    /// user is no copy yet, it is marked too, but only if this is its only key; otherwise nothing is marked. Returns
+    /// whether the key was adopted.
     async fn adopt(&self, import: &Import, change: &SharedChange) -> Result<bool, RequestError> {
         let account = &import.mirror.account;
         let (Some(local), Some((item, _))) = (&import.local, &change.item) else {
