@@ -159,7 +159,8 @@ impl PartitionHandle {
     }
 
     /// When the last census began, and the margins at which it found data to rewrite, in ascending order. An extent's
-    /// *margin* is the number of further volumes that it can lose, so the first margin is the most urgent.
+    /// *margin* is the number of further volumes that it can lose after the host failures that its goal names, so the
+    /// first margin is the most urgent.
     pub fn outdated_margins(&self) -> Option<(u64, Vec<i32>)> {
         let last = self.node.workers.census.last(self.id())?;
         Some((last.census.began, last.outdated.keys().copied().collect()))

@@ -81,7 +81,7 @@ impl StateEditor {
         key_use: &KeyUse,
         has_master_key: bool,
     ) -> Result<(), Failure> {
-        // `cairn recovery salvage` names its stand-ins in the same way, so it reuses this key.
+        // `recovery::salvage` names its stand-ins in the same way, so it reuses this key.
         let mut key = KmsKey::new(account, &format!("recovered-{}-{number}", self.generation));
         key.number = number;
         key.created = self.now;
