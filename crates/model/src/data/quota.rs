@@ -71,17 +71,61 @@ impl Quota {
         } else {
             return Ok(());
         };
-        let kind = if subject == Subject::Account { "account" } else { "container" };
-        let (added, plural) = (total - used, if limit == 1 { "" } else { "s" });
-        let details = format!(
-            "{kind} {name} has a limit of {limit} {unit}{plural} and uses {used}, and \
-             the write adds {added}; delete objects, abort open uploads, or have the quota raised"
-        );
-        Err(error_condition::quota_exceeded(subject, &details))
+        let usage = format_args!("uses {used}, and the write adds {}", total - used);
+        Err(exceeded((subject, name), limit, unit, &usage))
     }
 
-    /// Whether an error came from [`Self::check`].
+    /// Checks the start of an upload of unknown size that replaces `freed_bytes`. Such an upload may not reduce the
+    /// usage, so the remaining bytes must be within the quota.
+    ///
+    /// # Errors
+    /// *Exhausted* if they are not.
+    pub fn check_unknown_size(
+        &self,
+        owner: (Subject, &dyn Display),
+        used_bytes: u64,
+        freed_bytes: u64,
+    ) -> Result<(), Error> {
+        if used_bytes.saturating_sub(freed_bytes) <= self.0.bytes {
+            return Ok(());
+        }
+        Err(exceeded(owner, self.0.bytes, "byte", &format_args!("uses {used_bytes}")))
+    }
+
+    /// Whether an error came from one of these checks.
     pub fn is_exceeded_error(error: &Error) -> bool {
         error.condition() == Some(ErrorCondition::QuotaExceeded)
+    }
+}
+
+fn exceeded(
+    (subject, name): (Subject, &dyn Display),
+    limit: u64,
+    unit: &str,
+    usage: &dyn Display,
+) -> Error {
+    let kind = if subject == Subject::Account { "account" } else { "container" };
+    let plural = if limit == 1 { "" } else { "s" };
+    let details = format!(
+        "{kind} {name} has a limit of {limit} {unit}{plural} and {usage}; delete objects, abort \
+         open uploads, or have the quota raised"
+    );
+    error_condition::quota_exceeded(subject, &details)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_upload_of_unknown_size_is_told_the_real_usage() {
+        let quota = Quota(Usage { bytes: 100, objects: u64::MAX });
+        let check =
+            |used, freed| quota.check_unknown_size((Subject::Account, &"acme"), used, freed);
+        assert!(check(130, 30).is_ok());
+        let error = check(130, 29).unwrap_err();
+        assert!(Quota::is_exceeded_error(&error));
+        let text = error.to_string();
+        assert!(text.contains("account acme has a limit of 100 bytes and uses 130; "), "{text}");
     }
 }

@@ -103,12 +103,11 @@ impl Services {
         let added = Usage { bytes, objects: is_new.into() };
         super::prepare::check_quota(container, freed, added.bytes)?;
         let check = |quota: Quota, subject, name: &dyn std::fmt::Display, used: Usage| {
+            if message.size.is_none() {
+                quota.check_unknown_size((subject, name), used.bytes, freed)?;
+            }
             let after = used - Usage { bytes: freed, objects: 0 } + added;
-            // A write that shrinks the usage may pass even above the quota. An upload of unknown size must not pass
-            // that way, so all its container's or account's bytes count as growth.
-            let bytes_before = if message.size.is_some() { used.bytes } else { 0 };
-            let before = Usage { bytes: bytes_before, ..used };
-            quota.check((subject, name), before, after)
+            quota.check((subject, name), used, after)
         };
         if let Some(quota) = container_quota {
             let bytes = container.bytes.saturating_add(container.uploading);
