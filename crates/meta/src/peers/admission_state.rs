@@ -238,8 +238,11 @@ impl AdmissionState {
             return None;
         }
         match skew {
-            Some(skew) => {
+            Some(skew) if yields => {
                 tracing::error!(%skew, "this node will not lead until its clock is corrected")
+            }
+            Some(skew) => {
+                tracing::warn!(%skew, "this node may lead again: two clocks cannot show which one is wrong")
             }
             None => tracing::info!("this node's clock agrees with its peers' clocks again"),
         }
