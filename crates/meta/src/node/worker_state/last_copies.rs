@@ -27,12 +27,11 @@ impl LastCopies {
     /// Records a possible last copy.
     pub fn add(&self, chunk: ChunkName, volume: VolumeId) {
         let LastCopyState { by_metachunk, found_count } = &mut *self.state.lock();
-        if by_metachunk.len() >= MAX_METACHUNKS {
+        let key = MetachunkKey { blob: chunk.blob, metachunk: chunk.metachunk };
+        if by_metachunk.len() >= MAX_METACHUNKS && !by_metachunk.contains_key(&key) {
             by_metachunk.pop_first();
         }
-        let copies = by_metachunk
-            .entry(MetachunkKey { blob: chunk.blob, metachunk: chunk.metachunk })
-            .or_default();
+        let copies = by_metachunk.entry(key).or_default();
         if !copies.contains(&(chunk, volume)) {
             copies.push((chunk, volume));
             *found_count += 1;
