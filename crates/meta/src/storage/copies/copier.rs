@@ -1,7 +1,12 @@
-//! The task that keeps the copies of a single server's metadata up to date. [`super`] defines the terms.
+//! The task that keeps the copies of a single server's metadata on its data disks up to date.
 //!
-//! Each turn of its loop saves any change of the members, starts a job on each volume that needs one, and tells the
-//! [`CopyGate`] what is copied. At intervals, a *review* first looks at the server's volumes and the node's snapshots.
+//! A *cut* is one consistent state of the node's directory. A *round* appends to one volume's copy what it lacks of a
+//! cut, and then writes a *head*, which lists the copy's files. The *members* are the volumes whose copies count: a
+//! change is *copied* once a quorum of them has it. A *slot* is this task's state for one volume.
+//!
+//! Each turn of the loop saves any change of the members, starts a job on each volume that needs one, and tells the
+//! [`CopyGate`], where replies and deletions wait, what is copied. At intervals, a *review* first looks at the server's
+//! volumes and the node's snapshots.
 
 mod choice;
 mod report;
@@ -59,10 +64,11 @@ pub struct Copier {
     settings: CopySettings,
     seams: Seams,
     dir: PathBuf,
-    /// See [`disk_name`].
+    /// Identifies the disk that holds `dir`. See [`disk_name`].
     disk_name: Option<String>,
     node: NodeId,
     fingerprints: Vec<String>,
+    /// The members, and the history of boots by which the directory is compared with its copies.
     record: CopyRecord,
     /// Whether `record` is on the disk with this boot. A store on one disk never writes it.
     has_recorded_boot: bool,
@@ -74,7 +80,7 @@ pub struct Copier {
     files: Option<Arc<SourceFiles>>,
     /// Why the node's own files could not be read or written at the last review.
     node_dir_error: Option<String>,
-    /// See [`CutLabel::version`].
+    /// Rises whenever anything but the log changes, so that the copies need a new head. See [`CutLabel::version`].
     version: u64,
     /// The version at which the current list of members began.
     members_version: u64,
@@ -136,6 +142,8 @@ impl Copier {
         Ok(copier)
     }
 
+    /// The record with this boot in its history. The boot begins where the previous one ended, or, if it is the first,
+    /// at the present end of the log.
     fn record_with_this_boot(&self) -> CopyRecord {
         let mut record = self.record.clone();
         if !self.has_recorded_boot {
@@ -338,7 +346,8 @@ impl Copier {
 
     /// Whether a volume's copy is no longer wanted, or has to make room on a full disk.
     fn must_erase(&self, identity: &str, slot: &Slot, has_quorum: bool) -> bool {
-        // Deletions wait for the copies, so full members must leave if too few others work.
+        // A full member keeps its old copy only while the others are a quorum. Otherwise it must leave: deletions wait
+        // for a quorum, so no space could ever be freed.
         let may_stay_full = has_quorum && self.record.members.contains(identity);
         let has_to_leave = slot.is_full() && !may_stay_full && !slot.is_erased;
         // The copy on a volume of another cluster may be all that is left of that cluster's metadata.
@@ -364,6 +373,8 @@ impl Copier {
             wal.groups().into_iter().filter_map(|group| Some((group, wal.purged(group)?.0)));
         let are_unawaited_changes_copied =
             self.gate.progress.borrow().copied >= self.unawaited_until;
+        // `copied_to` promises that these members lag by no more than the allowed time. That does not hold until the
+        // changes for which replies did not wait are copied.
         let copied_to =
             if are_unawaited_changes_copied { self.record.members.checksums() } else { Vec::new() };
         let label = CutLabel {
@@ -398,6 +409,7 @@ impl Copier {
         let is_newer_or_forked = found.is_some_and(|head| {
             matches!(head.label.position.compare(&node_position), Some(Ordering::Greater) | None)
         });
+        // A node with peers never starts from a copy, so it ignores this one, which is then erased.
         if is_newer_or_forked && !self.has_peers && !CopyFault::OlderWins.is_planted() {
             // The next start names all directories of both sides.
             let other_side = vec![slot.target.dir.path.join(DIRECTORY)];

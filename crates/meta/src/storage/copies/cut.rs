@@ -41,7 +41,7 @@ pub struct SourceSnapshot {
 pub struct SourceFiles {
     /// By partition.
     pub snapshots: BTreeMap<u32, SourceSnapshot>,
-    /// The base files that later snapshots will extend.
+    /// The paths of the base files: snapshot files that later snapshots will extend, so a copy keeps them.
     pub bases: BTreeSet<String>,
     /// The bytes of `node.json`.
     pub identity: Vec<u8>,
@@ -61,6 +61,7 @@ impl SourceFiles {
 }
 
 pub struct Cut {
+    /// What each copy records about the cut, such as its cluster and its log sequence.
     pub label: CutLabel,
     pub log: Vec<SourceFile>,
     pub files: Arc<SourceFiles>,

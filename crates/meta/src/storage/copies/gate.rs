@@ -1,7 +1,12 @@
-//! Makes replies, deletions of chunks and purges of the log wait for the copies of a single server's metadata.
+//! Makes replies, deletions of chunks and purges of the log wait for the copies that a single server keeps of its
+//! metadata on its data disks.
 //!
-//! Callers state what they need in the [`Demand`], and the copier answers with its [`Progress`]. [`super`] defines the
-//! terms.
+//! The *members* are the volumes whose copies count, and a change is *copied* once a quorum of them has it. A reply may
+//! precede that by a set time, the *lag*. After the loss of the system disk, a *takeover* starts the node from the
+//! newest copy.
+//!
+//! Callers state what they need in the [`Demand`]. The copier task writes to the copies in *rounds*, looks for new
+//! volumes and snapshots in *reviews*, and answers with its [`Progress`].
 
 use super::CopyFault;
 use diagnosis::CopyStatus;
@@ -258,7 +263,8 @@ impl CopyGate {
         may_purge
     }
 
-    /// Erases the copies, and keeps new ones from being made while the result lives. The caller may then add a peer.
+    /// Erases the copies, and keeps new ones from being made while the result lives. The caller may then add a peer. A
+    /// node with peers must have no copies, because after a takeover it would have forgotten its latest Raft votes.
     ///
     /// # Errors
     /// So many copies cannot be erased that a takeover stays possible.

@@ -1,4 +1,6 @@
-//! The head of a copy: which bytes of its files make up a node's directory.
+//! The *head* of a copy of the metadata on a data disk: which bytes of the copy's files make up a node's directory.
+//! Each update of the copy (a *round*) appends to the files, and then writes a head for one consistent state of the
+//! directory (a *cut*).
 //!
 //! A copy has two head files, which are overwritten in turn. Each is the magic `CAIRNHD1`, the body's length, the
 //! CRC-32 of magic and body (u32 LE each), and the body: [`Head`] in postcard's encoding. All other files are named by
@@ -52,6 +54,7 @@ pub struct CutLabel {
     pub version: u64,
     /// The node's clock, in microseconds since 1970.
     pub time: u64,
+    /// The volumes whose copies count for a quorum.
     pub members: MemberLists,
     /// The fingerprints of the cluster secret.
     pub fingerprints: Vec<String>,

@@ -2,7 +2,11 @@
 //!
 //! The length of the log cannot tell, because a rolled-back directory grows again. So each state lists the boots that
 //! led to it. A state is older if the other lists its last boot, and has all that this boot wrote. If neither is older,
-//! the states have *forked*, unless a takeover has knowingly given up the last changes of one of them.
+//! the states have *forked*.
+//!
+//! The exception is a *takeover*: a start that replaces the directory with the newest copy on the *members*, the
+//! volumes that keep copies. The copies lag by up to about a second, so a takeover knowingly *gives up* the directory's
+//! last changes. If that directory turns up again, it counts as older although it has those changes.
 
 use model::NodeId;
 use serde::{Deserialize, Serialize};
@@ -23,9 +27,9 @@ struct ServedBoot {
 /// How a directory came to its state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
-    /// The cluster's generation. Unknown for a directory of a release without copies.
+    /// The cluster's generation, which rises with each restore. Unknown for a directory of a release without copies.
     pub generation: Option<u64>,
-    /// For each takeover, the checksum of the list of members whose heads allowed it.
+    /// For each takeover, oldest first, the checksum of the list of members whose copies it chose from.
     pub takeovers: Vec<u32>,
     /// The last boots, oldest first.
     boots: Vec<ServedBoot>,
@@ -79,19 +83,23 @@ impl Position {
     }
 
     /// Whether `later` comes from a takeover that lost only this state's last, uncopied changes. That is certain only
-    /// if the takeover read the heads of the members to which this state was being copied.
+    /// if the takeover chose among the members to which this state was being copied.
     fn was_given_up_by(&self, later: &Self) -> bool {
+        // The first takeover that `later` has been through and this state has not.
         let next_takeover = later.history.takeovers.get(self.history.takeovers.len());
         next_takeover.is_some_and(|members| self.copied_to.contains(members))
     }
 
-    /// Like [`Self::compare`], for two directories, each of which may have served after a takeover.
+    /// Like [`Self::compare`], for two directories of the node instead of a directory and a copy.
+    ///
+    /// The directory that a takeover left behind may have been started again. The changes of that boot were never given
+    /// up, so the two directories have then forked.
     pub fn compare_directories(&self, other: &Self) -> Option<Ordering> {
         self.as_known_to(other).compare(&other.as_known_to(self))
     }
 
-    /// This state, but without `copied_to` if `other` does not list its last boot. That boot may have come after a
-    /// takeover by `other`, so its changes must not count as given up.
+    /// This state, prepared for a comparison with `other`. If `other` does not list this state's last boot, that boot
+    /// may have come after the takeover. `copied_to` is then cleared, which makes `was_given_up_by` false.
     fn as_known_to(&self, other: &Self) -> Self {
         let is_last_boot_listed = self.is_last_boot_covered_by(other).is_some();
         if is_last_boot_listed {
@@ -107,11 +115,13 @@ impl Position {
 
     /// Like [`Self::is_ancestor_of`], but also true for a state from before all boots that `later` lists.
     fn leads_to(&self, later: &Self) -> bool {
+        // If `later` has no boots, it can follow only a state that has none either, and the logs decide.
         let Some(first) = later.history.boots.first() else {
             return !self.history.has_boots() && self.sequence <= later.sequence;
         };
         if !self.history.has_boots() {
-            // An older release may have run on this directory for any length of time.
+            // This state is from a release that recorded no boots. It leads to `later` only if its log has not grown
+            // beyond the point at which the very first boot of `later` began.
             return first.number == 1 && self.sequence <= first.after;
         }
         let precedes_listed_boots = self.history.boot_number() < first.number;
@@ -123,6 +133,7 @@ impl Position {
         let last = self.history.boots.last()?;
         let boots = &later.history.boots;
         let index = boots.iter().position(|boot| boot == last)?;
+        // In `later`, that boot ended where the next one began, or else lasts until the end of the log.
         let end_of_boot = boots.get(index + 1).map_or(later.sequence, |next| next.after);
         Some(self.sequence <= end_of_boot)
     }
@@ -164,6 +175,7 @@ mod tests {
         assert_order(&state(&[(1, 10), (2, 50), (3, 70)], 500), &copy, None);
     }
 
+    /// `late_disk` has a last second of changes, sequences 51 to 60, which the takeover did not find in the copies.
     #[test]
     fn a_takeover_wins_over_the_second_that_it_gave_up() {
         let mut late_disk = Position { copied_to: vec![7], ..state(&[(1, 10)], 60) };

@@ -1,4 +1,7 @@
-//! The volumes whose copies count, and their quorums.
+//! The *members*: the volumes whose copies of a single server's metadata count, and their quorums.
+//!
+//! Each copy has a *head*, a file that says what the copy holds and lists the members. A *takeover* is a start that
+//! replaces lost metadata with the newest copy.
 //!
 //! Of n members, half (rounded up) make a change *copied*, and a takeover needs the heads of more than half. So the
 //! newest of those heads has every copied change. A volume becomes a member only once its copy is complete.
@@ -33,8 +36,8 @@ impl MemberLists {
         self.current().len() / 2 + 1
     }
 
-    /// Whether enough members of every list pass a test. A volume that has left passes: its copy is erased, or an
-    /// operator has given it up.
+    /// Whether at least half of every list passes a test. A volume that is no longer in the current list counts as
+    /// passing: no takeover will use its copy, which is erased or was given up by an operator.
     pub fn has_quorum(&self, passes: impl Fn(&str) -> bool) -> bool {
         self.0.iter().all(|list| {
             let passes_or_has_left = |member: &&String| passes(member) || !self.contains(member);

@@ -1,4 +1,5 @@
-//! `copies.json`: what a node's own directory knows of its history and its copies.
+//! `copies.json`: what a node's own directory knows of its history, and of its copies on the data disks. A start
+//! compares the record with those copies, to find out which is newer.
 
 use super::{history::History, members::MemberLists};
 use crate::Error;
@@ -10,10 +11,12 @@ const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopyRecord {
+    /// The boots that led to the directory's state.
     pub(super) history: History,
     /// Where the log ended when the node last stopped serving. A start that fails writes to the log too, and must not
     /// make a rolled-back directory look newer than its copies.
     pub(super) ended_at: Option<u64>,
+    /// The volumes whose copies count for a quorum.
     pub(super) members: MemberLists,
 }
 

@@ -70,7 +70,8 @@ struct UnverifiedFile {
 }
 
 impl VolumeCopy {
-    /// Reads a volume's copy, if it has one. Rounds continue its files only if the node has passed through its state.
+    /// Reads a volume's copy, if it has one. Rounds append to its files only if the copy is an earlier state of the
+    /// node's directory, which is now at `node_position`. Otherwise they copy everything anew.
     pub fn open(volume: &VolumeDir, identity: &str, node_position: &Position) -> io::Result<Self> {
         let disk = &*volume.disk;
         let dir = volume.path.join(DIRECTORY);
@@ -165,10 +166,12 @@ impl VolumeCopy {
         let sources = cut.files.snapshots.values().flat_map(|snapshot| &snapshot.files);
         let log_bytes: u64 = cut.log.iter().map(|file| self.missing_bytes(file)).sum();
         let snapshot_bytes: u64 = sources.map(|file| self.missing_bytes(file)).sum();
+        // A first copy that cannot fit is not begun.
         if self.head.is_none() && self.disk.space(&self.dir)?.free < log_bytes + snapshot_bytes {
             return Err(ErrorKind::StorageFull.into());
         }
         let has_snapshots = self.copy_snapshots(cut, PIECE_BYTES + 2 * log_bytes)?;
+        // A node can start from the copy only if each snapshot covers the entries that were purged from the log.
         let covers_purge = |(partition, purged): (&u32, &u64)| {
             self.snapshots.get(partition).is_some_and(|snapshot| snapshot.index >= *purged)
         };

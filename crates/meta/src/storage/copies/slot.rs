@@ -1,7 +1,11 @@
-//! The copier's state for one volume, and the jobs that it runs there.
+//! The copier's state for one volume, and the jobs that it runs on that volume's copy of the metadata.
 //!
-//! A job opens the volume's copy of the metadata, extends it by a round, or erases it. The job owns the copy while it
-//! runs, and [`Slot::finish`] takes the result. [`super`] defines the terms.
+//! A job opens the copy, erases it, or runs a *round*. A round brings the copy up to a *cut*, one consistent state of
+//! the node's directory, and ends by writing a *head*, the file that lists the copy's contents. The job owns the copy
+//! while it runs, and [`Slot::finish`] takes the result.
+//!
+//! Replies to clients wait for the copies that *follow* the log. A copy that is new, has failed or lacks snapshots is
+//! *behind* instead, until a round writes a head.
 
 use super::{
     CopyTarget,
@@ -20,7 +24,7 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// A member whose round takes longer than a disk's spin-up no longer holds up replies.
+/// Replies stop waiting for a copy whose job takes longer than this, which exceeds a disk's spin-up.
 const MAX_ROUND_TIME: Duration = Duration::from_secs(35);
 
 const RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -34,6 +38,7 @@ const FLASH_SYNC_TIME: Duration = Duration::from_millis(3);
 /// The last head that this process wrote to a volume.
 pub struct WrittenHead {
     pub sequence: u64,
+    /// Rises whenever anything but the log changes, such as a snapshot.
     pub version: u64,
     /// The index of each partition's snapshot.
     pub snapshots: BTreeMap<u32, u64>,
@@ -136,7 +141,11 @@ impl Slot {
         self.retry_at.is_none_or(|at| at <= Instant::now())
     }
 
-    /// Whether a round is due. The pieces of a snapshot wait for the next review, so that the disk has time for chunks.
+    /// Whether a round is due and can start. The copy is to reach the log's `sequence`, and `version`.
+    ///
+    /// `is_review` is true at the copier's periodic check. A copy that follows the log copies the pieces of a snapshot
+    /// only then, so that the disk has time for chunks. A copy that is behind catches up without a pause, or, if it has
+    /// no work left, tries again at each review.
     pub fn needs_round(&self, sequence: u64, version: u64, is_review: bool) -> bool {
         let is_due = if self.is_behind {
             self.has_unfinished_work || is_review
@@ -250,7 +259,7 @@ pub fn disk_name(disk: &dyn Disk, path: &Path) -> io::Result<Option<String>> {
     Ok(disk.file_system(path)?.map(|id| id.to_string()))
 }
 
-/// Virtual disks often deny that they rotate, so the time of a sync decides.
+/// Whether a disk is flash. Virtual disks often deny that they rotate, so the time of a sync decides.
 fn is_flash(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
     if disk.hardware(dir).spins == Some(true) {
         return Ok(false);

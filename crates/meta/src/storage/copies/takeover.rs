@@ -1,7 +1,12 @@
 //! Replaces a node's directory with its newest copy if the directory is missing, damaged or older: a *takeover*.
 //!
+//! A single server keeps copies of its metadata on its volumes. Each copy has a *head*, which lists its files, its
+//! *position* in the directory's history, and the *members*: the volumes whose copies count. A takeover needs the heads
+//! of more than half of the members, because one of those has every copied change. Two states have *forked* if each may
+//! have changes that the other lacks.
+//!
 //! Before the node opens its directory, the server calls [`find_copies`], then [`plan_start`], and then, if the plan
-//! says so, [`Takeover::run`]. [`super`] defines the terms.
+//! says so, [`Takeover::run`].
 
 use super::{
     CopyFault, DIRECTORY, beside_queue,
@@ -136,6 +141,7 @@ impl FoundCopy {
         dirs.iter().try_for_each(|dir| disk.sync_dir(dir)).map_err(failed)?;
         let label = &self.head.label;
         let mut history = label.position.history.clone();
+        // The history records this takeover, so that the replaced directory counts as older if it turns up again.
         let current_members = label.members.checksums().pop().unwrap_or(0);
         history.takeovers.push(current_members);
         let ended_at = Some(label.position.sequence);
@@ -191,11 +197,14 @@ pub struct Takeover {
     copies: Vec<FoundCopy>,
 }
 
-/// Compares the directory `dir` with the result of [`find_copies`]. Blocks, and changes neither log nor state.
+/// Decides whether the directory `dir` needs a takeover, given the result of [`find_copies`]. It does if it is missing,
+/// has a damaged identity, or is older than the newest copy of its own cluster. A damaged log counts as empty, and so
+/// as older. Blocks, and changes neither log nor state.
 ///
 /// # Errors
 /// The directory and a copy, or two copies, have forked. Or the directory cannot be read.
 pub fn plan_start(disk: &dyn Disk, dir: &Path, mut copies: Vec<FoundCopy>) -> Result<Start, Error> {
+    // A directory that never had copies needs no comparison.
     if copies.is_empty() && CopyRecord::read(disk, dir)?.is_none() {
         return check_no_takeover_began(disk, dir).map(|()| Start::Ordinary);
     }
@@ -230,6 +239,7 @@ pub fn plan_start(disk: &dyn Disk, dir: &Path, mut copies: Vec<FoundCopy>) -> Re
             own.damage.unwrap_or_else(|| "is older than its copies".to_owned())
         }
     };
+    // The directory needs a takeover. If there is no copy to take, the node opens whatever the directory has.
     let Some(newest) = copies.first() else {
         return check_no_takeover_began(disk, dir).map(|()| Start::Ordinary);
     };
@@ -324,6 +334,7 @@ impl OwnDirectory {
             }
             Err(error) => return Err(Error::Log { path, source: error.into() }),
         };
+        // What a failed start wrote to the log after `ended_at` must not make the directory look newer.
         let sequence = record.ended_at.map_or(sequence, |ended_at| ended_at.min(sequence));
         // This presumes that replies waited for the copies. If not, nothing is destroyed: a takeover only sets the
         // directory aside.
@@ -333,7 +344,8 @@ impl OwnDirectory {
         Ok(Ok(Self { identity, record, position, damage }))
     }
 
-    /// Saves [`CopyRecord::ended_at`], before this start writes to the log.
+    /// Saves where the log ends now ([`CopyRecord::ended_at`]), before this start writes to it. Keeps the value of an
+    /// earlier start that failed, and saves nothing for a directory without boots or with a damaged log.
     fn record_end(self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
         let lacks_end = self.record.history.has_boots() && self.record.ended_at.is_none();
         if !lacks_end || self.damage.is_some() {
@@ -375,8 +387,9 @@ impl Takeover {
             |source| Error::Io { action: "replace the metadata in", path: dir.into(), source };
         let building = dir.join(BUILDING);
         for copy in &self.copies {
-            // The newer copies were damaged, and may have been the only ones here with some copied change. So the
-            // remaining copies must be a quorum by themselves.
+            // If this is not the first copy, the newer ones were damaged, and may have been the only ones here with
+            // some copied change. So this copy and the older ones must be a quorum by themselves. This copy goes first,
+            // because `has_quorum` takes the list of members from the first.
             let is_no_newer =
                 |other: &&FoundCopy| other.position().rank() <= copy.position().rank();
             let mut witnesses = vec![copy.clone()];

@@ -1,4 +1,14 @@
-//! Chooses the volumes that get a copy of the metadata, and the *members* among them, whose copies count for a quorum.
+//! Chooses the volumes that get a copy of a single server's metadata, and the *members* among them, whose copies count
+//! for a quorum.
+//!
+//! A copy is usable once it has a *head*, the file that lists its contents. A start that finds heads on more than half
+//! of the members may replace lost metadata with the newest copy: a *takeover*. A *slot* is the copier's state for one
+//! volume. A volume is *given up* if it is marked out or removed.
+//!
+//! The members change in two phases, because a takeover may find only heads with the old list:
+//!
+//! 1. `change_to` adds the new list beside the old one. A quorum is now needed in each list.
+//! 2. Once a quorum has written heads with the new list, `settle` drops the old one.
 
 use super::Copier;
 use crate::storage::copies::{
@@ -9,7 +19,8 @@ use crate::storage::copies::{
 use std::{collections::BTreeSet, sync::Arc};
 
 impl Copier {
-    /// Keeps one slot for each volume that the server has open now. `is_late` is as for [`Slot::new`].
+    /// Keeps one slot for each volume that the server has open now. `is_late` is true after the server's start: replies
+    /// do not wait for the copy on a volume that appears then, until that copy has caught up.
     pub(super) fn update_slots(&mut self, is_late: bool) {
         let targets = (self.settings.targets)();
         self.slots.retain(|identity, slot| {
@@ -33,6 +44,8 @@ impl Copier {
     pub(super) fn choose_volumes(&mut self) {
         let is_paused = self.gate.demand.lock().pauses > 0;
         self.has_peers = self.source.has_peers();
+        // A node with peers must have no copies, because after a takeover it would have forgotten its latest Raft
+        // votes. A pause means that the first peer is about to be added. (`CopyFault`s are planted only by tests.)
         let has_to_erase =
             (is_paused || self.has_peers) && !CopyFault::CopiesBesidePeers.is_planted();
         self.is_off = self.settings.lag == Lag::Off || has_to_erase;
@@ -40,7 +53,7 @@ impl Copier {
         self.given_up = self.source.given_up();
         let given_up = &self.given_up;
         let members = &self.record.members;
-        // A member that is away, or not examined yet, keeps its place.
+        // A member that is away, or whose copy has not been opened (examined) yet, keeps its place.
         let is_awaited = |id: &&String| {
             let is_examined = self.slots.get(*id).is_some_and(|slot| slot.is_examined);
             !is_examined && !given_up.contains(*id)
@@ -61,7 +74,7 @@ impl Copier {
         }
     }
 
-    /// The members as they should be now.
+    /// The lists of members as they should be now. Begins a change of the members, or ends one, where that is due.
     pub(super) fn next_members(&self) -> MemberLists {
         let mut lists = self.record.members.clone();
         if self.is_off {
@@ -82,6 +95,7 @@ impl Copier {
                 }
             }
         }
+        // Every head since `members_version` contains the current list.
         let knows_current_list = |slot: &Slot| slot.has_version(self.members_version);
         if members != lists.current() {
             lists.change_to(members);

@@ -1,4 +1,9 @@
-//! Tells the gate what is copied, and the operator what a loss of the system disk would cost.
+//! Publishes the progress of the copies that a single server keeps of its metadata on its data disks. The *gate* reads
+//! the progress to hold back replies and deletions, and the operator sees a status.
+//!
+//! A *slot* is the copier's state for one volume, and the *members* are the volumes whose copies count for a quorum. A
+//! copy's *head* says which log sequence and snapshots the copy has. A copy *follows* the log while its disk works and
+//! keeps up, and is *current* if this process has also written a head there.
 
 use super::Copier;
 use crate::storage::copies::{
@@ -27,6 +32,7 @@ impl Copier {
             self.slots.values().any(|slot| slot.is_examined && !self.is_on_own_disk(slot));
         let mode = self.mode();
         let copied = if mode == Mode::NoMembers { 0 } else { self.copied_sequence() };
+        // A node with peers, or with only one disk, is not expected to have copies.
         let has_status = !self.has_peers && (has_other_disk || has_members);
         let status = has_status.then(|| self.status(mode));
         self.gate.progress.send_if_modified(|progress| {
@@ -45,6 +51,8 @@ impl Copier {
         });
     }
 
+    /// Whether the copies protect the metadata now. Without members, the mode is `NoMembers` while the first copies are
+    /// written or the last ones erased, and otherwise `Unused`.
     fn mode(&self) -> Mode {
         if self.record.members.current().is_empty() {
             let may_have_head =
@@ -64,7 +72,8 @@ impl Copier {
         heads.map(|head| head.sequence).filter(is_copied).max().unwrap_or(0)
     }
 
-    /// See [`Progress::is_minority`].
+    /// Whether so many members are away that they could start the store by themselves, without the changes made here.
+    /// That is a danger only if the node's directory is on a data disk, because such a start then needs no operator.
     fn is_minority(&self) -> bool {
         self.settings.is_on_data_disk
             && !self.is_off
@@ -80,7 +89,8 @@ impl Copier {
         slot.disk_name.is_some() && slot.disk_name == self.disk_name
     }
 
-    /// See [`Progress::snapshots`]. Omits a partition of which some copy has no snapshot.
+    /// For each partition, the lowest snapshot index among the current copies. The log may be purged only up to there.
+    /// Omits a partition of which some copy has no snapshot. `None` without current copies.
     fn oldest_snapshots(&self) -> Option<BTreeMap<u32, u64>> {
         let current = self.wanted_slots().filter(|slot| slot.is_current());
         let mut heads = current.filter_map(|slot| slot.written_head.as_ref());
