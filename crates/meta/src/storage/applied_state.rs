@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 /// A replica's applied log time and feature level.
 #[derive(Debug, Default)]
 pub struct AppliedState {
+    /// The timestamp for new commands. Log time never goes back, so it can lead the *date*, the leader's clock.
     pub time: LogClock,
     /// Checks applied records against the redundancy goals.
     pub goal_watch: GoalWatch,

@@ -1,7 +1,8 @@
-//! Cuts a discarded replica off from its store and its log.
+//! Cuts a discarded replica off from its store and its log. A node discards its replica when the partition moves to
+//! other nodes. If the partition returns, a new replica uses the same store.
 //!
 //! Openraft's shutdown joins only its core. The state machine, snapshot tasks and request handlers outlive it. They
-//! must not change the next incarnation's store, or take a cleared store for an empty partition.
+//! must not change the new replica's store, or take a cleared store for an empty partition.
 
 use kvstore::{Change, Error, Pairs, Read, Store, SyncNeed, gaps::PlannedScan};
 use model::{ErrorKind, Subject};

@@ -4,6 +4,8 @@
 //! and their compaction output, and snapshots. Commands that grow the metadata are rejected once free bytes or
 //! inodes fall below it. Deletes are still accepted, because they free space, but stop before the disk is
 //! completely full: a failed write to the log or a state store is fatal, whereas a full node still serves reads.
+//!
+//! The *ballast* is a set of files that the node deletes to gain space when other programs have filled the disk.
 
 mod ballast;
 

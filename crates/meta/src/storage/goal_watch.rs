@@ -18,6 +18,7 @@ use std::{collections::BTreeSet, sync::Arc};
 #[derive(Debug)]
 pub struct GoalCheck {
     pub rules: GoalRules,
+    /// The volumes that are unavailable, so their chunks do not count.
     pub off: BTreeSet<VolumeId>,
 }
 

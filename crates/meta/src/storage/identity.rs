@@ -1,6 +1,9 @@
 //! `node.json`: which node and cluster a data directory belongs to, its feature level, and its last boot.
 //!
 //! The node's id is generated once. A directory that is wiped gets a new one.
+//!
+//! A *boot* is a start of the node. The peers must *admit* each boot, by checking that the directory has not been
+//! rolled back. A directory that fails the check is *quarantined*: it never starts again.
 
 use super::boot_records::Boot;
 use crate::Error;

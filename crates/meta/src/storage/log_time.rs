@@ -63,7 +63,8 @@ impl LogClock {
         self.lead.store(lead, Ordering::Relaxed);
     }
 
-    /// Whether the `clock` has stepped since the last command, so that the partition's date is far off.
+    /// Whether the `clock` was set forward or back since the last command, so that the partition's date is far off.
+    /// Such a step changes the lead of log time over the clock.
     pub fn has_stepped(&self, clock: u64) -> bool {
         const MIN_STEP: u64 = 10 * 60 * 1_000_000;
         let next_lead = self.next(clock).saturating_sub(clock);
@@ -96,7 +97,7 @@ impl LogClock {
         applied
     }
 
-    /// The last jump of the `clock`, while it is in doubt or no command has followed it.
+    /// The last jump of the `clock`, while it is so recent that the clock may be wrong, or no command has followed it.
     pub fn clock_jump(&self, clock: u64) -> Option<ClockJump> {
         let mut readings = self.readings.lock();
         readings.observe(clock, self.last_date(), Instant::now());

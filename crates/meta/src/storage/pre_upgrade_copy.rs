@@ -35,7 +35,8 @@ pub(crate) fn copy_time(dir: &Path) -> Option<u64> {
     Some(modified.duration_since(UNIX_EPOCH).ok()?.as_micros() as u64)
 }
 
-/// Raises [`copy_time`] to a partition's log time, which is ahead of the clock if that was ever wrong.
+/// Raises [`copy_time`] to a partition's `log_time`, the timestamp of its last command. Log time never goes back, so it
+/// is later than the copy's modification time if the clock was once ahead. Does nothing without a copy.
 pub(crate) fn raise_copy_time(dir: &Path, log_time: u64) -> io::Result<()> {
     static ONE_AT_A_TIME: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
     let _guard = ONE_AT_A_TIME.lock();

@@ -1,8 +1,8 @@
 //! Records which replica of a partition a node holds, or held last. A partition can leave a node and return to it, so
 //! each replica has a number, its *incarnation*.
 //!
-//! The record is in the shared log, encoded with postcard. So it is ordered with the replica's entries, and admission
-//! detects its rollback. A partition that never moved has no record.
+//! The record is in the shared log, encoded with postcard. So it is ordered with the replica's entries, and the peers'
+//! check of a starting node's log also detects a rollback of the record. A partition that never moved has no record.
 
 use model::{PartitionId, SetId};
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,7 @@ use wal::Wal;
 /// Added to a partition's id, this gives the log group of its record. The record cannot be in the partition's own
 /// group, because that is dropped with the replica.
 const RECORD_GROUPS: u32 = 1 << 31;
+/// The key of the record among the values that the log keeps for a group.
 const REGISTER: u8 = 0;
 
 /// The order of the variants is part of the format.
