@@ -1,7 +1,10 @@
 //! When the next backup is due, and when the last one was stored.
 //!
-//! A due backup is recorded as the current pass of the `backup` worker in the directory partition, so it survives
-//! restarts and leader changes. The epoch of that pass is 0 unless an operator requested the backup.
+//! A due backup is recorded in the directory partition, so it survives restarts and leader changes. The record is the
+//! one that every background worker has for its current run, a *pass*: a backup is due while the `backup` worker has a
+//! pass. The `epoch` of that pass serves only as a flag. It is 0 unless an operator requested the backup.
+//!
+//! The backups themselves are objects in a container of the system account.
 
 use crate::{
     consensus::partition::RequestError,
@@ -107,7 +110,7 @@ impl Node {
         Ok(reports)
     }
 
-    /// The version number at which the current generation begins. Backups with lower versions precede the last restore.
+    /// The lowest object version that a backup made since the last restore can have; 0 if there was no restore.
     #[boxed]
     pub async fn first_backup_version(&self) -> Result<Version, Error> {
         first_version_in(&*self.read_backups().await?)
@@ -128,6 +131,7 @@ impl Node {
     }
 }
 
+/// An object's version follows the log time of its write, so the log time of the last restore is the boundary.
 fn first_version_in(view: &dyn Read) -> Result<Version, Error> {
     let recovery = read::recovery(view).map_err(internal_error)?;
     Ok(Version(recovery.map_or(0, |recovery| recovery.began)))

@@ -4,6 +4,12 @@
 //! *home* partition, its users in the directory, and its buckets anywhere. An account may also have been deleted and
 //! created again in between, for another *tenant*. If one tenant could then reach what belongs to the other, the
 //! account or the grants to it are suspended.
+//!
+//! Two tests compare ages. `is_newer(a, b)`: partition `a` was restored from a later backup or node than `b`.
+//! `reaches(partition, date)`: the partition's restored state is recent enough to include a change made at `date`.
+//!
+//! A bucket's partition updates the account's list through an *outbox*, a queue of container states. An *identity* is a
+//! user or an IAM role.
 
 use super::{editor::StateEditor, notes::Topic};
 use model::{
@@ -107,6 +113,7 @@ impl StateEditor {
         Ok(())
     }
 
+    /// The containers of all partitions.
     fn buckets(&self, map: &ClusterMap) -> Result<Vec<Bucket>, Failure> {
         let mut listed = BTreeSet::new();
         for partition in &map.partitions {
@@ -181,7 +188,9 @@ impl StateEditor {
         self.deliver_outboxes(map)
     }
 
-    /// `created` is the date in the account's record, if the record was restored.
+    /// Mends one account: reports a missing record, reserves the account's number if the directory is too old to know
+    /// it, and suspends the account if it mixes two tenants. `created` is the date in the account's record, if the
+    /// record was restored.
     fn mend_account(
         &mut self,
         map: &ClusterMap,
@@ -204,6 +213,8 @@ impl StateEditor {
             );
             self.notes.add(Topic::MissingAccounts, sentence);
         }
+        // The directory records an account's number with its first identity or KMS key. `has_newer_bucket` means that a
+        // bucket was created after the directory's state, which may therefore lack the account's users.
         let is_numbered =
             read::account_of(&*self.directory(), AccountNumber::of(account))?.is_some();
         let has_newer_bucket = buckets.iter().any(|bucket| {
@@ -219,6 +230,7 @@ impl StateEditor {
             self.notes.add(Topic::NewerAccounts, sentence);
         }
 
+        // Without an active user or role, no tenant can log in and reach the data of another.
         let Some(first_identity) = self.first_active_identity(account)? else { return Ok(()) };
         if self.suspend_if_tenants_mix(map, account, created, first_identity, buckets)? {
             return Ok(());
@@ -237,6 +249,8 @@ impl StateEditor {
     }
 
     /// Suspends an account if one of its buckets, or its record, is from an earlier tenant. Returns whether it did.
+    ///
+    /// `created` is the date in the account's record, and `first_identity` that of its oldest active user or role.
     fn suspend_if_tenants_mix(
         &mut self,
         map: &ClusterMap,
@@ -247,6 +261,8 @@ impl StateEditor {
     ) -> Result<bool, Failure> {
         let word = shell_word(account.as_str());
         for bucket in buckets {
+            // There are two signs of a later tenant. The account's record was created after the state of the bucket's
+            // partition, and its list lacks the bucket. Or the directory shows it (`has_later_tenant`).
             let was_created_again = bucket.was_deleted
                 && created.is_some_and(|date| !self.reaches(bucket.partition, date));
             if was_created_again
@@ -263,7 +279,8 @@ impl StateEditor {
                 return Ok(true);
             }
         }
-        // The record's Swift ACL and keys would open the buckets of the later tenant.
+        // The record itself may be the earlier tenant's. Its Swift ACL and keys would then open the later tenant's
+        // buckets.
         let home = home_of(map, account);
         if created.is_some()
             && self.has_later_tenant(map, account, created, first_identity, home)?
@@ -341,12 +358,15 @@ impl StateEditor {
         first_identity: u64,
         partition: PartitionId,
     ) -> Result<bool, Failure> {
+        // Only a newer directory can know of a deletion that `partition` has missed. And if `partition` reaches the
+        // first identity, it is from after any deletion.
         if !self.is_newer(PartitionId::DIRECTORY, partition)
             || self.reaches(partition, first_identity)
         {
             return Ok(false);
         }
-        // The record proves that the account lasted from the state of `partition` until its first active identity.
+        // A deletion between the state of `partition` and the first identity would have removed the account's record.
+        // So there was none if the record was created before that span, and the home partition still has it after.
         let has_lasted = self.reaches(home_of(map, account), first_identity)
             && created.is_some_and(|date| self.reaches(partition, date));
         Ok(!has_lasted && restore::was_deleted(&*self.directory(), account)?)

@@ -1,6 +1,8 @@
 //! Applies commands to the stores of a restore before any Raft log exists, and compares the ages of their partitions.
 //!
-//! A partition's *source* is the backup or the stopped node that its state was taken from.
+//! A partition's *source* is the backup or the stopped node that its state was taken from. Each restore begins a new
+//! *generation* of the cluster, and a *recovery*, which looks on the volumes for the objects that the restored state
+//! lacks. *Log time* is the timestamp of a partition's commands. It never goes back, so it can be ahead of the clock.
 
 use super::notes::Notes;
 use crate::{
@@ -103,6 +105,7 @@ impl StateEditor {
         if read::status(&*self.directory())?.feature_level < level::SUSPENSIONS {
             self.suspend_unused_grants(&map)?;
         }
+        // A volume that was newer than the metadata shows that the metadata had once been rolled back.
         let was_rolled_back = !read::newer_volumes(&*self.directory())?.is_empty();
         for id in Vec::from_iter(self.stores.keys().copied()) {
             let time = self.unreached_time(id)?;
@@ -138,6 +141,7 @@ impl StateEditor {
             Some(earlier) if earlier.finished.is_none() => earlier.backup,
             _ => self.ages[&id].source,
         };
+        // The corrections below concern objects, and the directory has none.
         if id == PartitionId::DIRECTORY {
             return Ok(stated);
         }

@@ -17,6 +17,8 @@ use std::collections::BTreeMap;
 const REMEDY: &str = "only a restore from a source with newer users and keys brings it back";
 
 impl StateEditor {
+    /// Adds the missing KMS keys and key versions that `references`, from the data partitions, show in use. Reports the
+    /// objects that stay unreadable.
     pub(super) fn mend_keys(
         &mut self,
         map: &ClusterMap,
@@ -101,7 +103,8 @@ impl StateEditor {
         self.put_key(key, last_version(key_use) + 1)
     }
 
-    /// Adds the versions that objects use, and that the key's record lacks.
+    /// Adds the versions that objects use, and that the key's record lacks. A built-in key derives its versions from
+    /// the master key, so nothing is lost. A missing version of a key in Vault is lost, and is reported.
     fn reserve_versions(
         &mut self,
         map: &ClusterMap,

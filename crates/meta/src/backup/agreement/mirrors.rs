@@ -1,7 +1,12 @@
-//! Finds the restored buckets whose role disagrees with their account's mirror.
+//! Finds the restored buckets whose role disagrees with their account's mirror, reports them, and stops the writes that
+//! would conflict with the other site.
+//!
+//! A *mirror* replicates an account between two sites: the *source* takes the writes, and the *replica* receives them.
+//! A replica is *promoted* to make it writable, and a *fenced* bucket takes no writes.
 //!
 //! The directory records the role of this site in each mirror, with an *order*: a number that rises with each change of
-//! role. Each bucket records the last order that it has followed.
+//! role. Each bucket records the last order that it has followed, or 0. A restore may take the directory and the bucket
+//! from backups of different ages (`is_newer`), so either can be behind.
 
 use super::{accounts::Bucket, editor::StateEditor, notes::Topic};
 use model::{
@@ -27,10 +32,10 @@ impl StateEditor {
         Ok(())
     }
 
-    /// Fences a bucket that would take writes although the other site does. Never makes a bucket writable, because it
-    /// could then send old data to the other site.
+    /// Returns what the operator must be told about a bucket, if anything.
     ///
-    /// Returns what the operator must be told about the bucket, if anything.
+    /// Fences the bucket if it would take writes although the other site does. Never makes a bucket writable, because
+    /// it could then send old data to the other site.
     fn mend_mirrored_bucket(&mut self, bucket: &Bucket) -> Result<Option<&'static str>, Failure> {
         let directory = PartitionId::DIRECTORY;
         let view = self.view(bucket.partition);
@@ -38,6 +43,7 @@ impl StateEditor {
         let site = read::bucket_site(&*view, &id)?;
         let is_mirrored = read::is_in_account_mirror(&*view, &id)?;
         let mirror = read::account_mirror(&*self.directory(), &bucket.account)?;
+        // A bucket that is newer than the directory keeps its role, and a difference is only reported.
         if self.is_newer(bucket.partition, directory) {
             let is_ahead = match mirror {
                 Some(mirror) => site.order > mirror.order,
@@ -48,6 +54,7 @@ impl StateEditor {
         let Some(mirror) = mirror else { return Ok(None) };
         let has_missed_order =
             self.is_newer(directory, bucket.partition) && site.order < mirror.order;
+        // The mirror governs the buckets that it replicates, and those that one of its orders has promoted.
         let was_promoted = site.order > 0 && site.promotion.is_some();
         let role = read::container_role(&*view, &id)?;
         let follows_orders = is_mirrored || was_promoted;

@@ -2,6 +2,10 @@
 //!
 //! A name's reservation (`Claim`) and the containers with that name may be in different partitions, so a restored
 //! reservation can be older than the deletion of its bucket and the creation of another account's.
+//!
+//! The partitions of a restore may differ in age. `reaches(partition, date)` says whether a partition's restored state
+//! is recent enough to include a change made at `date`. A bucket that `was_deleted` is back only because its partition
+//! is older than its deletion.
 
 use super::{accounts::Bucket, editor::StateEditor, notes::Topic};
 use model::{Claim, ClusterMap, ContainerId, ContainerName, SYSTEM_ACCOUNT};
@@ -50,6 +54,7 @@ impl StateEditor {
             // A partition that is new enough to have the bucket, and lacks it, has seen its deletion.
             None => stored.as_ref().is_some_and(|claim| self.reaches(owners_partition, claim.time)),
         };
+        // The bucket was not deleted, but its partition is too old to have it.
         let is_owners_bucket_lost = owners_bucket.is_none() && !is_owners_bucket_deleted;
         let mut others = oldest_first.iter().filter(|bucket| bucket.account != owner);
         // Another account's bucket that was created after the restored state of the name's partition.

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_NEW_POLICIES: usize = 100;
 
 impl StateEditor {
+    /// `references` has what each data partition refers to, and `map` is the restored directory's cluster map.
     pub(super) fn mend_policies(
         &mut self,
         map: &ClusterMap,
@@ -25,6 +26,7 @@ impl StateEditor {
         let mut labels = BTreeSet::<&PolicyName>::new();
         for (id, found) in references {
             needed.extend(&found.policies);
+            // Only a partition from a later backup can have data of a policy that the directory has not seen.
             if self.is_newer(*id, PartitionId::DIRECTORY) {
                 labels.extend(found.codes.keys());
             }

@@ -9,6 +9,8 @@ use state::{
 use std::collections::{BTreeMap, BTreeSet};
 
 impl StateEditor {
+    /// Adds a placeholder for each volume that `map`, the restored directory's, lacks, so that no new volume gets its
+    /// number. `references` has what each data partition refers to.
     pub(super) fn mend_volumes(
         &mut self,
         map: &ClusterMap,

@@ -1,4 +1,7 @@
 //! A backup file as a source of partitions.
+//!
+//! A restore can take each partition from another backup or stopped node. To choose, it compares their *summaries*,
+//! which say how new each partition is.
 
 use super::{
     DirectorySummary, MAX_IDLE_TIME, PartitionState, SourceSummary, StateTimes, TIMES_KEY,
@@ -39,6 +42,7 @@ impl BackupFile {
             offsets.insert(id, reader.offset);
             let mut records = Vec::new();
             reader.verify_partition(&path, id, &mut |key, value| {
+                // Only the records that the summary needs are kept in memory.
                 if id == PartitionId::DIRECTORY || RecordInventory::is_in_summary(key) {
                     records.push((key.to_vec(), Some(value.to_vec())));
                 }
@@ -67,6 +71,7 @@ fn add_partition(
     let last_log_id = decode_record(&records, APPLIED_KEY)?;
     let recorded_times = decode_record(&records, TIMES_KEY)?;
 
+    // The keys with this prefix, such as the two above, describe the snapshot and are no part of the state.
     records.retain(|(key, _)| key.first() != Some(&state::DRIVER_PREFIX));
     let store = MemoryStore::new();
     store.write(records).map_err(io::Error::other)?;

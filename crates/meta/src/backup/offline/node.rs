@@ -1,4 +1,8 @@
 //! A stopped node's directory as a source of partitions.
+//!
+//! A restore can take each partition from another backup or stopped node. To choose, it compares their *summaries*,
+//! which say how new each partition is. A replica's *incarnation* tells it from the node's earlier replicas of the same
+//! partition.
 
 use super::{DirectorySummary, PartitionState, Replica, SourceSummary, StateTimes, Voter};
 use crate::{
@@ -178,6 +182,7 @@ impl StoppedNode {
             return Some("it is quarantined".to_owned());
         }
         let log_end = self.wal.recovered_sequence();
+        // `found` is where the log ended when the node's last boot began.
         if self.identity.boot.as_ref().is_some_and(|last| log_end < last.found) {
             return Some("its log is shorter than at its last start".to_owned());
         }
