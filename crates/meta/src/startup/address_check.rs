@@ -27,7 +27,9 @@ impl Node {
         Ok(response.map_err(|status| model::Error::unavailable(status.message()))?.into_inner())
     }
 
-    /// Verifies that this boot of a member responds at its `announced` address, or at the known one.
+    /// Verifies that the process of member `id` responds at its `announced` address, or else at the known one, and
+    /// records that address. `boot` identifies the process: each start of a node has its own. Passes if `id` is no
+    /// member.
     ///
     /// # Errors
     /// [`ErrorKind::Conflict`] if another process responds instead, [`ErrorKind::Unavailable`] if none does.

@@ -26,12 +26,13 @@ const MAP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const ATTEMPTS_PER_LOG_LINE: u32 = 50;
 
 impl Node {
-    /// Bootstraps the cluster if it does not exist, and otherwise requests admission. Returns once this node is
-    /// a member of all its partitions; the result is true if it has just created the cluster.
+    /// Bootstraps the cluster if it does not exist, and otherwise requests admission: the peers' check that this node's
+    /// data directory was not rolled back. Returns once this node is a member of all its partitions; the result is true
+    /// if it has just created the cluster.
     ///
     /// # Errors
-    /// The data directory is an older copy, belongs to another cluster, or is new although the cluster exists
-    /// without it. Or the cluster knows this node at another address.
+    /// The data directory is an older copy, belongs to another cluster, or is new although the cluster exists without
+    /// it. Or the cluster knows this node at another address.
     #[boxed]
     pub async fn bootstrap(&self) -> Result<bool, Error> {
         if self.set != SetId::FIRST && self.is_bootstrapping() {
@@ -193,6 +194,7 @@ impl Node {
                      node yet"
                 ));
             }
+            // This node accepts a peer's Raft messages only after that peer has announced its start.
             if !self.admission.peer_records().iter().any(|(id, _)| *id == response.id) {
                 return Err(format!("{address} has not announced itself yet"));
             }

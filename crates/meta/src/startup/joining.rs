@@ -1,4 +1,7 @@
 //! Joins a new node to an existing cluster as a learner. The leaders do the rest (`worker::members`).
+//!
+//! A *replica set* is a group of metadata nodes that hold the same data partitions, and a *move* takes a partition from
+//! its *home* set to another. Every node holds the directory.
 
 use super::admission::{ANNOUNCE_INTERVAL, RETRY_DELAY};
 use crate::{Error, consensus::partition::Partition, node::Node, peers::clock_skew::MAX_JOIN_SKEW};
@@ -13,8 +16,9 @@ impl Node {
         self.identity.lock().joining
     }
 
-    /// Records in `node.json` that this node has peers. That needs the feature level for membership changes, because
-    /// older releases do not know the field.
+    /// Records in `node.json` that this node has peers, so that it is never again treated as a single server, whose
+    /// metadata may be rolled back to a copy. That needs the feature level for membership changes, because older
+    /// releases do not know the field.
     pub(crate) fn note_peers(&self) {
         let has_peers = self.directory().peer_set().nodes.len() > 1
             && self.directory().feature_level() >= level::MEMBERS;
@@ -111,6 +115,7 @@ impl Node {
             }
             leader = proto::leader_of(&status).map(str::to_owned);
             if leader.is_none() && last_logged.is_none_or(|at| at.elapsed() >= ANNOUNCE_INTERVAL) {
+                // A Cairn server adds its feature level to each error, so an error without one is the network's.
                 let has_responded = proto::level_of(&status).is_some();
                 let lacks_leader = !has_responded || error.subject == Subject::Partition;
                 // The servers of a cluster seldom start at the same moment, so the first line has no advice.

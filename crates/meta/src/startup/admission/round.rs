@@ -1,4 +1,9 @@
 //! One admission round: asks every peer until it has responded once. The membership may change meanwhile.
+//!
+//! A starting node may send Raft messages only after its *admission*: its peers compare its *boot* (this start) and its
+//! log with their records, and agree that its data directory was not rolled back. The node needs the voters of the
+//! directory partition (`peer_set`), and those of its *replica set*, the nodes with which it shares data partitions
+//! (`set_voters`). The *grace period* is the few seconds for which a node waits for a silent peer.
 
 use super::{ADMIT_TIMEOUT, AdmissionError, RETRY_DELAY};
 use crate::{
@@ -101,7 +106,10 @@ impl AdmissionRound {
         self.node.upgrade().map(|inner| Node { inner })
     }
 
-    /// Whether all voters have agreed, except a minority that is long gone; before bootstrap, all peers.
+    /// Whether the round needs no more responses: each voter has agreed, or is long gone while a majority has agreed.
+    ///
+    /// A node that knows no members yet needs all configured peers if it bootstraps. It must learn the members if it
+    /// joins.
     pub(super) fn is_complete(&self, node: &Node) -> bool {
         let peer_set = node.peer_set();
         if peer_set.nodes.is_empty() {
@@ -118,8 +126,8 @@ impl AdmissionRound {
         peer_set.voters().iter().chain(self.set_voters.all()).all(is_settled)
     }
 
-    /// Whether another peer has reported the node at `address` as absent. That peer's own link may be the fault, so
-    /// before the admission a request of this node must have failed too.
+    /// Whether the node at `address` need not be waited for, because another peer has reported it as absent. That
+    /// peer's own link may be the fault, so before the admission a request of this node must have failed too.
     fn is_long_gone(&self, address: &str) -> bool {
         self.absent.contains(address)
             && (self.kind == RoundKind::Announcement || self.silent.contains_key(address))
@@ -309,6 +317,7 @@ fn admit_request(
 }
 
 fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVerdict {
+    // `refused` has the peer's evidence of a rollback, if it has any.
     if !response.refused.is_empty() {
         return PeerVerdict::Rejects(AdmissionError::RolledBack(format!(
             "{address} reports: {}",
@@ -345,7 +354,8 @@ fn interpret_agreement(node: &Node, response: v1::AdmitResponse) -> PeerVerdict 
     }
 }
 
-/// The verdict of a peer whose cluster does not list this node as a member.
+/// The verdict of a peer whose cluster does not list this node as a member. Undecided if the peer may not have learned
+/// of this node yet, or is no member itself. Otherwise this node was removed, or is new and never belonged.
 fn interpret_exclusion(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVerdict {
     let members = response.circle.map(PeerSet::from);
     let is_peer_behind =
