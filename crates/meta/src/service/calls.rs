@@ -1,5 +1,8 @@
 //! Serves every RPC of a metadata node, except those between peers. Each call is checked, measured, and passed to the
 //! handler that has the RPC's name. The `Supervisor` has already run for the calls that the gate sent to it.
+//!
+//! The *gate* authenticates each call, and the `Supervisor` authorizes and audits it. A *scan pool* has threads of its
+//! own for long reads, so that those delay neither Raft nor short calls.
 
 use super::{
     Services,

@@ -1,4 +1,6 @@
 //! S3 access keys. A secret key is encrypted here, so that neither the log nor the state holds it in plaintext.
+//!
+//! An ordinary user is *restricted to* their own keys. Operators and daemons manage the keys of every user.
 
 use crate::{
     consensus::partition::RequestError,

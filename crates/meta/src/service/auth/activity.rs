@@ -1,5 +1,7 @@
 //! Counts the calls of native clients. Their data bypasses the metadata nodes, so an upload counts at its commit, and a
 //! download when its object is located.
+//!
+//! An operation may take several calls. A call that only prepares a later one is marked as a *step*.
 
 use super::{authorize::UserCall, match_message};
 use model::{ContainerName, Error, ErrorCondition, ErrorKind, ObjectName, Protocol};
@@ -97,6 +99,8 @@ fn uploaded_bytes(request: &dyn Any) -> Option<u64> {
     })
 }
 
+/// The bytes that a client is about to read after a `Locate`: the range in its hint, or else the whole object. `None`
+/// for other calls, and for a `Locate` that asks only where the data is.
 fn downloaded_bytes(request: &dyn Any, response: &dyn Any) -> Option<u64> {
     let request = request.downcast_ref::<v1::LocateRequest>()?;
     if request.place_only {

@@ -93,7 +93,8 @@ impl Changes {
         self.add(change.to_owned());
     }
 
-    /// Returns `None` if the identity is invalid, or the stored one is unreadable or has another revision.
+    /// Adds how an identity differs from the stored one. Returns `None` if the identity is invalid, or the stored one
+    /// is unreadable or has another revision.
     fn add_for_identity(&mut self, node: &Node, m: &v1::PutIdentityRequest) -> Option<()> {
         let new = Identity::try_from(m.identity.clone()?).ok()?;
         // The check limits the length of the line.
@@ -108,7 +109,8 @@ impl Changes {
         Some(())
     }
 
-    /// Returns `None` if the key is invalid, or the stored one is unreadable.
+    /// Adds how a KMS key differs from the stored one. Returns `None` if the key is invalid, or the stored one is
+    /// unreadable.
     fn add_for_kms_key(&mut self, node: &Node, m: &v1::PutKmsKeyRequest) -> Option<()> {
         let new = KmsKey::try_from(m.key.clone()?).ok()?;
         new.check().ok()?;

@@ -1,4 +1,8 @@
 //! The lines of the audit log for one call.
+//!
+//! A call gets one line, and a request for many objects gets one for each object, or *item*. A `Need` is a policy
+//! action that the call requires. The `Effect` of the RPC decides the kind of the lines. A status call, and a *step*
+//! that a later call completes, get a line only if they are denied.
 
 use super::{
     match_message,
@@ -102,6 +106,7 @@ impl<'a> AuditedCall<'a> {
         }
     }
 
+    /// The outcome that the log shows for an error. A login that fails for a known reason counts as denied.
     fn outcome_of(&self, error: &Error) -> Outcome {
         match error.kind {
             ErrorKind::Indeterminate | ErrorKind::Internal => Outcome::Unknown,
@@ -131,6 +136,7 @@ impl<'a> AuditedCall<'a> {
             Effect::Write | Effect::Settings => {
                 let changes_rights =
                     self.needs.iter().any(|need| Kind::of(need.action.name()) == Kind::Rights);
+                // A daemon makes the calls that need no operator on behalf of a gateway's client.
                 let is_for_gateway_client =
                     self.call.caller == Caller::Daemon && rpc.right < Right::Cluster;
                 if changes_rights {

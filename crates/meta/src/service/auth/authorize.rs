@@ -1,5 +1,11 @@
 //! Decides a user's call. Policies are evaluated here and never in the state machine, whose replay must not depend on
 //! a parser.
+//!
+//! A user's *base role*, such as reader or admin, gives rights without any policy. `Right`s are ordered, and a role's
+//! `reach` is its highest right. `Needs` lists the policy actions that the call requires.
+//!
+//! The decision has two steps: `resource` finds the account and the bucket, and checks that the user may reach that
+//! account. `authorize` then decides the actions.
 
 mod bucket;
 mod foreign;
@@ -60,6 +66,7 @@ impl<'a> UserCall<'a> {
     pub(super) async fn resource(&self) -> Result<Option<CallResource>, RequestError> {
         let right = self.call.rpc.right;
         let reach = self.claims.role.reach();
+        // For some calls, no Allow of a policy can replace the base role.
         if self.needs.base_role && reach < right {
             return Err(denied().into());
         }
@@ -236,6 +243,8 @@ impl<'a> UserCall<'a> {
         }
     }
 
+    /// Whether the response has properties, which may include Swift's grants. The decision then also says whether the
+    /// user may see those.
     fn shows_properties(&self) -> bool {
         matches!(self.call.rpc.name, "ShowAccount" | "ShowContainer")
     }
@@ -246,6 +255,7 @@ impl<'a> UserCall<'a> {
         let session = self.call.origin.session.as_ref();
         let resolved = self.cache.user(self.node, self.claims, session, max_age).await?;
         let user = AuthorizedUser::new(self.call.clone(), resolved, self.node.time() / 1_000_000);
+        // Only the base role allows this call, and a session or access key with a policy has less than its base role.
         if self.needs.base_role && user.resolved.caller.is_narrowed() {
             return Err(denial(rpc.action, "the session's policy does not allow it").into());
         }

@@ -1,4 +1,8 @@
 //! `CheckAccess`: decides a request without making it, with the code and the records that the APIs use.
+//!
+//! The *asker* calls `CheckAccess`, and the *principal* is the user or IAM role whose request is decided. A user's
+//! *base role*, such as reader or admin, gives rights without any policy. `Right`s are ordered, and a role's `reach` is
+//! its highest right.
 
 mod api_rules;
 mod bucket;
@@ -166,7 +170,12 @@ fn simulated_session(role: &ParsedPrincipal, message: &v1::CheckAccessRequest) -
     }
 }
 
-/// Decides an action of IAM, STS or KMS, or one that administers the cluster.
+/// Decides an action that concerns no bucket. Each kind of action has its rule, and a Deny always holds:
+///
+/// - A `cairn:` action, which administers the cluster, needs a base role that is high enough.
+/// - Assuming a role is decided with that role's trust policy.
+/// - An action of IAM needs an Allow, except for operators and for users who manage their own access keys.
+/// - Any other action of STS or KMS needs no Allow within the principal's account.
 fn check_service(
     view: &dyn Read,
     context: ConditionContext<'_>,

@@ -1,5 +1,9 @@
 //! The policy actions that a request needs. Most requests need the action that their RPC declares, on the resource that
 //! they name. This module has the exceptions. Malformed fields are left to the handler, which rejects them.
+//!
+//! A user's *base role*, such as reader or admin, gives rights without any policy; `Right`s are ordered from low to
+//! high. An action is allowed if no policy denies it, and either the base role has the action's right or a policy has
+//! an Allow.
 
 mod containers;
 mod objects;
@@ -118,8 +122,8 @@ impl<'a> Needs<'a> {
         if is_in_account && rpc.action.is_of(Service::Cairn) && !needs.has(rpc.action) {
             needs.add(rpc.action, scope_of_cairn_action(rpc, request));
         }
-        // The gate lets every role pass if a policy could allow the call. So unless one of the actions demands the
-        // RPC's right, the base role must have that right.
+        // The gate, which authenticates a call, does not check the RPC's right if a policy could allow the call. So
+        // unless one of the actions demands that right, the base role must have it.
         let action_demands_right = needs.actions.iter().any(|need| need.right >= rpc.right);
         if !action_demands_right {
             needs.base_role = true;

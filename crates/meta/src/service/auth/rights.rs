@@ -1,4 +1,7 @@
 //! The checks of a request that no policy overrides: its account, and the fields that need a higher base role.
+//!
+//! A user's *base role*, such as reader or admin, gives rights without any policy. `Right`s are ordered, and
+//! `Right::Cluster` is that of operators. `admit` runs all checks before a handler gets its message.
 
 use super::{caller::AuthorizedUser, properties};
 use model::{AccountName, Error, Right, SYSTEM_ACCOUNT};

@@ -149,6 +149,7 @@ impl RightsCache {
         let is_confirmed = self.confirm(node, directory, max_age).await?;
         match self.resolve(node, claims, session)? {
             Some(user) => Ok(Arc::new(user)),
+            // Only a replica that is known to be current can tell a revoked token from the token of a new user.
             None if is_confirmed => Err(transport::revoked().into()),
             None => Err(Error::unavailable("this node does not know the user yet").into()),
         }

@@ -2,6 +2,9 @@
 //!
 //! A native call that reads or changes users, identities or keys has a `cairn:` action of its own. It also needs the
 //! actions that the IAM API or KMS has for the same effects, so that a policy holds whichever API a user takes.
+//!
+//! Those are the call's *equivalent* actions. For an operator, only a Deny rejects them. Other users may make some
+//! administrative calls too, but only within their own account, and with an Allow for each equivalent action.
 
 use super::{
     caller::{AuthorizedUser, denial},
@@ -57,7 +60,8 @@ impl ServiceNeeds {
     }
 }
 
-/// Decides those actions of a request that `needs` does not have.
+/// Decides the RPC's own `cairn:` action, unless `needs` has it and it is decided with the bucket, and then the
+/// equivalent actions.
 pub(super) fn check_request(
     node: &Node,
     user: &AuthorizedUser,

@@ -1,5 +1,9 @@
 //! The one place where calls are authorized, limited and audited. The gate sends every call of a user here, and those
 //! calls of daemons that log in or change settings or rights.
+//!
+//! The *gate* authenticates each call first. A user's call then takes these steps: find the policy actions that it
+//! needs, authorize them, apply the user's rate limit, run the handler, remove what the user may not see from the
+//! response, and write the audit log. A status call is only checked for a Deny.
 
 use super::{
     activity::CountedCall,
@@ -189,6 +193,7 @@ impl UserSupervisor for NodeSupervisor {
         self.node.is_revoked(claims)
     }
 
+    /// Whether a token expires so late that it must have been issued by a clock that was ahead.
     fn is_misdated(&self, claims: &Claims, is_delegated: bool) -> bool {
         let lifetime = self.node.config.token_lifetime.as_secs();
         let now = self.node.time() / 1_000_000;

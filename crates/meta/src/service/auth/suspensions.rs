@@ -1,4 +1,6 @@
 //! The suspensions of users and accounts.
+//!
+//! With `grants_only`, the account itself is not suspended, but what other accounts have granted to its name is.
 
 use super::rights::is_daemon;
 use crate::{

@@ -61,6 +61,7 @@ impl Services {
         let view = directory.linearizable_view().await?;
         let is_retry = read::recorded_reply(&*view, &request)?.is_some();
         if !is_retry {
+            // Tokens expire by the date. Below this feature level the log records no dates, and its own time stands in.
             let now = if directory.feature_level() >= model::level::DATES {
                 self.node.date()
             } else {

@@ -1,4 +1,6 @@
 //! Users: their records in the directory, and their tokens.
+//!
+//! A user's *key* is the password with which they log in, not an S3 access key.
 
 use super::rights::is_daemon;
 use crate::{

@@ -1,5 +1,9 @@
 //! The `Directory` service: the registration and the heartbeats of volumes, storage policies, feature levels, the
 //! cluster map, and a node's status.
+//!
+//! A volume has a permanent `identity`, and gets its number (`VolumeId`) when it registers. Each restore of the cluster
+//! from a backup begins a new *generation*, which messages call `era`. A chunk server of another generation can neither
+//! register volumes nor report on them.
 
 use crate::{
     consensus::partition::RequestError,
@@ -33,6 +37,7 @@ struct VolumeReplies {
 }
 
 impl Services {
+    /// The cluster map with all acknowledged changes.
     pub(super) async fn latest_map(&self) -> Result<Arc<ClusterMap>, RequestError> {
         drop(self.node.directory().linearizable_view().await?);
         Ok(self.node.registry.map()?)
@@ -45,6 +50,8 @@ impl Services {
         self.register_volume_kind(message).await
     }
 
+    /// Registers a new volume, or one whose server has started again, and returns its number. A volume's *kind* is its
+    /// class, and whether it is remote.
     pub(crate) async fn register_volume_kind(
         &self,
         message: v1::RegisterVolumeRequest,
@@ -155,6 +162,7 @@ impl Services {
         Err(Error::new(ErrorKind::Unavailable, Subject::Volume, why))
     }
 
+    /// Records the state of a chunk server's volumes. A server of another generation is only told the present one.
     pub(crate) async fn heartbeat(
         &self,
         message: v1::HeartbeatRequest,
@@ -364,6 +372,8 @@ impl Services {
             partition.check_is_leader()?;
             self.suspend_grants_of_former_accounts().await?;
         }
+        // A single server keeps a copy of its metadata from before the upgrade, for a rollback. That copy's
+        // modification time must be no earlier than any log time in it, and log time can be ahead of the clock.
         let data_dir = &self.node.config.data_dir;
         if partition.feature_level() < level && pre_upgrade_copy::copy_time(data_dir).is_some() {
             drop(partition.linearizable_view().await?);

@@ -2,6 +2,10 @@
 //!
 //! The census and the repairs only name suspects. Operators delete what this list names, so the chunk servers verify
 //! the remaining chunks of each suspect first.
+//!
+//! The *census* is the background scan that counts, from the metadata, the losses that each metachunk survives. A
+//! request with `counted` takes its suspects from the last census, and any other takes those that repair has given up
+//! on. A *pack* is a blob with the data of many small objects.
 
 use crate::{
     consensus::partition::RequestError,
@@ -110,6 +114,8 @@ impl Services {
         census.lost.range((start, Bound::Unbounded)).take(PAGE_SIZE).copied().collect()
     }
 
+    /// Those objects of a suspect that cannot be read. With enough intact chunks to decode, there are none. Otherwise
+    /// an ordinary object is lost, but an object in a pack may lie entirely in blocks that have survived.
     async fn unreadable_objects_of(&self, suspect: Suspect, map: &ClusterMap) -> Vec<Object> {
         let chunks = self.verify_suspect(&suspect, map).await;
         let count = |state| chunks.iter().filter(|chunk| **chunk == state).count();

@@ -1,4 +1,9 @@
 //! The `Membership` service: nodes that join and leave.
+//!
+//! The metadata nodes form one or more *replica sets*, each with its own partitions. Set 0 (`SetId::FIRST`) holds the
+//! directory, and is the only set of a small cluster. A set's *members* are its nodes, and its *voters* are the members
+//! that vote in Raft. These calls only record the wanted members in the directory; a worker then changes the Raft
+//! groups.
 
 use crate::{
     consensus::partition::RequestError,
@@ -93,6 +98,7 @@ impl Services {
         // that took over from such a copy would forget this node's votes.
         let _without_copies = self.node.copies.pause().await?;
         self.update_members(set, |layout, members| match layout.set_of(NodeId(id)) {
+            // The node repeats its request.
             Some(known) if known == set => Ok(()),
             Some(known) => Err(Error::invalid(format!(
                 "node {id} belongs to set {known}: to join set {set}, move its metadata directory aside"

@@ -1,4 +1,11 @@
 //! The calls that other metadata nodes make to this one.
+//!
+//! Besides Raft's messages, there is *admission*. At each start, or *boot*, a node asks its peers to check that its
+//! data directory was not rolled back, and takes part in Raft only once they have admitted it. For that check, each
+//! node keeps a record of the last boot of every peer.
+//!
+//! The *peer set* (`circle` in messages) is the cluster's metadata nodes, as one node knows them. A replica's
+//! *incarnation* tells it from an earlier replica of the same partition on the same node.
 
 use crate::{
     PlantedFault,
@@ -184,6 +191,9 @@ impl v1::peer_server::Peer for Services {
         }))
     }
 
+    /// Answers a starting node. Every requester learns the members. A member also gets the verdict on its boot, this
+    /// node's boot records, and the voters of its replica set. A node asks twice: first to be checked, and then with
+    /// `takes_part`, to have its boot recorded.
     async fn admit(
         &self,
         request: Request<v1::AdmitRequest>,

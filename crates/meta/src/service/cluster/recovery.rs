@@ -3,6 +3,8 @@
 //! Restored metadata is older than the chunks on the volumes. During the recovery, each partition searches the volumes
 //! in *passes*. An operator then salvages the *unclaimed* blobs, which the metadata does not know, drops the versions
 //! whose data is lost, and finishes the recovery, which enables garbage collection again.
+//!
+//! A *verdict* says whether a version with lost data is dropped, or why it stays.
 
 use crate::{
     consensus::partition::RequestError,
@@ -132,6 +134,7 @@ impl Services {
             let why = format!("not every disk has been searched yet: {}", server.text());
             return Err(conflict(why).into());
         }
+        // The directory has no chunks, and searches no volumes.
         if id != PartitionId::DIRECTORY {
             check_volumes(&*self.node.registry.map()?, recovery).map_err(conflict)?;
         }
@@ -245,6 +248,8 @@ impl Services {
         Ok(v1::FindDeletionResponse { deleted: deleted? })
     }
 
+    /// Lists a page of the blobs that have chunks on the volumes, but are unknown to the metadata. Such chunks are
+    /// *strays*.
     pub(crate) async fn list_unclaimed(
         &self,
         message: v1::ListUnclaimedRequest,

@@ -14,6 +14,7 @@ impl Services {
         &self,
         request: v1::ChangeSetsRequest,
     ) -> Result<v1::SetsReport, RequestError> {
+        // An *order* is the operator's change, such as draining a set or moving one partition.
         let order = request
             .change
             .ok_or_else(|| Error::invalid("the request names no change of the sets"))?;

@@ -100,6 +100,8 @@ impl Services {
         Err(Error::new(model::ErrorKind::Conflict, model::Subject::Request, why))
     }
 
+    /// Reports on the workers. With `probe`, first asks the chunk servers whether their volumes work. `count` implies
+    /// that, and also starts a *census*: a scan that counts the losses which each metachunk survives.
     pub(crate) async fn get_upkeep(
         &self,
         message: v1::GetUpkeepRequest,

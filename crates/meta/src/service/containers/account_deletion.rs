@@ -5,6 +5,8 @@
 //! - An account without a quota may still have users, because programs of earlier releases delete such accounts. These
 //!   users are suspended, so that they cannot reach the buckets of a later tenant with the same account name.
 //! - That later tenant must not get what other accounts have granted to the name, so these grants are suspended too.
+//!
+//! An *identity* is a user, IAM role, group, policy or OIDC provider. Identities and suspensions are in the directory.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -25,7 +27,8 @@ const BLOCKING_KINDS: [IdentityKind; 4] =
 
 impl Services {
     /// Whether an account that has no record exists all the same, through its identities. Only a bucket or an explicit
-    /// creation writes the record.
+    /// creation writes the record. A deletion leaves the grants to the account's name suspended, which shows that it
+    /// took place.
     pub(super) async fn exists_without_record(
         &self,
         account: &AccountName,
@@ -89,7 +92,9 @@ impl Services {
         Ok(())
     }
 
-    /// Rejects the deletion if one of the account's identities prevents it. Otherwise returns whether any remain.
+    /// Rejects the deletion if one of the account's identities prevents it, and otherwise returns whether any remain.
+    /// With a quota, every identity prevents it. Without one, an IAM role does, and so does a user if the cluster
+    /// cannot suspend users yet.
     fn check_identities(
         &self,
         account: &AccountName,

@@ -70,6 +70,7 @@ impl Services {
         let account = message.account.parse()?;
         let partition = self.node.partition_for_account(&account)?;
         let mut properties = property_changes_from(message.properties)?;
+        // A request to clear all properties removes only those that the caller may change.
         if PropertyOwner::Account.needs_narrowing(&properties, highest_right) {
             let record =
                 state::read::show_account(&*partition.linearizable_view().await?, &account);
@@ -95,6 +96,7 @@ impl Services {
             Ok(record) if record.containers == 0 => {
                 self.prepare_account_deletion(partition, &account).await?;
             }
+            // The account has only identities in the directory, so this partition has no record to delete.
             Err(_) if self.exists_without_record(&account).await? => {
                 self.prepare_account_deletion(partition, &account).await?;
                 return Ok(v1::Empty {});
@@ -109,8 +111,9 @@ impl Services {
 
     /// Proposes a command that may change an account's quota.
     ///
-    /// The directory *marks* the accounts that have a quota. The mark is set before the command, so that no quota is
-    /// ever unmarked, and is made to match the account once the command's outcome is known.
+    /// The directory *marks* the accounts that have a quota. If the command sets a quota, the mark is set first
+    /// (`mark_quota` with `true`), so that no quota is ever unmarked. Once the command's outcome is known, the mark is
+    /// made to match the account (`mark_quota` with `false`).
     async fn change_account(
         &self,
         partition: &Partition,

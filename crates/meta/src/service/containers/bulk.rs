@@ -1,5 +1,8 @@
 //! Calls that process a whole container or account, one bounded step per call. To *flush* a container is to delete all
 //! its objects.
+//!
+//! An account keeps a list of its containers with their counters. To *refresh* a container is to send its counters to
+//! that list again, after a *recount* of its objects if the caller asks for one. Flushing an account clears the list.
 
 use super::purge::{cursor_from_proto, cursor_to_proto};
 use crate::{
@@ -36,6 +39,7 @@ impl Services {
         let after = after.and_then(|cursor| Some((cursor.object, cursor.version?)));
         let record =
             state::read::find_container(&*partition.linearizable_view().await?, &container);
+        // Locked versions stay, so such a container is flushed with a cursor that continues after them.
         let has_object_lock = record?.is_some_and(|record| record.lock.is_some());
         let command = if has_object_lock {
             Command::FlushUnlocked(FlushUnlocked { flush, after })

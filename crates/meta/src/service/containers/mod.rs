@@ -1,5 +1,10 @@
 //! Handlers for containers. The submodules handle accounts, bucket names and configuration, jobs, replication, and
 //! bulk operations.
+//!
+//! A container's *setter* is the user who has named a Swift archive for it: another container that receives its old
+//! versions. A *mirror* copies an account to another cluster, or *site*, and a container is *fenced* if it takes no
+//! writes because the other site does. A partition's *outbox* has the changes of containers that their accounts have
+//! yet to learn.
 
 mod account_deletion;
 pub(crate) mod accounts;
@@ -91,6 +96,7 @@ impl Services {
         self.catch_up_with_policy(message.policy.as_deref()).await?;
         let request_id = message.request_id.clone();
         let mut new = self.new_container(message)?;
+        // A mirror asks for a replica with this property, which is not stored.
         let is_replica = new.properties.remove(s3::settings::mirror::NEW_REPLICA).is_some();
         archive::record_setter(&mut new.properties, setter.as_ref());
         let account = new.account.clone();
@@ -254,6 +260,7 @@ impl Services {
             let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
             check_setter_stays(&properties, &record?.properties)?;
         }
+        // A request to clear all properties removes only those that the caller may change.
         if PropertyOwner::Container.needs_narrowing(&properties, highest_right) {
             let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
             // If the container is missing, the command below reports that.
@@ -261,6 +268,7 @@ impl Services {
             PropertyOwner::Container.narrow(&mut properties, present, highest_right);
         }
         archive::record_setter(&mut properties.set, setter.as_ref());
+        // A user must not remove the record of the setter in the request that makes it.
         if properties.set.contains_key(archive::SETTER_KEY) && setter.is_some() {
             properties.remove.retain(|key| key != archive::SETTER_KEY);
         }

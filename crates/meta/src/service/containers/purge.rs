@@ -43,6 +43,7 @@ impl Services {
         let view = partition.linearizable_view().await?;
         let requested = purge.clone();
         let pick = Box::pin(async move { pick_versions(&*view, &requested) });
+        // With a `step`, the leader has picked the versions. Without one, the state machine picks them.
         if let Some(step) = scan_pool::run_listing(tenant, pick).await?? {
             if step.scanned > 0 || purge.after.is_some() {
                 return self.remove_picked(partition, &purge, step).await;
@@ -242,7 +243,9 @@ impl PurgeStep {
             || (between_objects && self.scanned >= MAX_SCANNED)
     }
 
-    /// Processes the next version of an object. Each object's latest version comes first.
+    /// Keeps the next version of an object, or picks it for removal. Each object's latest version comes first. An
+    /// object whose latest version is an old delete marker is picked as a whole. Otherwise the markers stay, and so do
+    /// a latest pointer, its target, and the newest `keep` versions with data.
     fn visit(&mut self, entry: ObjectEntry, scan: &mut Option<ObjectScan>, purge: &Purge) {
         self.scanned += 1;
         let pointed_version = state::pointed_version(entry.size, &entry.mime_type);

@@ -1,5 +1,9 @@
 //! The `Replicas` service: makes a bucket a replica or promotes it, manages the *session* in which a source writes to
 //! its replica, and looks up version details and aliases. `objects::sync` has a session's writes of objects.
+//!
+//! A *replica* here is a read-only bucket that receives the objects of a source bucket, and *promoting* it makes it
+//! writable. A *drill* is a promotion for a test, during which the source goes on. An *alias* is the id that a version
+//! had in the store from which it was imported.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -39,8 +43,10 @@ impl Services {
             require(Right::Cluster, highest_right, "thawing a frozen bucket")?;
         }
         let user = message.user.parse()?;
+        // A site user is the user as whom another cluster mirrors a whole account.
         self.check_may_change_role(&id, is_site_user(&user), highest_right).await?;
         self.check_has_own_role(&account, &name).await?;
+        // The bucket's unsent changes were saved elsewhere, so it may become a replica although it loses them.
         if message.saved && !message.discard {
             let accept = BucketChange::Accept { user, contents: Contents::Saved };
             return self.change_bucket_site(id, message.request_id, None, accept).await;

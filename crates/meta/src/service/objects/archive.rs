@@ -107,7 +107,8 @@ impl Writer {
         Ok(archives.any(|name| !name.is_empty()).then_some(container))
     }
 
-    /// Whether a call with these conditions may come from an older gateway that has dealt with the archive.
+    /// Whether the call may come from an older gateway, which has already copied the version to the archive. Such a
+    /// gateway names the version that it replaces in a condition.
     pub(super) fn has_archived(self, conditions: &[Condition]) -> bool {
         conditions.iter().any(|condition| match condition {
             Condition::Version(_) => self == Self::OlderDaemon,
@@ -138,8 +139,8 @@ pub(crate) fn changes_only_setter(changes: &PropertyChanges) -> bool {
     names_setter && !LOCATION_KEYS.iter().any(|key| changes.set.contains_key(*key))
 }
 
-/// Checks a change for which [`changes_only_setter`] holds. It may repeat the present setter, or remove the setter
-/// together with the archive.
+/// Rejects a change of the setter that sets no archive (see [`changes_only_setter`]). Two such changes are allowed:
+/// repeating the present setter, and removing the setter together with the archive.
 pub(crate) fn check_setter_stays(
     changes: &PropertyChanges,
     present: &Properties,

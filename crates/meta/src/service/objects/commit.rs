@@ -1,5 +1,8 @@
 //! Ends an upload of chunks: commits it as a version, or aborts it. A chunk map that is too large for the commit is
 //! *staged* beforehand, page by page.
+//!
+//! An *extent* is the chunk map of one blob; a version has one or more. A *pack* is a blob that holds small objects of
+//! many accounts.
 
 use super::archive::Writer;
 use super::inline::store_response;
@@ -105,6 +108,8 @@ impl Services {
         let map = self.node.registry.map()?;
         let policy = map.policy(&message.policy.parse()?).ok();
         let command = self.store_command(container, message, content)?;
+        // If this commit follows an attempt with inline data that is too old to repeat safely, only that attempt's
+        // recorded result counts.
         let reply = match self.result_if_late(partition, &request_id, first_sent).await? {
             Some(reply) => reply,
             None => {

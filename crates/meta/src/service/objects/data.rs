@@ -1,4 +1,6 @@
 //! Calls on the data of an existing version: look it up by content id, truncate it, or discard it (`drain_object`).
+//!
+//! `check_cut` rejects a truncation or a drain that would lose data which belongs in the bucket's Swift archive.
 
 use super::archive::Writer;
 use super::commit::{commit_response, extent_from};

@@ -4,6 +4,9 @@
 //! only a sealed key from the store, never one from the request, so a reader gets only the keys of objects that it may
 //! read. A writer, however, can store a sealed key with an object of its own: any key of its account, or any legacy
 //! key.
+//!
+//! A *stream key* is derived from the data key, and encrypts one object or one part. The *legacy* format is the
+//! encryption of earlier releases, which is not authenticated.
 
 use crate::{
     consensus::partition::RequestError,

@@ -1,5 +1,9 @@
 //! Deletes objects, one or many per call. The `delete_*` RPCs date from release 0.1; the `remove_*` RPCs add
 //! conditions, version ids and object lock.
+//!
+//! A bucket may have a Swift *archive*: another bucket into which gateways copy a version before they delete it. A
+//! deletion that names no version would bypass that archive, so `Writer::check_discard` rejects it, unless the caller
+//! is a gateway. `has_archived` recognizes the calls of older gateways.
 
 use super::archive::Writer;
 use crate::{

@@ -3,6 +3,10 @@
 //! The leader may decline an attempt. A declined attempt does not reach the log, so its result is not recorded and
 //! implies nothing about other attempts. It is returned as an outcome rather than an error, because callers treat
 //! errors as final.
+//!
+//! An attempt is declined if a check such as the quota fails, if the object must be written as chunks, or if the
+//! attempt is *untimely*: so long after the first attempt that the leader may no longer recognize it as a retry. An
+//! admitted attempt holds a `BacklogGuard`, its room in the log's backlog, until its command is applied.
 
 pub(super) mod age;
 pub(super) mod intake;

@@ -32,6 +32,7 @@ impl Services {
         let name: ObjectName = message.object.parse()?;
         let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
         let lookup = lookup_from(&message)?;
+        // Gateways name the protocol whose rules they follow, S3 or Swift.
         let is_gateway = lookup.rules.is_some();
         let object = read::show_object(&*view, &container, &name, lookup)?;
         let entry = &object.entry;
@@ -40,6 +41,7 @@ impl Services {
         } else {
             read::data_modified(&*view, &container, &name, entry.version)?
         };
+        // A version without a hash of its own may have one that replication has recorded, to check healed data.
         let has_mirror_hash = entry.hash.is_none()
             && entry.parts.is_none()
             && read::has_mirror_hash(&*view, &container, &name, entry.version)?;
@@ -47,8 +49,15 @@ impl Services {
         Ok(v1::Object { data_modified, has_mirror_hash, ..object })
     }
 
-    /// Returns a version with the location of its data. For a small object, a user gets the bytes, and a caller that
-    /// does not support small objects has the object moved to its own chunks first.
+    /// Returns a version with the location of its data. What the caller gets for a small object depends on the request:
+    ///
+    /// - Without `small`, the caller does not support small objects. The object is first *unpacked*: moved to chunks of
+    ///   its own.
+    /// - With `place_only`, the caller gets only the location.
+    /// - Otherwise inline data is in the response. For packed data, a daemon gets the pack's chunks, and a user gets
+    ///   the bytes, which this node reads.
+    ///
+    /// The data may move meanwhile, so the lookup is repeated after an unpacking or a failed read.
     pub(crate) async fn locate(
         &self,
         message: v1::LocateRequest,

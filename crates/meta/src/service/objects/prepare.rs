@@ -1,5 +1,9 @@
 //! The `Prepare` call, which precedes the writing of chunks. It checks that the upload is allowed, chooses its storage
 //! policy, issues its blob id and write id, and picks the volumes for its next metachunks.
+//!
+//! A large upload makes several calls. The first has no `blob`. Later calls name the blob, and send back the proof
+//! (`upload`) that came with it. A redundancy *goal* may replace one policy by another, which `goals.choose_policy`
+//! takes into account.
 
 use super::commit::blob_from;
 use crate::{
@@ -55,6 +59,8 @@ impl Services {
         self.prepare_in(partition, &*view, id, &message, quota_account).await
     }
 
+    /// Prepares an upload with one view of the partition: checks the container and the quotas, issues the ids, chooses
+    /// the policy, and places the metachunks.
     async fn prepare_in(
         &self,
         partition: &Partition,
@@ -181,6 +187,7 @@ impl Services {
         let mut placements = Vec::new();
         for _ in 0..message.metachunks.clamp(1, MAX_METACHUNKS) {
             let seed = u64::from_le_bytes(self.node.seams.random_bytes());
+            // A line is the volumes in one random order. There is none if too few volumes are left to draw from.
             let placement = match self.node.placements.line(map, &key, seed) {
                 Some(line) => line.draw(SPARES, seed),
                 None => self.place_in_class(map, goals, policy, key.class.as_ref(), &key.avoid)?,
@@ -201,6 +208,8 @@ impl Services {
         self.place_in_class(map, &goals, policy, map.classes.get(&policy.name), avoid)
     }
 
+    /// Places one metachunk on the volumes of a class. If too few are writable, tries with less redundancy, and then
+    /// also with the volumes in `avoid`.
     fn place_in_class(
         &self,
         map: &ClusterMap,
@@ -218,6 +227,7 @@ impl Services {
             Ok(placement) => return Ok(placement),
             Err(failure) => failure,
         };
+        // `take` counts the writable volumes, and `avoided` those of them that are in `avoid`.
         if let placement::Error::TooFew { take, avoided, .. } = failure
             && let Some(narrower) = reduce_redundancy(policy.method, take - avoided)
             && let Ok(placement) = place(narrower)
@@ -253,6 +263,7 @@ impl Services {
             volume.administrative == model::Administrative::In
                 && !self.node.registry.stays_down(volume, now)
         });
+        // Too few volumes will serve soon, because some have been down for long.
         let has_lost_quorum = may_serve_soon.count() < policy.method.quorum()
             && pool
                 .iter()

@@ -1,4 +1,8 @@
 //! Quota checks for writes: an early one before the data is sent, and the account's quota at the commit.
+//!
+//! An account's containers are spread over partitions. Its usage is `here`, in the partition of the write, plus
+//! `elsewhere`. A *reservation* keeps this node's other writes from invalidating `elsewhere` while a write is in
+//! flight.
 
 use crate::{
     consensus::partition::{Partition, RequestError, unknown_outcome},
@@ -47,6 +51,7 @@ impl Services {
         quota_account: Option<AccountName>,
     ) -> Result<CommandResponse, RequestError> {
         let account = quota_account.filter(|_| partition.feature_level() >= level::QUOTAS);
+        // There is nothing to check if no quota applies, or if the command is not one that quotas limit.
         let Some((account, growth)) = account.zip(command.growth()) else {
             return self.propose(partition, request_id, command).await;
         };

@@ -9,6 +9,8 @@ use proto::v1;
 use state::{Command, read};
 
 impl Services {
+    /// Succeeds if the chunk is *abandoned*: its upload was aborted, or was committed without it. An upload that is
+    /// still open is aborted first. The abort leaves a *tombstone*, which forbids a commit.
     pub(crate) async fn release_chunk(
         &self,
         message: v1::ReleaseChunkRequest,
@@ -35,6 +37,7 @@ impl Services {
             view = partition.linearizable_view().await?;
         }
         if read::is_abandoned(&*view, chunk, VolumeId(message.volume))? {
+            // A single node keeps copies of its metadata on the volumes. None of them may still need the chunk.
             self.node.copies.wait_before_deletion().await?;
             return Ok(v1::Empty {});
         }

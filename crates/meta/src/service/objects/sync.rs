@@ -3,6 +3,9 @@
 //!
 //! The age limit of inline data (see `inline::age`) applies to every `SyncObject` request, with or without such data. A
 //! late duplicate could otherwise undo a later change that the source already counts as replicated.
+//!
+//! With that limit, a request is declined as *untimely* if its first attempt (`first_sent`) is too long ago. *Inline*
+//! data travels in the request itself, and the leader may decline it too, and ask for chunks.
 
 use super::{
     commit::blob_from,

@@ -81,8 +81,9 @@ impl Services {
         Ok(v1::ChangePoliciesResponse { outcomes })
     }
 
-    /// The state of a version's change, and the command that queues it. Lifecycle passes repeat their requests, so a
-    /// change that is queued or done needs no command.
+    /// Returns the state of a version's change, and the command that queues it. There is no command if the change is
+    /// queued already, or if the version has the policy and is stored as that policy says. Lifecycle passes repeat
+    /// their requests, so that is common.
     fn plan_transition(
         &self,
         view: &dyn Read,

@@ -1,5 +1,9 @@
 //! Verifies an object's chunks on their volumes, and queues the lost ones for repair. A large object takes several
 //! calls.
+//!
+//! A call verifies the metachunks from number `from` on. Without `from`, it only lists the object's queued repairs. A
+//! small object has no chunks of its own: its data is *inline* in the metadata, or in a *pack* with other small
+//! objects.
 
 use crate::{
     consensus::partition::{Partition, RequestError},

@@ -1,4 +1,8 @@
 //! Builds the commands that write a mirrored *item*, an identity or an access key, at the replica's site.
+//!
+//! An account mirror copies these items from the *source* site, another cluster. An item that came from there is a
+//! *copy*; any other is this site's *own*. A `Share` applies an item's commands atomically, and records the source's
+//! item with its digest in `source`. With the digest `SharedMark::UNKNOWN`, the source sends the item again.
 
 use kvstore::Read;
 use model::{
@@ -71,6 +75,7 @@ pub(super) fn lock_out(
         {
             deny_all(share, identity, before)
         }
+        // What remains here is an OIDC provider, or a group or policy that the source has deleted.
         (SharedItem::Identity(identity), _) if identity.name.kind != IdentityKind::Role => None,
         _ => Some(Share { commands: vec![deletion(&share.account, &share.name)], ..share }),
     }
@@ -160,6 +165,7 @@ impl ItemCopy<'_> {
         Ok(())
     }
 
+    /// Whether the source has created the identity again, or revoked its sessions, since the last copy.
     fn has_source_ended_sessions(&self, identity: &Identity) -> bool {
         let Some(previous) = self.previous.and_then(SharedItem::identity) else { return false };
         identity.id != previous.id || identity.session_generation != previous.session_generation
@@ -194,6 +200,8 @@ impl ItemCopy<'_> {
         Ok(())
     }
 
+    /// The commands that store an access key with the source's *limits*: its policy, its expiry, and whether it is
+    /// disabled.
     fn put_key(
         &self,
         id: &AccessKeyId,

@@ -2,6 +2,9 @@
 //!
 //! A mirror copies an account from its *source* site to a *replica* site. A site or a bucket is *fenced* when it takes
 //! no writes because the other site does.
+//!
+//! A *remote* is a record that says how to reach another site. The *site user* is the user as whom the other site
+//! writes.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -86,6 +89,7 @@ impl Services {
     ) -> Result<(), RequestError> {
         let view = self.node.directory().local_view();
         let mirror = read::account_mirror(&*view, account)?;
+        // A site *follows* if it is the replica, or a fenced former source.
         if !mirror.is_some_and(|mirror| mirror.role.follows()) {
             return Ok(());
         }
@@ -111,6 +115,8 @@ impl Services {
         action: &Action,
         highest_right: Right,
     ) -> Result<(), RequestError> {
+        // The actions that do not return early need an operator if the bucket is in an account mirror. Starting a rule
+        // with the mirror's remote needs one in any case.
         let joins_account_mirror = match action {
             Action::Start(rule) => account_remote(&rule.remote).is_some(),
             Action::Stop(_) => false,

@@ -3,6 +3,10 @@
 //! A replica that lags may still have objects that its source has since deleted or made private, and a new right could
 //! expose them. So until the replica has caught up, it applies only the restrictions of a change. The source then sends
 //! the item again.
+//!
+//! To *hold* an item is to reduce it to what both its new and its previous version allow. `narrower_policy` does that
+//! for two policies: it keeps the Denies of either, and the Allows that both have. `self.previous` is the source's item
+//! when it was last copied, and `self.local` is the item as this site has it now.
 
 use super::copy::ItemCopy;
 use model::{
@@ -30,6 +34,7 @@ impl ItemCopy<'_> {
     pub(super) fn without_grants(&self, item: &SharedItem) -> Result<Option<SharedItem>, Failure> {
         let mut held = item.clone();
         match (&mut held, self.previous) {
+            // A new user, role or OIDC provider would admit somebody new, so it waits as a whole.
             (SharedItem::User { .. }, None) => return Ok(None),
             (SharedItem::Identity(new), None)
                 if matches!(new.name.kind, IdentityKind::Role | IdentityKind::Provider) =>

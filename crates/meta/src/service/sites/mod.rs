@@ -3,6 +3,9 @@
 //! This file handles the records: *remotes*, which say how to reach another site, each account's mirror, and each
 //! bucket's part in a mirror. Records travel in postcard's encoding. `shared` transfers identities and access keys, and
 //! `guards` has the checks that other services make for a mirror.
+//!
+//! A mirror's *order* numbers the operator's latest change of its role, so that a change which follows an earlier order
+//! can be rejected. A bucket is *fenced* if it takes no writes because the other site does.
 
 mod copy;
 mod guards;

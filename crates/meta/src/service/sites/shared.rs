@@ -4,6 +4,11 @@
 //! shares with the other site: the [`SharedMark`] has the digests at both sites. The source sends an item whose digests
 //! no longer match its mark, so [`SharedMark::UNKNOWN`] in a mark has the item sent again. An item without a mark is
 //! the site's own.
+//!
+//! A replica may add *restrictions* to its copy of an item, which outlast the source's changes. A change is *early* if
+//! the replica still lacks earlier changes of objects. Its new rights are then *held* back, and only what it takes away
+//! applies. A *fenced* site is a former source. A mirror's *order* numbers the latest change of its role, and a request
+//! with another order is rejected.
 
 use super::{
     copy::{ItemCopy, lock_out},
@@ -89,6 +94,8 @@ impl Import {
             (Some(_), None) => Some(SharedOutcome::Failed(format!(
                 "the replica's site has its own {name}: delete it at one of the sites"
             ))),
+            // A deleted group or policy (an *attachment*) is copied again, because it admits nobody by itself. So is
+            // every item if the operator has chosen to discard this site's changes.
             (None, Some(_)) if !name.is_attachment() && !self.mirror.discards => {
                 Some(SharedOutcome::Kept(format!(
                     "{name} was deleted at the replica's site, and stays so: delete it at the source too"
@@ -194,7 +201,7 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let account: AccountName = message.account.parse()?;
         let SharedState { name, digest, mark } = decode(&message.record)?;
-        // The mark in the request only carries two flags, each set by `UNKNOWN`, which is the digest of no item.
+        // The mark in the request only carries two flags. Each is set if its digest is `UNKNOWN`, which no item has.
         let removes_mark = mark.is_some_and(|mark| mark.local == SharedMark::UNKNOWN);
         let is_unsent = mark.is_some_and(|mark| mark.source == SharedMark::UNKNOWN);
         let mut source = None;
@@ -224,6 +231,7 @@ impl Services {
         if import.mirror.role == MirrorRole::Fenced {
             // A fenced site takes only restrictions: its objects are outdated, and it may become the source again.
             change.is_early = true;
+            // There is no copy here that could be restricted.
             if import.previous.is_none() || import.local.is_none() {
                 return respond(&SharedOutcome::Held);
             }

@@ -92,7 +92,8 @@ impl Changes {
         self.add_unusual_policy(node, &m.policy);
     }
 
-    /// A commit always names its policy, so the cluster's default is left out.
+    /// Adds the storage policy, unless its S3 storage class is `STANDARD`. Every commit names a policy, so the usual
+    /// one says nothing.
     fn add_unusual_policy(&mut self, node: &Node, name: &str) {
         let Ok(policy) = name.parse::<PolicyName>() else { return };
         let Ok((map, goals)) = node.registry.map_and_goals() else { return };

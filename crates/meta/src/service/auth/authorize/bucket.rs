@@ -1,4 +1,8 @@
 //! Decides one action in a bucket, and looks up the facts that policy conditions test.
+//!
+//! A `Need` is one action on its `Scope`, such as an object or a prefix. `Needs` has what else the call says, such as
+//! the tags of new data. The call is decided as the S3 request with the same effect would be. The user's *base role*,
+//! such as reader or admin, allows an action if it has the need's `right` and no policy denies the action.
 
 use crate::{
     consensus::partition::RequestError,
@@ -59,6 +63,7 @@ impl BucketDecider<'_> {
     }
 
     fn evaluate_policies(&self, need: &Need<'_>) -> Result<(), Failure> {
+        // Some actions are needed only in a bucket with versioning.
         if need.if_versioned && !self.is_versioned()? {
             return Ok(());
         }
@@ -133,6 +138,7 @@ impl BucketDecider<'_> {
         // Only the library makes these two calls. In the others, the application may have named the version, so an
         // explicit Deny of GetObjectVersion holds.
         let continues_read = matches!(self.user.call.rpc.name, "GetDataKey" | "LocateParts");
+        // With `Granted`, the request needs no Allow, so only a Deny rejects it.
         let unless_denied = AccessRequest { grant: ApiGrant::Granted, ..*request };
         if !continues_read && !allows(unless_denied) {
             return Ok(false);

@@ -86,6 +86,7 @@ impl UserCall<'_> {
         resource: Option<&CallResource>,
         response: &mut (dyn Any + Send),
     ) -> Result<(), RequestError> {
+        // A call without a resource concerns no account or bucket. It may have listed identities.
         let Some(CallResource { account, bucket: name }) = resource else {
             return Ok(service_needs::check_response(user, &*response)?);
         };
@@ -94,6 +95,7 @@ impl UserCall<'_> {
             return Ok(check_container(&self.decider(user, account, &bucket), container)?);
         }
         let Some(guarded) = GuardedFields::of(response) else { return Ok(()) };
+        // The objects that the response may show, as the call's main action names them.
         let scope = match self.needs.actions.first().map(|need| need.scope) {
             Some(scope @ Scope::Object(..)) => scope,
             Some(Scope::Listing(prefix)) => Scope::All(prefix),

@@ -1,5 +1,10 @@
 //! The part of `CheckAccess` that decides an action on an account, a bucket or an object, as S3, Swift, the console or
 //! the native API would.
+//!
+//! The *asker* calls `CheckAccess`, and the *principal* is the user or IAM role whose request is decided
+//! (`context.caller`). The answer must not reveal what the asker may not see. A user's *base role*, such as reader or
+//! admin, gives rights without any policy. `Right`s are ordered, and a role's `reach` is its highest right. An
+//! `ApiGrant` says whether the API's own rules allow the request, before policies apply.
 
 use super::{
     Asker,
@@ -124,6 +129,7 @@ impl Services {
                 records.object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from);
         }
         let mut result = decide(request, &records);
+        // The answer says that the bucket is missing only if the request is allowed, or the asker is at least an admin.
         let may_see_bucket = result.allowed || asker.reach() >= Right::Manage;
         if records.container.is_none() && action != Action::CreateBucket && may_see_bucket {
             notes.push(format!("account {account} has no bucket {bucket}"));
@@ -206,6 +212,7 @@ fn decide(request: AccessRequest<'_>, records: &Records) -> CheckAccessResponse 
     }
 }
 
+/// Decides for the native API or the console, by the rule that the table of actions has for that API.
 fn decide_native(request: AccessRequest<'_>, records: &Records) -> CheckAccessResponse {
     let ConditionContext { caller, protocol, .. } = request.context;
     let reach = caller.signer().map_or(Right::Anyone, |signer| signer.role.reach());
@@ -283,7 +290,8 @@ fn decide_swift(request: AccessRequest<'_>, records: &Records) -> CheckAccessRes
     response(access::explain(&AccessRequest { grant, ..request }, &records.settings))
 }
 
-/// Why the caller cannot use the KMS key that a download or an upload needs.
+/// Why the caller cannot use the KMS key that a download or an upload needs. `None` if the key is usable, or none is
+/// needed.
 fn kms_obstacle(
     directory: &dyn Read,
     request: &AccessRequest<'_>,

@@ -1,4 +1,8 @@
 //! The policy actions that requests about accounts and whole containers need, depending on their fields.
+//!
+//! A `Need` is one action on a `Scope`; `Scope::All("")` is every object of the bucket. The user's base role or an
+//! Allow must permit the action, except that `Need::not_denied` fails only on a Deny. A *private* property is one that
+//! grants access, such as a Swift ACL.
 
 use super::{Need, Needs, Scope};
 use crate::service::auth::{
@@ -54,6 +58,7 @@ impl<'a> Needs<'a> {
             },
             PurgeContainerRequest => self.add_all(DELETIONS, Scope::All(m.object())),
             SetFrozenRequest => {
+                // A snapshot freezes its source with a lease, and then reads every version.
                 let is_snapshot = matches!(m.frozen, Some(Frozen::Lease(_)));
                 self.add_if(is_snapshot, &[Action::GetObjectVersion, Action::GetObject], Scope::All(""));
             },
@@ -93,6 +98,7 @@ impl<'a> Needs<'a> {
                 let sets_quota = m.quota.is_some()
                     || m.properties.iter().any(|c| changes_quota(c, PropertyOwner::Container));
                 self.add_for_storage(m.policy.is_some(), sets_quota);
+                // No Allow replaces the base role for a change of the storage policy.
                 self.base_role = m.policy.is_some();
                 if self.actions.is_empty() {
                     // Even a request without changes touches the bucket, and shows that it exists.
@@ -102,6 +108,8 @@ impl<'a> Needs<'a> {
             PutDocumentRequest => self.add(document_action(m), Scope::Bucket),
             SetReplicationRequest => {
                 self.add(Action::PutReplicationConfiguration, Scope::Bucket);
+                // A replication reads and decrypts every version, so the user who starts it must be allowed to do that
+                // too.
                 let starts = matches!(m.action, Some(ReplicationAction::Start(_)));
                 self.add_if(starts, &[Action::GetObjectVersion, Action::GetObject], Scope::All(""));
                 if starts {

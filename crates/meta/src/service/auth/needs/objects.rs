@@ -1,4 +1,9 @@
 //! The policy actions that requests about objects need, depending on their fields.
+//!
+//! A `Need` is one action on a `Scope`, such as one version. The user's base role or an Allow must permit the action,
+//! except that `Need::not_denied` fails only on a Deny. The methods also note what the conditions of policies can test:
+//! the tags, lock, encryption and storage policy of new data, and the preconditions. `stores_data` has the bucket's
+//! encryption settings checked.
 
 use super::{Need, Needs, Scope};
 use crate::service::{
@@ -71,6 +76,8 @@ impl<'a> Needs<'a> {
             CreateUploadRequest => {
                 self.add(Action::PutObject, current);
                 self.add_for_new_object(current, m.description.as_ref(), m.lock, m.protection.as_ref());
+                // The upload of a snapshot job or a replication session copies existing data, with the encryption that
+                // it has.
                 self.stores_data = m.job.is_none();
                 self.policy = m.policy.as_deref();
             },

@@ -1,4 +1,7 @@
 //! Decides whether the leader accepts an object inline, or asks for chunks.
+//!
+//! *Inline* data travels in the command that stores the object, and stays in the metadata until the packer moves it
+//! into a *pack* on the volumes. So the leader accepts it only while packing works and keeps up.
 
 use crate::{
     consensus::partition::Partition,
