@@ -3,22 +3,25 @@
 //! A clock that jumps ahead may be wrong. So the log records each jump as a *step*, and the skipped time counts as
 //! passed only once the clock is *confirmed*: by an operator, by the other nodes' clocks, or by the setting
 //! `trusts_clock`. The argument `clock` is always this node's clock, in microseconds since 1970.
+//!
+//! A jump is *recent* for a fixed period after it happened, unless the clock comes back. The *date* of a log entry is
+//! the leader's clock when the entry was proposed.
 
 use super::partition::{Partition, RequestError};
 use model::{RequestId, clock::ClockSteps, level};
 use state::{Command, read};
 
 /// The longest time for which a single node's log has no entry, in microseconds. After a restart, the time since the
-/// last entry counts as a jump.
+/// last entry counts as a jump, so a long idle period would look like a wrong clock.
 const MAX_IDLE: u64 = 5 * 60 * 1_000_000;
 
 impl Partition {
-    /// The time to which the node's `clock` has recently jumped ahead. The clock may be wrong, so lifecycle rules and
-    /// expiries that the jump has made due must wait.
+    /// The time to which the node's `clock` has recently jumped ahead, or `None` if it has not. The clock may be wrong,
+    /// so lifecycle rules and expiries that the jump has made due must wait.
     pub fn clock_jump(&self, clock: u64) -> Option<u64> {
         if self.trusts_clock() {
-            // Steps that were logged before the setting was made stay in force until the leader confirms them, which
-            // takes a moment. A lifecycle pass must wait for that: it would miss work, and not be repeated today.
+            // Steps that were logged before `trusts_clock` was set stay in force until the leader confirms them, which
+            // takes a moment. Until then a jump is reported, so that the daily lifecycle pass waits and misses no work.
             return self.has_logged_steps().then_some(clock);
         }
         self.recent_clock_jump(clock)
@@ -52,7 +55,8 @@ impl Partition {
         read::has_clock_steps(&*self.local_view()).unwrap_or(false)
     }
 
-    /// Whether the log has steps of the node's `clock` that need no operator's confirmation.
+    /// Whether the log has steps that the leader may confirm without an operator: the `clock` is trusted, or other
+    /// nodes check it and its last jump is no longer recent.
     pub(crate) fn can_confirm_clock(&self, clock: u64) -> bool {
         // A leader proposes nothing while its clock differs from that of the others. So if it can propose the
         // confirmation, they agree with its clock.
@@ -70,10 +74,11 @@ impl Partition {
     pub(crate) fn has_outdated_date(&self, clock: u64) -> bool {
         let log_clock = self.log_clock();
         let is_idle = clock > log_clock.last_date().saturating_add(MAX_IDLE);
+        // The clock was set since the last entry, so that entry's date is far off.
         if log_clock.has_stepped(clock) {
             return true;
         }
-        // A cluster's log may stay idle, unless it has a jump to record. For a single node, see `MAX_IDLE`.
+        // An idle log needs an entry if it has a jump to record, or if this is a single node (see `MAX_IDLE`).
         is_idle && (log_clock.clock_jump(clock).is_some() || !self.has_clock_witnesses())
     }
 
@@ -88,7 +93,8 @@ impl Partition {
             return Ok(());
         }
         self.log_clock().confirm(clock);
-        // An entry that was built meanwhile may have reported the jump again.
+        // This replica has only now forgotten the jump. An entry that was built before may have logged the jump again,
+        // so a second confirmation follows.
         self.propose(clock, None, Command::ConfirmClock).await.map(drop)
     }
 }

@@ -1,4 +1,10 @@
 //! A replica of one partition: how the rest of the crate proposes commands and reads state.
+//!
+//! This file has the handle and its view of leadership. Proposals are in `writes`, and consistent views in `reads`.
+//!
+//! A replica *yields* leadership while it should not lead, for example because its disk hangs or its clock is skewed:
+//! it serves no request as leader, and neither sends heartbeats nor starts elections. A replica is *closed* once its
+//! partition has left this node. A node's *lag* is how late its timers fire, for lack of processor time.
 
 mod incarnation;
 mod progress;
@@ -116,10 +122,12 @@ pub struct ReplicaParts {
     pub opened_at: u64,
     /// The log time and feature level of the applied state.
     pub applied_state: Arc<AppliedState>,
+    /// Distinguishes this replica from earlier and later replicas of the partition on the same node.
     pub incarnation: u64,
     pub snapshots: SnapshotDir,
-    /// Guards `store` and the log.
+    /// Cuts this replica off from `store` and the log once it is closed.
     pub fence: Arc<StorageFence>,
+    /// Delays replies until a single server has copied its metadata to the data disks.
     pub copies: Arc<CopyGate>,
     /// As in [`Config`](crate::Config::trusts_clock).
     pub trusts_clock: bool,
@@ -155,7 +163,8 @@ struct PartitionInner {
     is_closed: Arc<AtomicBool>,
     /// See [`Partition::received_bytes`].
     received_bytes: AtomicU64,
-    /// The applied index when this replica last acknowledged a change. The commands of an idle store do not count.
+    /// The applied index when this replica last acknowledged a change. Housekeeping commands, which occur even if
+    /// nobody writes, do not count.
     last_change: AtomicU64,
     /// The last result of [`Partition::entry_to_remember`].
     remembered: parking_lot::Mutex<Option<CommittedEntry>>,
@@ -167,7 +176,7 @@ struct PartitionInner {
 /// The cursors of a partition's workers.
 #[derive(Debug, Default)]
 pub struct WorkerCursors {
-    /// The outbox is empty up to this index.
+    /// The outbox, which queues the states of containers for delivery to their accounts, is empty up to this index.
     pub outbox: u64,
     /// The deletion queue has no entry that is due before this time.
     pub deletions: LogTime,
@@ -278,7 +287,8 @@ impl Partition {
         Some(CommittedEntry { partition: self.id().0, term, index: applied.index })
     }
 
-    /// An entry for the volumes to save, so that a leader whose log was rolled back can be detected by lacking it.
+    /// A committed log entry for the volumes to save. If a later leader lacks that entry, its log was rolled back to an
+    /// older copy.
     ///
     /// The entry is applied, has the term of the last applied entry, and covers every acknowledged change. It stays the
     /// same while the store is idle, so that the volumes can sleep.

@@ -1,4 +1,8 @@
 //! Puts the commands of a partition into its log, in batches.
+//!
+//! Commands wait in two queues, the *lanes*. For each batch, `propose_batches` takes permits, gathers commands, and
+//! submits them as one log entry. A batch is *full* if it had no room for a waiting command. A *send window* is the
+//! number of bytes that may be unacknowledged on the link to a follower.
 
 mod lanes;
 
@@ -36,7 +40,8 @@ use tokio::{
 /// - all of them on a single voter, which has no followers to send to. The next batch grows meanwhile.
 const PERMITS: usize = 64;
 
-/// A batch that takes longer keeps only the permits for its bytes, so that commands do not wait for a long round trip.
+/// A batch that takes longer than this is *slow*. It then keeps only the permits for its bytes, so that commands do not
+/// wait for a long round trip.
 const SLOW_BATCH: Duration = Duration::from_millis(20);
 
 /// The fewest permits that a slow batch keeps.
@@ -109,6 +114,7 @@ pub async fn propose_batches(
         last_batch_len = batch.len();
         was_full = !is_sole_voter && lanes.has_left_commands();
         if was_full {
+            // A full batch keeps fewer permits than it may have taken.
             let excess = permits.saturating_sub(full_batch_permits(&peers));
             drop(permit.split(excess));
         }
@@ -118,6 +124,7 @@ pub async fn propose_batches(
 
         log_time = batch.iter().map(|pending| pending.time).fold(log_time, u64::max);
         let clock = admission.now();
+        // Log time, which never goes back, can be ahead of the clock. Objects must not expire early because of that.
         let may_expire_early =
             log_time > clock && batch.iter().any(|pending| pending.depends_on_expiry);
         if may_expire_early
@@ -129,6 +136,7 @@ pub async fn propose_batches(
             continue;
         }
 
+        // The permits beyond those that a slow batch keeps are split off, so that they can be released early.
         let extra_permit = if is_sole_voter {
             None
         } else {
@@ -249,6 +257,7 @@ fn send_replies(
             }
         }
         Some(Err(error)) => {
+            // `proposed` tells the caller that the commands may have entered the log, and may still be committed.
             let (leader, proposed) = match error {
                 ClientWriteError::ForwardToLeader(forward) => {
                     (forward.leader_node, forward.reason == ForwardReason::NotLeader)

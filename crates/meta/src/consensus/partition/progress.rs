@@ -50,7 +50,8 @@ impl Partition {
         self.inner.progress.is_stalled.load(Relaxed)
     }
 
-    /// Whether this replica has stopped applying its log, or its Raft is stuck. A lost majority stalls only callers.
+    /// Whether this replica has stopped applying its log, or its Raft is stuck. A lost majority is no such stall: it
+    /// only makes commands and reads wait.
     pub fn has_own_stall(&self) -> bool {
         self.inner.progress.has_own_stall.load(Relaxed)
     }
@@ -83,8 +84,8 @@ impl Partition {
     fn check_entries(&self, detectors: &mut Detectors) -> bool {
         let applied = *self.inner.replica.applied.borrow();
         let is_behind = self.metrics().local_committed.is_some_and(|id| id.index > applied);
-        // A snapshot changes the applied index only once it is installed whole. Until then, the store's size shows the
-        // progress.
+        // While a snapshot is being installed, the store has no applied sequence and the applied index stands still.
+        // The store's size then shows the progress.
         let is_installing =
             is_behind && !self.is_leader() && applied_sequence(&*self.local_view()).is_none();
         let progress = if is_installing { self.store().size() } else { applied };

@@ -1,4 +1,7 @@
 //! Views of a replica's state, and what each of them is sure to include.
+//!
+//! A linearizable view usually needs a *read-index round*, in which a quorum confirms that this replica still leads. A
+//! recent view relies on the quorum's last response instead, and a local view on nothing.
 
 use super::{DEADLINE, LEASE, MAX_LEADER_SILENCE, Partition, RequestError, stopping_error};
 use crate::{
@@ -32,10 +35,12 @@ impl Partition {
             return Ok(self.inner.replica.store.snapshot());
         }
         self.check_is_leader()?;
+        // The clone counts this read as waiting, for the detection of stalls.
         let _waiting = self.inner.progress.reads.clone();
         self.await_unless_disk_hangs(false, self.confirm_leadership()).await?;
         self.inner.progress.confirmed_reads.fetch_add(1, Ordering::Relaxed);
         let view = self.inner.replica.store.snapshot();
+        // The partition has left this node meanwhile, so the store may already be cleared.
         if self.is_closed() {
             return Err(RequestError::NotLeader { leader: None, proposed: false });
         }
@@ -55,6 +60,7 @@ impl Partition {
                 && confirmed
                     .is_some_and(|at| openraft::Instant::elapsed(&*at) < proto::RECENT_READ_AGE)
         };
+        // After the start of a handover, the successor may lead before this replica learns of it.
         let is_handing_over =
             self.inner.handover_at.lock().is_some_and(|at| at.elapsed() < MAX_LEADER_SILENCE);
         (is_recent && !is_handing_over && !self.is_yielding())

@@ -1,4 +1,10 @@
 //! Proposes a command to a replica, and waits for its result.
+//!
+//! A single server keeps *copies* of its metadata on its data disks, and starts from the newest copy if the original is
+//! lost. So a proposal has three steps: check that the copies can be written, append the command to the log and apply
+//! it, and wait for the copies as long as the command's `Urgency` requires. `Idle` and `Background` commands never
+//! wait. A `WithinLag` command waits only while the copies are too far behind, and a `BeforeReply` command until it is
+//! copied.
 
 use super::{DEADLINE, Partition, RequestError, stopping_error, unknown_outcome};
 use crate::{
@@ -42,11 +48,12 @@ impl Partition {
         let copies = &self.inner.replica.copies;
         let urgency = self.urgency_of_copy(&command);
         copies.note_proposal(urgency);
-        // Only changes of buckets and objects need a majority of the disks. Without one, an operator must still be able
-        // to give disks up, and to revoke a key.
+        // Only changes of buckets and objects (`WithinLag`) need a majority of the disks with copies. Without that
+        // majority, an operator must still be able to give disks up, and to revoke a key.
         if urgency == Urgency::WithinLag && !is_startup_command(&command) {
             copies.check_majority()?;
         }
+        // The clone counts this command as waiting, for the detection of stalls.
         let waiting = self.inner.progress.commands.clone();
         let appending = self.append(clock, lifetime, writer, request, command);
         let response = self.await_unless_disk_hangs(true, appending).await?;
@@ -69,12 +76,13 @@ impl Partition {
             // passes, and the use of access keys.
             Command::OutboxDelivered { indexes } if indexes.is_empty() => Urgency::Idle,
             Command::AdvanceWorker(_) | Command::RecordKeyUses(_) => Urgency::Idle,
-            // A chunk server sends no heartbeat while it registers a volume, and the other disks may have to spin up.
+            // These must not wait for the copies, whose disks may have to spin up: a chunk server sends no heartbeat
+            // while it registers a volume.
             Command::RegisterVolume(_)
             | Command::OpenVolume(_)
             | Command::OpenKind { .. }
             | Command::SetLiveness { .. } => Urgency::Background,
-            // A takeover must bring back no deleted user or key.
+            // A start from a copy must bring back no deleted user or key.
             _ if self.id() == PartitionId::DIRECTORY => Urgency::BeforeReply,
             _ => Urgency::WithinLag,
         }
@@ -107,6 +115,8 @@ impl Partition {
         let has_inline_data = command.inline_data_bytes() > 0;
         // From `level::VERSIONS` on, an entry carries the clock, and the state machine judges expiry by itself.
         let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
+        // `time` is log time, which never goes back, and so can be ahead of the clock. The entry also reports a recent
+        // jump of the clock, which may be wrong.
         let ahead = time.saturating_sub(clock);
         let jump = applied_state.time.clock_jump(clock).filter(|_| !self.trusts_clock());
         let expires = lifetime.map(|lifetime| time.saturating_add(lifetime));

@@ -2,6 +2,9 @@
 //!
 //! An entry's keys are stored as one or more *lists*, in the same write as the entry's changes. So the lists match the
 //! state after any crash. They are removed once the entry is purged from the log.
+//!
+//! Only the keys of the snapshot's *base* are listed. The base is the file to which each snapshot appends its changes.
+//! It has all records except the short-lived ones and those of Raft.
 
 use kvstore::{Change, Read};
 use std::{
@@ -39,7 +42,8 @@ impl ChangedKeys {
         Ok(Some(Self { since: postcard::from_bytes(&bytes).map_err(io::Error::other)? }))
     }
 
-    /// Adds the lists to the batch of the entry at `index`, and removes some lists of entries up to `purged`.
+    /// Adds the lists of the entry at `index` to `batch`, that entry's changes. Also removes the lists of a few entries
+    /// up to `purged`, the last purged log index, and advances `since` past them.
     pub fn record(
         &mut self,
         view: &dyn Read,

@@ -1,4 +1,8 @@
 //! One partition's log, kept in the log shared by the process.
+//!
+//! The shared log has a *group* for each partition, with its entries and a few *registers*, which are small numbered
+//! values. A partition can leave this node and return. Each such replica, an *incarnation*, uses the same group, so the
+//! *fence* of a discarded replica is closed to end its reads.
 
 use super::{CommandBatch, EncodedEntry, Entry, LogId, TypeConfig, Vote};
 use crate::{
@@ -44,6 +48,7 @@ struct UnsyncedAppends {
 }
 
 impl UnsyncedAppends {
+    /// Whether the entry at `index` is not synced yet.
     fn include(&self, index: u64) -> bool {
         self.first_indexes.front().is_some_and(|first| *first <= index)
     }
@@ -277,8 +282,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.wal.put_later(self.group, COMMITTED, encoded).await.map_err(io::Error::other)
     }
 
-    /// A starting replica applies the log up to here, a few entries at a time. All later entries are read
-    /// into memory together when a leader reports them committed.
+    /// Returns the last entry that was saved as committed. A starting replica applies the log up to that entry, a few
+    /// entries at a time. All later entries are read into memory together when a leader reports them committed.
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let saved = self.wal.get(self.group, COMMITTED).map(|bytes| decode(&bytes)).transpose()?;
         match saved {

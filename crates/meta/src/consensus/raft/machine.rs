@@ -1,5 +1,12 @@
 //! The state machine that Raft drives. Commands pass through [`state::apply`] into the partition's store, together with
 //! the applied index.
+//!
+//! The store is not synced with each entry, so a start has three steps. `open` loads the store, and rebuilds it from a
+//! snapshot if the log was purged beyond it. `catch_up_to_snapshot` brings the store up to the newest snapshot.
+//! Openraft then applies the rest of the log.
+//!
+//! The snapshots of a large store are *incremental*: each entry records the keys that it changes, and a snapshot writes
+//! only those. An *incarnation* numbers the replicas of a partition that has left this node and returned.
 
 mod entry_write;
 
@@ -152,7 +159,8 @@ impl StateMachine {
         self.applied.map(|id| id.index)
     }
 
-    /// Whether the applied membership has a voter on another node, or an earlier incarnation on this one.
+    /// Whether another replica can have sent a snapshot: the applied membership has a voter on another node, or an
+    /// earlier incarnation on this one.
     fn has_other_voter(&self) -> bool {
         let node = self.log.node();
         let is_member = names_replica(&self.membership, node, self.log.incarnation());
@@ -315,6 +323,8 @@ impl StateMachine {
     fn install(&mut self, meta: &Meta, file: &SnapshotFile) -> io::Result<()> {
         let driver_records = raft_records(meta.last_log_id, &meta.last_membership)?;
         snapshot::restore(file, &*self.store, driver_records)?;
+        // The snapshot's records were not checked against the redundancy goals, so the last scan of those is out of
+        // date.
         self.applied_state.goal_watch.raise_alarm();
         self.load()
     }
@@ -504,8 +514,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         })
     }
 
-    /// A snapshot that is not ahead of the store is returned unverified, because openraft will not install it. At a
-    /// start, openraft needs only its log id. Later it sends the file to a follower, which verifies it.
+    /// Returns the newest usable snapshot, and writes a new one if the log needs it. A snapshot that is not ahead of
+    /// the store is returned unverified, because openraft will not install it. At a start, openraft needs only its log
+    /// id. Later it sends the file to a follower, which verifies it.
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         if let Some((last, snapshot)) = self.snapshot_known_to_log().await?
             && Some(last) <= self.applied

@@ -1,4 +1,10 @@
 //! Sends Raft messages to other nodes, over the `Peer` service.
+//!
+//! A node sends nothing until it is *admitted*: its peers have confirmed that its data directory is no older copy.
+//!
+//! A large cluster has several *replica sets*, groups of nodes between which a partition can move. Each move gives the
+//! partition's new replicas a new number, their *incarnation*, so a target with another incarnation is in another set.
+//! Such a target first gets a *copy*, which is a snapshot or old log entries, at a limited rate.
 
 use super::{
     Snapshot, SnapshotFile, TypeConfig, Vote, address_of, command_bytes, encode, incarnation_of,
@@ -255,8 +261,8 @@ impl RaftNetworkV2<TypeConfig> for RaftConnection {
 }
 
 impl RaftConnection {
-    /// Delays old entries as the rate of moves requires. New entries pass at once: writes wait for them during the
-    /// switch, and the target of a busy partition would never catch up.
+    /// Delays the entries up to `copy_end` as the rate of moves requires. Later entries pass at once: writes wait for
+    /// them while the target's set becomes the voters, and the target of a busy partition would never catch up.
     async fn pace_copy(
         &self,
         request: AppendEntriesRequest<TypeConfig>,
@@ -343,7 +349,8 @@ impl RaftConnection {
     }
 }
 
-/// Sends `first`, and then the snapshot file in parts, at the copy rate of `limit`. Returns whether all of it was sent.
+/// Sends `first`, and then the snapshot file in parts, at the copy rate of `limit` if that is given. Returns whether
+/// all of it was sent.
 async fn send_parts(
     first: v1::SnapshotPart,
     file: SnapshotFile,

@@ -2,6 +2,8 @@
 //!
 //! Each message is a call of its own, so messages can overtake each other. Every message but the first of a stream is
 //! marked as *pipelined*, and the follower holds it back until the previous entries have arrived.
+//!
+//! The peer's *send window* limits the bytes that are unacknowledged on its link, for all partitions together.
 
 use super::{Raft, TypeConfig, command_bytes};
 use crate::peers::window::{Reservation, SendWindow};

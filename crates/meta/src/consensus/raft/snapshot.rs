@@ -2,6 +2,9 @@
 //!
 //! A snapshot is written or received as a `.tmp` file, and then renamed to `INDEX.snapshot`, after its log index. An
 //! [`incremental`] snapshot is named `INDEX.N.snapshot`, and continues in its *base*, the file `N.base`.
+//!
+//! The newest two snapshots are *retained*. `verification` checks the files of an earlier process, and renames a
+//! damaged one to `.snapshot.damaged`.
 
 use crate::storage::copies::{SourceFile, SourceSnapshot};
 use bytes::Bytes;
@@ -52,7 +55,8 @@ pub struct SnapshotFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     file: Arc<dyn File>,
-    /// The base file of an incremental snapshot, and a length that covers this snapshot. Reads continue there.
+    /// The base file of an incremental snapshot, and how many of its bytes may be read. Reads continue there after the
+    /// end of `file`.
     base: Option<(Arc<dyn File>, u64)>,
     verified: Arc<Mutex<Verifications>>,
     /// For a temporary file: deletes it on drop.
@@ -198,8 +202,8 @@ impl SnapshotDir {
         Ok(())
     }
 
-    /// Names of the complete snapshots, oldest first: they carry the log index in fixed width. Of snapshots that share
-    /// a base, as a crash may leave them, only the newest counts.
+    /// Names of the complete snapshots, oldest first: they carry the log index in fixed width. A crash may leave two
+    /// snapshots that share a base. Only the newer of them is listed.
     fn names(&self) -> io::Result<Vec<String>> {
         let mut names: Vec<String> = Vec::new();
         for name in self.all_names()? {

@@ -21,6 +21,7 @@ pub(super) struct EntryWrite {
     pub(super) commands: Option<Vec<state::Entry>>,
     /// The new applied log id, and the membership.
     pub(super) raft_records: Vec<Change>,
+    /// Set if the store records the keys that each entry changes, for incremental snapshots.
     pub(super) changed_keys: Option<ChangedKeys>,
     /// The index up to which the log is purged.
     pub(super) purged: u64,
@@ -57,6 +58,7 @@ impl EntryWrite {
             }
         }
         changes.extend(self.raft_records);
+        // This writes the changes to the store, and checks new chunk maps against the redundancy goals.
         self.applied_state.goal_watch.write(&*self.store, changes).map_err(io::Error::other)?;
         if let Some(status) = status {
             self.applied_state.update(&status);
@@ -66,7 +68,8 @@ impl EntryWrite {
     }
 }
 
-/// Logs and counts each underflow. In the builds of the tests and the simulation, an underflow is also a panic.
+/// Logs and counts each underflow: a command has subtracted more from a counter than the counter held. In the builds of
+/// the tests and the simulation, an underflow is also a panic.
 fn report_underflows(partition: PartitionId, underflows: &[Underflow]) {
     let is_test_build = cfg!(any(debug_assertions, feature = "planted-faults"));
     for Underflow { counter, missing } in underflows {

@@ -1,10 +1,11 @@
 //! Incremental snapshots, which large partitions take.
 //!
-//! Such a snapshot has two files. `INDEX.N.snapshot` holds the short-lived records, and is new each time. `N.base`
-//! holds all other records: a full copy, followed by the changes that later snapshots appended.
+//! Such a snapshot has two files. `INDEX.N.snapshot` holds the short-lived records (inline data and recorded replies),
+//! and is new each time. `N.base` holds all other records: a full copy, followed by the changes that later snapshots
+//! appended.
 //!
-//! A new snapshot extends the base of the older retained snapshot, and replaces that snapshot. So the two retained
-//! snapshots never share a file, and an interrupted append leaves both intact.
+//! A partition retains two snapshots. A new snapshot extends the base of the older one, and replaces that snapshot. So
+//! the two retained snapshots never share a file, and an interrupted append leaves both intact.
 
 use super::{
     Meta, RETAINED, SnapshotDir, SnapshotFile, SnapshotFormat,
@@ -85,7 +86,8 @@ impl Base {
     fn is_bloated(&self, store_bytes: u64) -> bool {
         let BaseInfo { bytes, full_bytes, .. } = self.info;
         let is_larger_than_store = bytes > store_bytes + store_bytes / 4;
-        // If the store compresses better, even a new base is larger than the store. So the base must also have grown.
+        // If the store compresses better than snapshots do, even a new base is larger than the store. So the base must
+        // also have grown since its full copy.
         let has_grown = bytes > full_bytes + MIN_GROWTH_BYTES.max(full_bytes / 8);
         // Deletions shrink the store, but add little to a base.
         let has_store_shrunk = bytes > 2 * store_bytes + UNCOUNTED_STORE_BYTES;
@@ -112,7 +114,7 @@ impl SnapshotDir {
         });
         let base = match extended {
             Some(base) => {
-                // An open scan keeps the store's garbage, as a view does.
+                // The full scan is not needed, and would keep the store from deleting replaced files.
                 drop(all);
                 base
             }
@@ -131,9 +133,10 @@ impl SnapshotDir {
     }
 
     /// Appends the changes since the older snapshot to its base, and verifies them. Returns `None` if a new base is
-    /// needed. `view` knows the changes only for a snapshot at one of the `usable_indexes`.
+    /// needed. The store has recorded the changed keys only since some log index, so the older snapshot must be at one
+    /// of the `usable_indexes`.
     ///
-    /// Takes the view by value, to drop it before the long steps: a view keeps all of the store's garbage.
+    /// Takes the view by value, to drop it before the long steps: a view keeps the store from deleting replaced files.
     fn extend_older_base(
         &self,
         view: Box<dyn Read>,

@@ -2,6 +2,10 @@
 //!
 //! A verification reads the whole snapshot, which would delay every start. So it is put off until the snapshot matters:
 //! a store is rebuilt from it, the log is purged up to it, or a follower has rejected it.
+//!
+//! A damaged snapshot is *set aside*: renamed to `NAME.damaged`. An incremental snapshot continues in a second file,
+//! its *base*, whose number is in the snapshot's name. `rename_lock` keeps snapshots from being renamed or deleted, and
+//! `write_lock` keeps bases from being written.
 
 use super::{Meta, RETAINED, SnapshotDir, SnapshotFile, base_number, format, index_in};
 use disk::OpenMode;
@@ -108,14 +112,15 @@ impl SnapshotDir {
     /// least of all a log purge.
     fn verify_or_set_aside(&self, name: &str, file: &SnapshotFile) -> io::Result<Option<Meta>> {
         let path = &file.path;
+        // An earlier verification no longer counts if the base is gone.
         if file.lacks_base(name) {
             self.verified.lock().intact.remove(path);
         }
         if let Some(meta) = self.verified.lock().intact.get(path) {
             return Ok(Some(meta.clone()));
         }
-        // The scan runs without `rename_lock`, because the copies of the metadata would wait for it. So the file may
-        // have been removed or replaced by the time it ends.
+        // The scan runs without `rename_lock`, because the task that copies the metadata to the data disks would wait
+        // for that lock. So the file may have been removed or replaced by the time it ends.
         let scanned = file.scan(&mut |_, _| Ok(()));
         let _guard = self.rename_lock.lock();
         let is_retained = self.disk.exists(path)?;
