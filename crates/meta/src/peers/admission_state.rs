@@ -2,6 +2,10 @@
 //!
 //! A *boot* is one run of a node. Each node records its peers' boots and how far they have synced their logs, and so
 //! notices a peer that starts from an older copy of its data directory (see `startup::admission`).
+//!
+//! A node is *admitted* once its peers have accepted its boot. An admitted node still *yields*, and so does not lead,
+//! while its clock is skewed, its log disk hangs, or for a while after that disk has filled up. Every message between
+//! peers names its sender's boot, clock and load, so those are recorded here too.
 
 use super::{
     clock_skew::{ClockSkew, PeerClocks},
@@ -127,6 +131,7 @@ impl AdmissionState {
     /// Adopts a peer set: compares clocks with its voters, and drops the boot records of non-members.
     pub fn set_peers(&self, peer_set: &PeerSet) {
         *self.voters.lock() = peer_set.voters();
+        // An empty set means that the membership is not known yet.
         if peer_set.nodes.is_empty() {
             return;
         }
@@ -136,8 +141,8 @@ impl AdmissionState {
         }
     }
 
-    /// Compares clocks with these voters too. A node outside set 0 hears only one voter of the directory, the leader, and
-    /// two clocks do not show which one is wrong.
+    /// Compares clocks with these voters too. In a large cluster only the first replica set votes in the directory. A
+    /// node of another set hears only the leader among those voters, and two clocks do not show which one is wrong.
     pub fn set_clock_peers(&self, voters: BTreeSet<u64>) {
         *self.clock_peers.lock() = voters;
     }
@@ -291,7 +296,8 @@ impl AdmissionState {
         voters.is_empty() || voters.contains(&node) || self.clock_peers.lock().contains(&node)
     }
 
-    /// Inspects a peer's rejection of a message: a later boot may have replaced this one.
+    /// Records a peer's rejection of a message if it is permanent: a conflict about this node means that the peer knows
+    /// a later boot of it.
     pub fn note_rejection(&self, status: &tonic::Status) {
         let error = proto::from_status(status);
         if (error.kind, error.subject) == (ErrorKind::Conflict, Subject::Node) {
@@ -327,7 +333,8 @@ impl AdmissionState {
         if updated != current {
             self.wal.put(PartitionId::DIRECTORY.0, BOOT_RECORDS_REGISTER, encode(&updated)).await?;
         }
-        // A message from the peer's previous boot may have arrived meanwhile. If so, the records must be saved again.
+        // Only now do the records in memory change. A message from the peer's previous boot may have arrived meanwhile,
+        // and cause a rejection. The saved records are then wrong, and must be saved again.
         let verdict = self.boot_records.lock().admit(request);
         self.is_dirty.fetch_or(verdict.is_err(), Ordering::Relaxed);
         Ok(verdict)

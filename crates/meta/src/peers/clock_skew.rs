@@ -1,8 +1,8 @@
 //! Detects clock skew against a node's peers.
 //!
-//! The leader's clock advances a partition's log time, which never goes back. A clock far ahead would
-//! permanently move versions, leases and expiry times into the future. No node knows the true time, but the
-//! median of all clocks lies between two correct ones as long as most are correct.
+//! The leader's clock advances a partition's log time, the timestamp of its commands, which never goes back. A clock
+//! far ahead would permanently move versions, leases and expiry times into the future. No node knows the true time, but
+//! the median of all clocks lies between two correct ones as long as most are correct.
 
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
@@ -75,6 +75,7 @@ impl PeerClocks {
             && expected.min(own_clock).saturating_sub(clock) > MAX_LAG
             && !self.confirm(node, reading)
         {
+            // The message may have been delayed, so the previous reading is carried forward.
             reading = Reading { clock: expected, received: now, agreed: true };
         } else {
             self.unconfirmed.remove(&node);

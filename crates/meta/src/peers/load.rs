@@ -65,11 +65,13 @@ impl LoadState {
         upper_median(voters.map(|peer| Duration::from_millis(millis(&peer.load).into())))
     }
 
+    /// Whether this node's log is much slower than those of most other voters. False if none of them has reported.
     fn has_slow_syncs(&self) -> bool {
         let Some(usual) = self.of_most_voters(|load| load.sync_millis) else { return false };
         let bound = (usual * SLOW_FACTOR).max(MIN_SLOW_SYNC);
         if self.own.has_slow_syncs {
-            // A disk near the bound must not lose and regain its partitions in turn.
+            // A slow disk stays slow until a sync takes at most half the bound. Otherwise a node near the bound would
+            // lose and regain its leadership in turn.
             return self.syncs.front().is_some_and(|last| *last > bound / 2);
         }
         // A sync returns only once its thread gets a processor, so this node's lag explains some delay.

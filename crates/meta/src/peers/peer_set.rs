@@ -2,6 +2,8 @@
 //!
 //! A node that was offline during a membership change has an outdated set in its log. Nodes therefore exchange
 //! their sets, and each uses the newest one that includes it.
+//!
+//! *Admission* is the check by which these peers confirm that a starting node's data directory is no older copy.
 
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};

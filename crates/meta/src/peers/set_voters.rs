@@ -1,5 +1,10 @@
-//! The nodes that share data partitions with a starting node. They know best what the node has acknowledged, so its
-//! admission waits for them as well as for the directory's voters.
+//! The nodes that share data partitions with a starting node.
+//!
+//! A starting node needs *admission*: its peers confirm that its data directory has everything that it has
+//! acknowledged. A large cluster divides its nodes into *replica sets*, each of which holds some partitions. The voters
+//! of the node's own set know best what it has acknowledged, so the admission waits for them as well as for the
+//! directory's voters. It also waits for the other set of a move during the *switch*, the stage in which the target's
+//! nodes become the partition's voters.
 
 use model::{MoveStage, NodeId, SetId, SetLayout};
 use proto::v1;
@@ -23,6 +28,7 @@ impl SetVoters {
         let mut voters = Self { epoch: layout.epoch, ..Self::default() };
         let Some(set) = layout.set_of(node) else { return voters };
         for assignment in layout.assignments.values() {
+            // The node's set neither holds this partition nor receives it.
             if assignment.incarnation_in(set).is_none() {
                 continue;
             }
