@@ -2,6 +2,9 @@
 //! this node directly, and the requests of the gateways that report to this node.
 //!
 //! Everything is in memory and is pruned on access, so an idle node runs no timer.
+//!
+//! The `Recorder` counts the native calls. They are then added to the state like a gateway's report. A *watch* is a
+//! running trace of requests, whose reader polls this node.
 
 mod history;
 mod servers;

@@ -1,4 +1,5 @@
-//! Accounting of inline data that a node has accepted but not yet logged or packed.
+//! Accounting of inline data that a node has accepted but not yet logged or packed. *Inline data* is the content of a
+//! small object, which stays in the metadata until the packer moves it into a pack.
 
 use model::Error;
 use parking_lot::Mutex;

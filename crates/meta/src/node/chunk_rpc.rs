@@ -114,8 +114,9 @@ impl Node {
         }
     }
 
-    /// Makes a volume's listings reflect its files as of `since` or later. Returns false while the check is running.
-    /// A check that no caller finds urgent leaves most of the disk's time to clients.
+    /// Asks a chunk server to compare a volume's index with its files, unless it has done so after `since`. Returns
+    /// true once that check is done, and false while it is running. A check that no caller finds urgent leaves most of
+    /// the disk's time to clients.
     pub(crate) async fn check_files(
         &self,
         volume: &Volume,
@@ -196,6 +197,8 @@ impl Node {
         volume: &Volume,
         chunks: &[ChunkName],
     ) -> Result<Vec<(ChunkName, String)>, Error> {
+        // A single server copies its metadata to its data disks. No chunk is deleted while a copy may still refer to
+        // it.
         self.copies.wait_before_deletion().await?;
         let request = v1::DeleteChunksRequest {
             volume: volume.id.0,

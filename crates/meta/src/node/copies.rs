@@ -37,7 +37,8 @@ impl RunningCopies {
 
 impl Node {
     /// Keeps copies of this node's directory on the server's volumes, for as long as the node has no peers. Call this
-    /// before the node serves or runs its workers. A newer or forked copy is a fatal error of the node.
+    /// before the node serves or runs its workers. If a volume has a copy that is newer than the directory, or has
+    /// diverged from it, the node fails.
     ///
     /// # Errors
     /// The node's directory cannot be read or written.
@@ -76,12 +77,15 @@ impl CopySource for Node {
             || self.registry.layout().map_or(0, member_count) > 1
     }
 
+    /// The identities of the volumes that an operator has marked out.
     fn given_up(&self) -> BTreeSet<String> {
         let Ok(map) = self.registry.logged_map() else { return BTreeSet::new() };
         let out = map.volumes.iter().filter(|volume| volume.administrative == Administrative::Out);
         out.map(|volume| volume.identity.clone()).collect()
     }
 
+    /// Opens what a copy needs besides the log: `node.json`, the `server_files` that lie beside the data directory, and
+    /// the newest snapshot of each partition.
     fn open_files(&self, server_files: &[&str]) -> io::Result<SourceFiles> {
         let disk = &*self.seams.disk;
         let dir = &self.config.data_dir;

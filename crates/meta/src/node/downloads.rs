@@ -1,6 +1,7 @@
 //! Tracks downloads in progress, to postpone the deletion of their data.
 //!
-//! Only the leader tracks them, in memory. A new leader learns of them when the readers renew.
+//! A reader *pins* the blobs that it reads, and renews its pins at intervals. Only the leader tracks the pins, in
+//! memory. A new leader learns of them from the renewals.
 
 use model::{AccountName, BlobId};
 use parking_lot::Mutex;

@@ -1,6 +1,7 @@
 //! Reads of partitions, whether this node or another replica set holds them.
 //!
-//! A *holder* is a node that has a replica of the partition. The caller names the reads that it needs (`reads`), and a
+//! A large cluster divides its metadata nodes into *replica sets*, each of which holds some of the data partitions. A
+//! *holder* is a node that has a replica of the partition. The caller names the reads that it needs (`reads`), and a
 //! holder runs them and returns the records that they touched. The caller then runs the same functions of `state::read`
 //! on that [excerpt](kvstore::Excerpt) as on a local replica. `holders` finds the nodes to call, `fetch` calls them,
 //! and `groups` polls the other sets for the figures that need not be current.
@@ -139,6 +140,7 @@ impl Node {
                     .map_err(|error| Error::unavailable(error.message))?;
             }
             let view = PartitionView::of_replica(partition, self.now());
+            // With sets, a replica can lose its state to a snapshot or a move. Another holder then serves the read.
             if !self.has_sets() || view.has_state() {
                 return Ok(view);
             }

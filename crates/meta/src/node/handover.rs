@@ -1,4 +1,9 @@
 //! Passing leadership to another node, which takes a round trip or two instead of an election timeout.
+//!
+//! A *successor* is a voter that could lead instead of this node. A node's *penalty* grows with its broken or slow
+//! network links and with a slow log disk, and the node with the lowest penalty is preferred. To *probe* its links, a
+//! node calls every other server, and reports those that fail. A replica that *yields* neither leads nor starts
+//! elections.
 
 use super::{
     Node,
@@ -15,8 +20,8 @@ use tokio::time::timeout;
 /// A successor must have responded to the leader within this time.
 const MAX_SILENCE: Duration = Duration::from_secs(1);
 
-/// How long a follower, or a chunk server, has been silent while that silence counts as new. During this time a leader
-/// probes its own links and those of its successors. Later the daemons' reports of faulty links have arrived.
+/// The silence of a follower, or of a chunk server, is *new* while its length is in this range. During that time a
+/// leader probes its own links and those of its successors. Later it can rely on the daemons' reports of faulty links.
 const NEW_FOLLOWER_SILENCE: Range<Duration> = MAX_SILENCE..Duration::from_secs(10);
 const NEW_CHUNK_SERVER_SILENCE: Range<Duration> = Duration::from_secs(2)..Duration::from_secs(10);
 
@@ -215,7 +220,7 @@ impl Node {
         at.elapsed() < RETRY_DELAY && !was_only_late
     }
 
-    /// Whether another node would accept only deletes.
+    /// Whether another node's metadata disk is so full that it would accept only deletes.
     pub(crate) fn lacks_space(&self, id: u64) -> bool {
         self.admission.loads.of_peer(id).lacks_space
     }

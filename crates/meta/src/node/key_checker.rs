@@ -107,6 +107,8 @@ impl KeyChecker {
         stored: Option<&KeyHash>,
         client: ClientKind,
     ) -> Result<bool, Error> {
+        // Without a stored hash of the key's form, the key is still hashed, with a zero salt, so that the rejection
+        // takes as long as any other.
         let stored = stored.and_then(StoredHash::parse);
         if key.is_generated() {
             let (salt, expected) = match stored {

@@ -1,7 +1,8 @@
 //! Slows down the guessing of passwords.
 //!
-//! Attempts count for each pair of user name and client address. Many different wrong passwords block that pair. A
-//! repeated wrong password blocks only itself, so that a client with an outdated password locks nobody out.
+//! Attempts count for each *client*: a pair of a user name and the network address that it comes from. Many different
+//! wrong passwords block that pair. A repeated wrong password blocks only itself, so that a client with an outdated
+//! password locks nobody out.
 //!
 //! A pair that has logged in is *known*, and has a count of its own. All other pairs are *strangers*, which may have to
 //! share a count. So attempts with other names or from other addresses never delay a known pair. Wrong passwords with
@@ -47,8 +48,8 @@ enum EntryKey {
     Name(Option<IpAddr>, [u8; 32]),
     /// The names of a network beyond [`MAX_NAMES`].
     Network(Option<IpAddr>),
-    /// Some of the networks that found the table full. No entry is evicted instead, because its client would get new
-    /// guesses.
+    /// Shared by some of the networks that found the table full. Evicting an entry for them would give that entry's
+    /// client new guesses.
     Overflow(u16),
 }
 
@@ -148,6 +149,7 @@ impl LoginThrottle {
         let id = guess_id(client, password);
         let keys = EntryKeys::of(client);
         let mut strangers = self.strangers.lock();
+        // `begin` has put a stranger's guess into one of these entries.
         for key in [keys.name, keys.network, keys.overflow] {
             let Some(guesses) = strangers.get_mut(&key) else { continue };
             guesses.end(id, is_valid);

@@ -1,4 +1,8 @@
 //! This node's view of the cluster's metadata nodes.
+//!
+//! The *peer set* is the membership of the directory's Raft group. A node that missed a change learns the newer set
+//! from its peers. A large cluster divides its nodes into *replica sets*. Only the first, set 0, votes in the
+//! directory, and the nodes of the others are learners.
 
 use super::Node;
 use crate::peers::peer_set::PeerSet;
@@ -42,9 +46,9 @@ impl Node {
         self.peer_set().voters().into_iter().eq([self.id.0])
     }
 
-    /// This node's generation (`Era` on the wire), as it is sent to chunk servers. Each restore of the cluster begins
-    /// a new generation. The message lists only the nodes of set 0: a generation cannot work without that set, and no
-    /// other set can join a restored cluster during its recovery.
+    /// This node's generation (`Era` on the wire), as it is sent to chunk servers. Each restore of the cluster begins a
+    /// new generation. The message lists the nodes of set 0, and those in no set. It omits the other sets, because a
+    /// generation cannot work without that set, and no other set can join a restored cluster during its recovery.
     pub(crate) fn generation(&self, map: &ClusterMap) -> Result<v1::Era, model::Error> {
         let layout = self.registry.layout()?;
         Ok(v1::Era {

@@ -3,6 +3,10 @@
 //! `open` and `replica` start it, and `replicas` follows moves of partitions. `registry` has the cluster map,
 //! `chunk_rpc` calls chunk servers, and `packer` calls the packer.
 //! The other modules each hold one part of the shared state.
+//!
+//! A node is *admitted* once its peers have confirmed that its data directory is no older copy. Until then it takes no
+//! part in Raft. A replica *yields* while it should not lead, and is *stalled* while work waits and none completes. A
+//! large cluster divides its nodes into *replica sets*, each of which holds only some of the data partitions.
 
 mod activity;
 pub(crate) mod backlog;
@@ -179,9 +183,9 @@ impl Node {
 
     /// Enables elections and heartbeats on each replica, unless it must yield leadership.
     ///
-    /// A follower's elections stay off until it has observed its leader's silence. Openraft's timer also runs while the
-    /// process is suspended, and followers that resume together would pass each other's pre-votes.
-    /// The silence must also be longer than the load of both nodes explains.
+    /// A follower's elections stay off until its leader has been silent for a while during which this process ran.
+    /// Openraft's own timer also counts a suspension of the process, so followers that resume together would depose a
+    /// healthy leader. The silence must also be longer than the load of both nodes explains.
     pub(crate) fn update_leadership(&self) {
         for partition in self.partitions.values() {
             let may_lead = !partition.is_yielding();
@@ -222,6 +226,7 @@ impl Node {
 
     /// When the cluster was last restored, in microseconds since 1970; 0 if it never was.
     pub fn restored_at(&self) -> Result<u64, model::Error> {
+        // The generation is the time of the restore, in seconds.
         Ok(self.registry.generation()? * 1_000_000)
     }
 
@@ -336,6 +341,7 @@ impl Node {
         if partition.has_leader() || partition.has_own_stall() {
             return false;
         }
+        // With sets, a replica that is still being copied, or has left its group, serves nothing and does not count.
         !self.has_sets() || partition.id() == PartitionId::DIRECTORY || partition.is_serving()
     }
 }

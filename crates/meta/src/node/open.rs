@@ -1,4 +1,9 @@
 //! Opening and closing a node.
+//!
+//! A start loads the node's identity (`node.json`), opens the log, records a new *boot* (one run of the node), and
+//! opens the state stores and the replicas. The node takes part in Raft only once its peers have *admitted* that boot,
+//! which shows that the data directory is no older copy. A sole voter takes part at once. A data directory that the
+//! peers have rejected for good is *quarantined*.
 
 use super::{
     Node, NodeState,
@@ -66,6 +71,7 @@ impl Node {
             return Err(Error::Quarantined { path: config.data_dir, why });
         }
         let set = own_set(identity.as_ref(), &config)?;
+        // The ballast is a set of files that the node deletes to gain space when its disk is full.
         let ballast = Ballast::open(&config, seams.disk.clone()).await;
         if identity.is_none() {
             create_directories(&config, &seams, set)?;
@@ -280,6 +286,7 @@ fn begin_boot(
     wal: &Wal,
 ) -> Result<(NodeIdentity, Boot), Error> {
     let is_log_empty = wal.groups().is_empty();
+    // `found` is the log's last sequence number when that boot began.
     let sequence_at_last_start =
         identity.as_ref().and_then(|i| i.boot.as_ref()).map_or(0, |boot| boot.found);
     // The missing part held votes and acknowledged entries. Without them this would be a different
@@ -308,11 +315,13 @@ fn begin_boot(
     }
     let is_alone =
         config.join.is_empty() && config.peers.iter().all(|peer| *peer == config.address);
+    // A new node without peers has nobody who could admit it.
     let needs_no_admission = identity.is_none() && is_alone;
     let random = || u64::from_le_bytes(seams.random_bytes());
     let mut identity =
         identity.unwrap_or_else(|| NodeIdentity::new(NodeId(random().max(1)), config.partitions));
     identity.set = set;
+    // A node that neither belongs to a cluster nor has begun to found one joins the configured cluster.
     let has_no_cluster = identity.cluster.is_none() && identity.founding.is_none();
     if has_no_cluster && !config.join.is_empty() {
         identity.joining = true;

@@ -1,4 +1,7 @@
 //! The packer that is attached to a node, and the node's calls to it. [`crate::packs`] exports the interface.
+//!
+//! A small object is first stored as *inline data*, in the metadata. The packer later moves many such objects into a
+//! *pack*, a blob on the volumes. To *unpack* an object is to give it chunks of its own.
 
 pub(crate) mod full;
 pub(crate) mod reencoding;
@@ -41,9 +44,9 @@ pub trait PackerBackend: Send + Sync + 'static {
         content: SmallObjectInfo,
     ) -> BoxFuture<'_, Result<(), Error>>;
 
-    /// Recovers small objects from a blob that the metadata does not know. The blob is a pack or, if `only` is set, may
-    /// hold just that object. Objects whose version records point to packs from before the log time `restored` are
-    /// written to a new pack. Returns the containers of the objects that have no version record.
+    /// After a restore, recovers small objects from a blob that the metadata does not know. The blob is a pack or, if
+    /// `only` is set, may hold just that object. An object is written to a new pack if its version record points to a
+    /// pack from before the log time `restored`. Returns the containers of the objects that have no version record.
     fn recover(
         &self,
         handle: PartitionHandle,
@@ -129,8 +132,9 @@ impl Node {
         unique.into_iter().collect()
     }
 
-    /// Whether writes are rejected for lack of space that deleting chunks would free. A low metadata disk
-    /// counts only if a volume is about as low: the two may share a disk, and then no volume fills up.
+    /// Whether writes are rejected for lack of space that deleting chunks would free. That is so if the default policy
+    /// lacks volumes with space. It is also so if both the metadata disk and a volume are low: the two may share a
+    /// disk, and writes then stop before the volume is full.
     pub(crate) fn volumes_are_full(&self) -> bool {
         let Ok(map) = self.registry.map() else { return false };
         let low_bytes = self.config.reserve_bytes.saturating_mul(2);

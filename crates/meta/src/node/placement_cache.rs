@@ -1,6 +1,6 @@
-//! Caches the [`VolumeLine`]s of recent placements. A line is the volumes in one random order, from which a placement
-//! draws a few. Building a line sorts all volumes, so without the cache a placement would cost more in a larger
-//! cluster.
+//! Caches the [`VolumeLine`]s of recent placements. A line is a list of the volumes in one random order, from which a
+//! placement draws a few. Building a line sorts all volumes, so without the cache a placement would cost more in a
+//! larger cluster.
 
 use model::{Class, ClusterMap, Spread, VolumeId};
 use parking_lot::Mutex;

@@ -1,9 +1,11 @@
 //! Enforces the quotas of accounts, whose containers are spread over many partitions.
 //!
 //! The state machine checks a write against the account's usage in its own partition, plus the usage in the other
-//! partitions, which the leader puts into the command. While the write is in flight, this module keeps the other writes
-//! that this node leads from invalidating that second number. Writes that clearly fit run concurrently; the others run
-//! one at a time.
+//! partitions, which the leader puts into the command. Other writes in flight can make that second number too low. So
+//! each write first *reserves* its growth in the account's *ledger* on this node. If the usage plus all reservations
+//! clearly fits, the write runs concurrently with the others. Otherwise it runs alone, against the confirmed usage.
+//!
+//! In a large cluster, some partitions are on other *replica sets* of nodes, and their usage is read over the network.
 
 mod foreign;
 mod marks;
@@ -29,8 +31,8 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
-/// Timeout for reading the quota and acquiring the lock, and again for the replicas to catch up. The age limit for
-/// inline data leaves two seconds for both.
+/// Timeout for reading the quota and acquiring the lock, and again for the replicas to catch up. Both together must
+/// stay within two seconds, because a command with inline data is rejected once it is too old.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A write of this size (16 TiB) or more always runs alone. It could saturate the sum of the reservations, from which
@@ -180,7 +182,7 @@ impl Node {
         growth: Usage,
         started: Instant,
     ) -> Result<(QuotaReservation, QuotaState), Error> {
-        // Other nodes may lead other partitions, and each may reserve as much.
+        // Other nodes may lead other partitions. The worst case assumes that each has reserved as much as this node.
         let mut nodes = partition.voter_count().max(1);
         if self.has_sets() {
             nodes = nodes.max(self.registry.layout()?.voter_count());

@@ -1,5 +1,8 @@
 //! This node's current view of the cluster: the map from its replica of the directory, and the latest heartbeat of
 //! every volume, which is not logged.
+//!
+//! The *logged* map is the one in the directory. The *merged* map adds the free space, score and liveness from the
+//! heartbeats. A server's *lag* is how late its timers fire for lack of processor time, and does not count as silence.
 
 mod repair_space;
 pub(crate) mod sleep;
@@ -25,7 +28,7 @@ use transport::load::Stopwatch;
 /// A cluster map, and the goals of the same epoch.
 type MapAndGoals = (Arc<ClusterMap>, Arc<Goals>);
 
-/// A value from the directory, after the applied index at which it was read. It is valid until that index changes.
+/// The directory's applied index, and a value that was read at that index. The value is valid until the index changes.
 type DirectoryCache<T> = Mutex<Option<(u64, T)>>;
 
 /// A volume's latest heartbeat.
@@ -394,8 +397,8 @@ impl ClusterRegistry {
             .is_some_and(|heartbeat| heartbeat.silence() <= self.heartbeat_timeout)
     }
 
-    /// Whether a volume has been down for longer than a restart takes, also since this node's own start. `now` is the
-    /// cluster's time.
+    /// Whether a volume has been down for longer than a restart takes, and this node has run for at least as long.
+    /// `now` is the cluster's time.
     pub fn stays_down(&self, volume: &model::Volume, now: u64) -> bool {
         let down_for = |since| Duration::from_micros(now.saturating_sub(since));
         self.started.elapsed() >= RESTART_TIME
@@ -439,7 +442,8 @@ impl ClusterRegistry {
         Ok(volumes.filter(|volume| volume.liveness == Liveness::Up).all(|volume| works(volume.id)))
     }
 
-    /// Volumes whose logged liveness contradicts their heartbeats, with the correct liveness.
+    /// Volumes whose logged liveness contradicts their heartbeats, with the correct liveness. `leading_since` runs
+    /// since this node became the directory's leader.
     pub fn liveness_changes(
         &self,
         leading_since: Stopwatch,

@@ -2,6 +2,8 @@
 //!
 //! `assignments` decides which replicas to open and to discard, `files` changes the data directory, and `tasks` runs
 //! background work beside each replica.
+//!
+//! A large cluster divides its metadata nodes into *replica sets*, each of which holds some of the data partitions.
 
 mod assignments;
 mod files;

@@ -2,6 +2,9 @@
 //!
 //! A committed entry is in the log of every later leader. So a leader that lacks one has been rolled back, together
 //! with a majority, and the orphan chunks on the volumes may belong to the objects that it has forgotten.
+//!
+//! With each heartbeat, a chunk server sends the entries that its volumes *remember*. The leader checks them against
+//! its log, and responds with newer entries to remember.
 
 use super::Node;
 use crate::consensus::{partition::Partition, raft::LogStore};
@@ -41,8 +44,9 @@ impl Node {
             if !self.copies.is_copying() {
                 result.to_remember.extend(check.partition.entry_to_remember());
             } else if check.was_remembered {
-                // The volumes must forget the entry while they hold copies of this node's directory. Those copies undo
-                // a rollback by themselves, and a start from a copy gives up the last second on purpose.
+                // This single server keeps copies of its data directory on the volumes, so an entry of zeros makes them
+                // forget theirs. The copies undo a rollback by themselves. And a start from a copy may lose the last
+                // second of changes, which must not count as a rollback.
                 let nothing =
                     CommittedEntry { partition: check.partition.id().0, term: 0, index: 0 };
                 result.to_remember.push(nothing);

@@ -1,4 +1,8 @@
 //! A node's clock, the cluster time, and the expiry and revocation of tokens.
+//!
+//! Three times occur here. The *clock* is this node's own. The *cluster time* is that of the directory's leader. A
+//! partition's *log time* is the timestamp of its commands. It follows its leader's clock but never goes back, so it
+//! can be ahead of both.
 
 use super::Node;
 use crate::consensus::raft::applied_sequence;
@@ -33,13 +37,13 @@ impl Node {
         self.cluster_time().unwrap_or_else(|| self.now())
     }
 
-    /// The clock by which this node reports whether a version is locked: the cluster's time. Only the state machine
-    /// decides whether a lock stops a command.
+    /// The clock by which this node reports whether a version is under an object lock: the cluster's time. Only the
+    /// state machine decides whether a lock stops a command.
     pub(crate) fn lock_clock(&self) -> LockClock {
         LockClock::without_jumps(Date::from_micros(self.time()))
     }
 
-    /// By how many microseconds the log time of a partition is ahead of the cluster's time, at most.
+    /// The most microseconds by which the log time of any partition is ahead of the cluster's time.
     pub(crate) fn log_time_ahead(&self) -> u64 {
         self.local_log_time_ahead().max(self.foreign_log_time_ahead())
     }

@@ -1,5 +1,8 @@
 //! Checks the log disk and the progress of the replicas every second, and yields leadership while they do not work. Also
 //! notices when the node is idle.
+//!
+//! A node that *yields* neither leads nor starts elections. A replica is *stalled* while work waits for it and none
+//! completes. A single node is *idle* after some checks without a new log entry, and its workers then pause longer.
 
 use super::Node;
 use crate::storage::hang::CHECK_INTERVAL;
@@ -39,6 +42,7 @@ impl Node {
         let hang = self.admission.hang_detector();
         let others_can_lead = self.peer_set().voters().len() >= MIN_VOTERS;
         let loads = &self.admission.loads;
+        // If other nodes can lead, the wait for this disk is compared with theirs: under load, all disks are slow.
         let peak_of_peers = others_can_lead.then(|| loads.peak_sync_of_peers());
         let has_changed = hang.check(self.wal.current_operation(), peak_of_peers);
         if has_changed {

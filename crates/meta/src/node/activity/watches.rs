@@ -20,7 +20,8 @@ const MAX_QUEUE_BYTES: usize = 1 << 20;
 /// A watch ends this long after its last poll.
 const LIFETIME: Duration = Duration::from_secs(10);
 
-/// This long after its last poll, a watch gives way to a new one of the same account: readers do not announce their end.
+/// This long after its last poll, a watch may be dropped to make room for a new one of the same account. Its reader has
+/// probably stopped, which readers do not announce.
 const REPLACEABLE_AFTER: Duration = Duration::from_millis(1500);
 
 #[derive(Default)]

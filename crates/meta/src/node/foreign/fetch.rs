@@ -2,6 +2,8 @@
 //!
 //! The requests are hedged: if a holder is slow, the next holder is asked too, while the first call stays open. For
 //! each partition, the first view that arrives is used.
+//!
+//! A *holder* is a node with a replica of the partition. A *view* has the records that the requested reads need.
 
 use super::{ForeignPartitions, Freshness, Outcomes, PartitionRead, PartitionView, reads::is_long};
 use crate::node::Node;

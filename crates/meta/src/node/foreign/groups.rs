@@ -1,4 +1,8 @@
 //! Polls the nodes of the other sets for their partitions' leaders, repair queues and log times.
+//!
+//! A large cluster divides its metadata nodes into *replica sets*, each of which holds some of the data partitions. A
+//! partition is *foreign* if this node has no complete replica of it. *Log time* is the timestamp of a partition's
+//! commands. It never goes back, and so can be ahead of the cluster's time.
 
 use crate::node::Node;
 use futures::future::join_all;
@@ -33,6 +37,7 @@ pub(crate) struct ForeignGroup {
     pub(crate) has_blobs: bool,
 }
 
+/// Polls the other sets for as long as the node runs, once the cluster has several.
 pub async fn run(node: Node) {
     node.wait_until_layout(SetLayout::has_sets).await;
     loop {
@@ -53,6 +58,7 @@ impl Node {
     /// has reported itself as the partition's leader for about ten seconds.
     pub(crate) fn absent_set(&self, id: PartitionId) -> Option<SetId> {
         let polls = self.foreign.reports.lock().unanswered_polls.get(&id).copied()?;
+        // `polls` includes the running poll, which may still be answered.
         if polls <= ABSENT_AFTER_POLLS || self.readable(id).is_some() {
             return None;
         }

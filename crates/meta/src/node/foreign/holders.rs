@@ -1,4 +1,6 @@
 //! Finds the nodes that hold a partition, and the leader among them.
+//!
+//! In a large cluster, a partition is held only by one *replica set* of nodes, which need not include this node.
 
 use crate::{consensus::partition::Partition, node::Node};
 use futures::future::BoxFuture;
@@ -85,6 +87,7 @@ impl Node {
     fn search_leader(&self, id: PartitionId) -> Result<LeaderSearch, Error> {
         let replica = self.readable(id);
         let mut candidates = VecDeque::from_iter(replica.and_then(Partition::leader_address));
+        // Without replica sets, the partition cannot leave this node, so the local replica's leader suffices.
         if replica.is_none() || self.has_sets() {
             let holders = self.holders(id)?;
             let last_known = self.foreign.leaders.lock().get(&id).cloned();

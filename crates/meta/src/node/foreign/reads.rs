@@ -1,4 +1,8 @@
 //! The reads that a node can request from another set, and the holder's side of them.
+//!
+//! A large cluster divides its metadata nodes into *replica sets*, each of which holds some of the data partitions. A
+//! *holder* is a node with a replica of the partition. It runs the requested reads only to record which keys they
+//! touch, and returns those records as an *excerpt*.
 
 use super::PartitionView;
 use crate::{
@@ -172,6 +176,7 @@ pub(super) fn is_long(reads: &[PartitionRead]) -> bool {
 
 /// Runs the reads, and returns the records that they touched.
 fn record(partition: &PartitionView, reads: &[PartitionRead]) -> Result<View, Error> {
+    // The scan for due replications touches every source bucket. Hiding those that are not due keeps the excerpt small.
     if let [PartitionRead::Replications { due_only: true, .. }] = reads {
         let due = read::without_idle_sources(&*partition.view, partition.time)
             .map_err(fence::read_error)?;
@@ -212,8 +217,8 @@ impl Node {
         &self,
         request: v1::ReadPartitionsRequest,
     ) -> Result<v1::ReadPartitionsResponse, Error> {
-        // A node that is not admitted may have outdated data, and a node with a skewed clock would report jobs as due
-        // at the wrong time.
+        // A node that its peers have not admitted yet may have outdated data, and a node with a skewed clock would
+        // report jobs as due at the wrong time.
         if let Some(why) = self.unavailable_reason() {
             return Err(Error::unavailable(why));
         }

@@ -3,6 +3,9 @@
 //! The directory has a *mark* for each account with a quota (`marks`), so an account without a mark needs no call to
 //! the other set. For the marked accounts, a short-lived cache saves most calls. Below feature level 14 there are no
 //! marks, and the cache serves all accounts.
+//!
+//! A *replica set* is a group of nodes that holds some of the partitions. While the account's set does not respond, an
+//! account without a mark uses the last known value. A marked account's write fails.
 
 use super::{TIMEOUT, internal_error};
 use crate::node::{
@@ -52,6 +55,7 @@ impl QuotaCache {
         if age < MAX_AGE {
             CacheLookup::Usable(cached.quota)
         } else if is_absent || (cached.has_failed && age < SILENCE) {
+            // The entry counts as fresh again, so that only one caller starts a read.
             cached.asked_at = now;
             CacheLookup::LastKnown(cached.quota)
         } else {
@@ -105,12 +109,14 @@ impl Node {
         let are_all_marked = read::are_quotas_marked(&*view, partition).map_err(internal_error)?;
         drop(view);
         if is_marked {
-            // A cached absence of a quota, or an expired value, may be from before the quota was set.
+            // Only a fresh cached quota is used. A cached absence of a quota, or an expired value, may be from before
+            // the quota was set.
             return match self.ledgers.foreign_quotas.look_up(account, false, Instant::now()) {
                 CacheLookup::Usable(Some(quota)) => Ok(Some(quota)),
                 _ => self.read_quota_in_time(account).await,
             };
         }
+        // The marks of this partition are not complete yet, so a missing mark proves nothing.
         if !are_all_marked {
             return self.last_known_quota(account).await;
         }

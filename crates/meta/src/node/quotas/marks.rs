@@ -3,6 +3,8 @@
 //!
 //! A missing mark would let a write pass a quota, and a needless one only costs a read. So a quota is marked before it
 //! is set, and its mark is cleared after it is removed. Each leader also compares its whole partition with the marks.
+//! After the first such pass, the directory records that the partition's marks are *complete*, and only then is a
+//! missing mark trusted.
 
 use super::internal_error;
 use crate::{

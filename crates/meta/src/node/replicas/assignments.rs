@@ -1,4 +1,6 @@
-//! Opens and discards replicas as the directory assigns partitions to replica sets.
+//! Opens and discards replicas as the directory assigns partitions to *replica sets*, the groups of nodes of a large
+//! cluster. The *layout* has an *assignment* for each partition: its set, and any move in progress. This node's
+//! *record* of a partition says which replica it holds, or held last.
 //!
 //! The local replica of the directory can show an old assignment: it loses its latest changes in a power cut, and on a
 //! new node it replays the whole history. So every decision must be right for any old state of the directory.
@@ -113,11 +115,12 @@ impl Node {
         self.note_layout(&layout);
         let mut retry_delay = None;
         for (id, assignment) in layout.assignments {
+            // A partition that has never moved is on the first set, whose nodes open it when they start.
             let has_never_moved = assignment.number == 0;
             if has_never_moved {
                 continue;
             }
-            // The records of a node that is not admitted may be an older copy.
+            // Until its peers have admitted this node, its data directory with the records may be an older copy.
             if !self.admission.is_admitted() {
                 return Some(self.config.step_interval);
             }

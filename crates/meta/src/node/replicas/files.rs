@@ -1,7 +1,9 @@
 //! Creates and removes the log, store and snapshots of a replica that is not running.
 //!
-//! The [`ReplicaRecord`] is written after the files are ready, and before they are removed. So a power cut at any point
-//! leaves an intact replica or none.
+//! A partition can leave this node and return, and each such replica has a higher number, its *incarnation*. The
+//! [`ReplicaRecord`] has the latest incarnation and its state: open, discarding or discarded. The record is written
+//! after the files are ready, and before they are removed. So a power cut at any point leaves an intact replica or
+//! none.
 
 use crate::{
     Error, LogEvent, PlantedFault,
@@ -34,7 +36,8 @@ impl ReplicaOpener<'_> {
         ReplicaRecord::load(self.wal, self.set, id).map_err(|error| self.log_error(error))
     }
 
-    /// Prepares an empty replica, which inherits the `vote` of its predecessor.
+    /// Prepares an empty replica, which inherits the Raft `vote` of its predecessor, so that the node cannot vote twice
+    /// in a term.
     pub(super) async fn create_files(
         &self,
         id: PartitionId,

@@ -54,7 +54,8 @@ impl Node {
         Ok(LinkReport { daemon: self.config.address.clone(), links, ..LinkReport::default() })
     }
 
-    /// Returns the link to a server if the probe fails.
+    /// Probes a server with a full-size and a small request. Returns the link and its fault if the full-size probe
+    /// fails.
     async fn probe_link(&self, address: String) -> Option<Link> {
         let lag = self.admission.loads.lag_of_peers().max(self.registry.lag_of_chunk_servers());
         let probe =

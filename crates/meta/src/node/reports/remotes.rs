@@ -32,7 +32,8 @@ impl RemoteReports {
         self.reports.replace(gateway, Some(remotes), MAX_REPORTS);
     }
 
-    /// Whether gateways are running, and none of them lets the account use a remote of this name.
+    /// Whether the reports rule out that the account may use a remote of this name: some gateway has reported, and none
+    /// has such a remote. Fails shortly after this node's start, if no report has arrived yet.
     pub(crate) fn rule_out(&self, name: &str, account: &AccountName) -> Result<bool, Error> {
         let reports = self.reports.recent();
         if reports.is_empty() && self.started.elapsed() < FIRST_REPORT {

@@ -1,4 +1,7 @@
 //! The reports of gateways about Vaults that need attention. Only gateways reach a Vault.
+//!
+//! A Vault is an external key server. It needs attention if a gateway's check of it fails, or the gateway's token
+//! expires soon.
 
 use super::RecentReports;
 use diagnosis::VaultStatus;

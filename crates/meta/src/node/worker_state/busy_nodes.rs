@@ -1,7 +1,7 @@
 //! Divides the slots and the rates of repairs and moves among the metadata nodes that have such work.
 //!
 //! A *slot* is the right to run one repair or move. Each node counts the busy nodes by itself, from its own replicas
-//! and from the last reports of the other sets.
+//! and from the last reports of the other replica sets, which hold the remaining partitions of a large cluster.
 
 use crate::node::Node;
 use model::Worker;
@@ -40,13 +40,15 @@ impl Node {
         self.registry.settings().rate(worker).div_ceil(nodes.max(1) as u64)
     }
 
-    /// Adapts the scheduler's slots to the cluster, unless the operator has set their number. Returns that number.
+    /// Adapts the scheduler's slots to the cluster, unless the operator has set their number. Returns the number of
+    /// slots.
     pub(crate) fn adapt_repair_slots(&self) -> usize {
         let scheduler = &self.repairs.scheduler;
         if self.config.adapts_repairs
             && let Ok(map) = self.registry.logged_map()
         {
             let counts = self.busy_nodes();
+            // Repairs run before moves, so the slots are divided among the repairing nodes if there are any.
             let nodes = if counts.repairing > 0 { counts.repairing } else { counts.moving };
             let local = map.volumes.iter().filter(|volume| volume.exists() && !volume.is_remote());
             let slots = local.count().div_ceil(VOLUMES_PER_SLOT * nodes.max(1));

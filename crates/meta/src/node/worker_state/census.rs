@@ -30,7 +30,8 @@ pub(crate) struct CensusResult {
     pub(crate) census: Census,
     /// The first few metachunks that cannot be read, as blob and index.
     pub(crate) lost: BTreeSet<(BlobId, u32)>,
-    /// The bytes that goals must rewrite, by [`placement::GoalRules::margin`].
+    /// The bytes that must be rewritten for their redundancy goals, by their margin: the further volumes that they can
+    /// lose (see [`placement::GoalRules::margin`]).
     pub(crate) outdated: BTreeMap<i32, u64>,
     /// Whether any extent misses its goal or needs rewriting.
     pub(crate) has_goal_work: bool,
@@ -76,7 +77,8 @@ impl CensusState {
         self.get(partition).last
     }
 
-    /// Requests a new census. A large partition keeps its last one if it has applied nothing since.
+    /// Requests a new census. A partition keeps its last census if that was expensive, and its `applied` index is
+    /// unchanged.
     pub(crate) fn request(&self, partition: PartitionId, applied: u64) {
         let is_worth_repeating = |last: &Arc<CensusResult>| {
             last.applied != applied || Duration::from_micros(last.census.took) <= CHEAP_DURATION

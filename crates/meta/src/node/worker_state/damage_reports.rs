@@ -1,4 +1,8 @@
 //! Damaged chunks that scrubs have reported, until the partition's leader has verified them.
+//!
+//! A chunk server's *scrub* rereads its chunks, and the server repeats each report until it is acknowledged. A report
+//! is *pending* until the leader takes it, and *handled* until the response to the volume's next heartbeat acknowledges
+//! it.
 
 use model::{ChunkName, PartitionId, VolumeId};
 use parking_lot::Mutex;

@@ -1,5 +1,5 @@
-//! Unreferenced chunks that reconciliation kept, because each may be the last copy of its position in a
-//! metachunk. A repair can fall back on them.
+//! Chunks that no chunk map refers to, but that were not deleted as orphans, because each may be the last copy of its
+//! position in a metachunk. A repair can fall back on them.
 
 use super::locks::MetachunkKey;
 use model::{ChunkName, VolumeId};

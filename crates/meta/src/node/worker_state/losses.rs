@@ -1,5 +1,6 @@
-//! Decides which volumes count as lost: those that are out, and those that are not paused and have been down for longer
-//! than the grace period. A remote volume is lost only when it is out.
+//! Decides which volumes count as lost: those that an operator has marked out, and those that have been down for longer
+//! than the grace period, unless an operator has paused them. A remote volume is lost only when it is out. Also decides
+//! whether all repair must pause.
 
 use crate::node::Node;
 use model::{Administrative, ClusterMap, Error, Liveness, VolumeId};

@@ -1,4 +1,9 @@
 //! During a recovery: the servers that may have volumes which the restored cluster map lacks.
+//!
+//! A *recovery* follows the restore of the metadata from a backup, and waits until such volumes have registered. So
+//! this node *probes* each candidate, asking it for its volumes. The candidates are the *members*, which are the
+//! metadata nodes in the map, and the chunk servers whose calls it has noted. Each restore begins a new *generation* of
+//! the cluster.
 
 use diagnosis::UnregisteredServer;
 use model::ClusterMap;
@@ -91,6 +96,7 @@ impl KnownServer {
         // A server that does not respond is reported without counts.
         let silent = UnregisteredServer { address: address.to_owned(), volumes: 0, unopened: 0 };
         let registered_here = || map.volumes.iter().filter(|volume| volume.address == address);
+        // Without a list of volumes, the server has never responded to a probe.
         let Some(listed) = &self.volumes else {
             // The recovery waits for a server with registered volumes anyway, until an operator marks them out.
             let has_registered_volumes = registered_here().next().is_some();

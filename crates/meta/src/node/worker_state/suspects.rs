@@ -1,8 +1,9 @@
-//! The confirmed chunk losses of each volume, summed over all partitions. A volume is examined again whenever its sum
-//! changes (see `worker::suspects`).
+//! The confirmed chunk losses of each volume, summed over all partitions. A volume is *examined*, checked against the
+//! metadata for further losses, whenever its sum changes (see `worker::suspects`).
 //!
-//! Each partition counts its losses in the field `alarms` of a record. With several replica sets no node sees all those
-//! records, so the directory counts the losses too, and its count replaces the local sum.
+//! Each partition counts its losses in the field `alarms` of a record. In a large cluster, where each node holds only
+//! some partitions, no node sees all those records, so the directory counts the losses too, and its count replaces the
+//! local sum.
 
 use model::{PartitionId, Passes, VolumeId};
 use parking_lot::Mutex;
@@ -41,7 +42,8 @@ impl LossCache {
     pub(crate) fn update_sums(&mut self) {
         for (volume, losses) in self.count_losses() {
             let known = self.sums.get(&volume).map(|known| known.losses);
-            // A count of the directory never falls. It only seems to while the directory's replica installs a snapshot.
+            // A value from `SHARED_OFFSET` on is a count of the directory, which never falls. A lower value appears
+            // only while the directory's replica installs a snapshot, and is ignored.
             let is_outdated = known.is_some_and(|known| known >= SHARED_OFFSET && known > losses);
             if known != Some(losses) && !is_outdated {
                 self.sums.insert(volume, VolumeLosses { losses, last_loss_at: Instant::now() });
