@@ -17,8 +17,8 @@ fn is_low(volume: &Volume, reserve: u64) -> bool {
 }
 
 /// Whether fewer than `needed` volumes accept chunks, only because some are full. A down volume with free space counts
-/// as accepting: a full cluster deletes old packs before their grace period ends, and a mere restart of a server must
-/// not cause that.
+/// as accepting: a full cluster compacts packs before their grace period ends, and a mere restart of a server must not
+/// cause that.
 pub(crate) fn lack_space(volumes: &[Volume], needed: usize, reserve: u64) -> bool {
     let may_return = |volume: &Volume| {
         volume.liveness == Liveness::Down
