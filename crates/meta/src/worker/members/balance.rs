@@ -2,6 +2,9 @@
 //!
 //! A node that leads more than its share plus one hands partitions over, idle ones first. The directory stays, because
 //! its leader keeps the cluster's time and decides which volumes are down.
+//!
+//! A partition goes only to a voter that has been healthy for a while. A node's *penalty* rates its bad links and its
+//! slow log, and is 0 for a node without faults. The *successors* are the voters that could lead instead of this node.
 
 use crate::{
     consensus::partition::Partition,
@@ -19,10 +22,12 @@ const SOLO_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a node must have been healthy before it gets a partition. Longer than a flapping link stays up.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(30);
 
-/// Until a cluster has been balanced once, a partition with fewer log entries than this counts as new.
+/// Until a cluster has been balanced once, a partition with fewer log entries than this counts as new. New partitions
+/// are handed over sooner, so that a new cluster balances quickly.
 const NEW_LOG_ENTRIES: u64 = 32;
 
-/// Replaces [`MIN_HEALTHY_TIME`] for a new partition. A node that was never seen unhealthy gets one at once.
+/// Replaces [`MIN_HEALTHY_TIME`] for a new partition. A node that was never seen unhealthy gets a new partition at
+/// once.
 const MIN_HEALTHY_TIME_FOR_NEW: Duration = Duration::from_secs(3);
 
 pub(in crate::worker) async fn run(node: Node) {
@@ -31,7 +36,7 @@ pub(in crate::worker) async fn run(node: Node) {
     loop {
         let is_solo = node.directory().voter_count() <= 1;
         sleep(if is_solo { SOLO_CHECK_INTERVAL } else { CHECK_INTERVAL }).await;
-        // An upgrade raises the directory last.
+        // An upgrade raises the directory's level last, so from then on all partitions support handovers.
         if node.directory().feature_level() < level::HANDOVERS {
             continue;
         }
@@ -63,6 +68,7 @@ impl Balancer {
         }
     }
 
+    /// Notes which voters are unhealthy now, and hands partitions over to the others while that improves the balance.
     async fn hand_over_excess(&mut self, node: &Node, was_balanced: bool) {
         let Ok(layout) = node.registry.layout() else { return };
         let applied = applied_indexes(node);
@@ -78,6 +84,7 @@ impl Balancer {
         };
         led.sort_by_key(|partition| entries_since_last_check(partition.id()));
         let Some(idlest) = led.first() else { return };
+        // The voters' health is judged by one partition, the idlest.
         let successors = node.successors(idlest);
         for id in idlest.peer_set().voters() {
             if !successors.contains(&id) || node.penalty(id).total() >= FAULT_PENALTY {

@@ -1,5 +1,10 @@
 //! The directory's part in a membership change: it updates addresses, sets each replica set's *goal* (the voters that
 //! its Raft groups are to have next), and removes nodes that have left.
+//!
+//! The *layout* is the directory's record of the replica sets and their members. A set's `voters` there are its goal,
+//! and the leader of each Raft group changes the group to match. Each step makes at most one change, and a set's
+//! members change only after all its groups have reached the previous goal. Leaving nodes that the groups have dropped
+//! are then removed first; after that the next goal is set, from the nodes that have caught up.
 
 use super::{reports::has_goal_voters, rules::check_new_voters, waiting::LoggedReason};
 use crate::{
@@ -55,7 +60,8 @@ impl GoalWorker {
         Self { leader, logged: BTreeMap::new() }
     }
 
-    /// Like [`next_membership`], for one of several sets.
+    /// The next members of one of several sets, if a change is due. Like [`next_membership`], but it judges by the
+    /// reports of all nodes, and logs why a change has to wait.
     async fn next_in_set(
         &mut self,
         layout: &Arc<SetLayout>,
@@ -71,6 +77,7 @@ impl GoalWorker {
         let map = node.registry.logged_map()?;
         let (reports, troubles) = tokio::join!(node.ask_all_sets(layout), node.troubles(members));
         let report = reports.members_report(set, members, &troubles, &map);
+        // `changed` counts the groups whose voters are those of the goal.
         let has_reached_goal = report.changed == report.groups;
         if has_reached_goal {
             let mut next = members.clone();

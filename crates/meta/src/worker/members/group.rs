@@ -2,6 +2,10 @@
 //!
 //! The group's leader makes one change at a time: it adds learners, then replaces the voters, and then removes the
 //! nodes that are no longer wanted. An *incarnation* tells a node's new replica from one that it has discarded.
+//!
+//! The directory's *layout* has the members of each replica set, and *assigns* each partition to a set. While a
+//! partition *moves* to another set, the target's nodes first join as learners (the stage `Copy`), and then become the
+//! voters.
 
 use super::{reports::MAX_LAG, waiting::LoggedReason};
 use crate::{
@@ -38,6 +42,7 @@ impl BackgroundTask for GroupWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         let PartitionLeader { node, partition } = &self.leader;
         let layout = node.registry.layout()?;
+        // The log entry of the current membership. It shows below whether the membership has changed meanwhile.
         let membership_entry = partition.peer_set().since;
         let Some(change) = self.pending_change(&layout) else {
             if !layout.has_sets() {
@@ -100,6 +105,8 @@ impl GroupWorker {
         state::read::set_layout(&*view).map_err(internal_error)
     }
 
+    /// The group's next change. `None` also if the layout does not assign this replica to this node's set: such a
+    /// replica is left over from a move, and must change nothing.
     fn pending_change(&self, layout: &SetLayout) -> Option<MembershipChange> {
         let PartitionLeader { node, partition } = &self.leader;
         let id = partition.id();
@@ -110,6 +117,7 @@ impl GroupWorker {
         next_change(layout, id, &partition.peer_set(), &partition.incarnations())
     }
 
+    /// Why a change must not be made yet, or `None` if it may.
     async fn reason_to_wait(
         &self,
         layout: &Arc<SetLayout>,
@@ -164,7 +172,9 @@ fn majority_keeps_up(partition: &Partition, voters: &BTreeSet<u64>) -> bool {
     2 * voters.iter().copied().filter(keeps_up).count() > voters.len()
 }
 
-/// The nodes that a group is to have, each with the incarnation of its replica.
+/// The nodes that a group is to have, each with the incarnation of its replica. They are the nodes of the voting set,
+/// and as learners those of a move's target or, for the directory, of all other sets. A leaving node is wanted only as
+/// long as the layout names it as a voter.
 fn wanted_replicas(layout: &SetLayout, id: PartitionId) -> BTreeMap<u64, u64> {
     let assignment = layout.assignment(id);
     let mut holders = vec![assignment.voting()];
@@ -188,7 +198,8 @@ fn wanted_replicas(layout: &SetLayout, id: PartitionId) -> BTreeMap<u64, u64> {
     wanted
 }
 
-/// The next step from a group's membership towards the layout.
+/// The next step from a group's membership towards the layout. In this order: remove discarded replicas, add nodes or
+/// update their addresses, replace the voters, and remove the nodes that are not wanted.
 pub(super) fn next_change(
     layout: &SetLayout,
     id: PartitionId,
@@ -211,6 +222,7 @@ pub(super) fn next_change(
         |id: &u64| incarnations.get(id).is_some_and(|known| Some(known) != wanted.get(id));
     let discarded: BTreeSet<u64> = wanted.keys().copied().filter(is_discarded).collect();
     if !discarded.is_empty() {
+        // A voter cannot be removed this way, so nothing changes while a discarded replica votes.
         let are_learners = discarded.is_disjoint(&peer_set.voters());
         return are_learners.then_some(MembershipChange::RemoveNodes(discarded));
     }

@@ -1,5 +1,9 @@
 //! The directory's part in moving partitions between replica sets: it begins the planned moves, and advances their
 //! stages.
+//!
+//! A move has two stages: the target's nodes copy the partition, and then *switch* to being its voters. A copy may be
+//! cancelled instead. Each step commits at most one change of the *layout*, the directory's record of the sets and
+//! their partitions. A set takes part in one move at a time, and is *busy* meanwhile.
 
 use super::{
     stages::{MoveStep, next_step},
@@ -60,6 +64,7 @@ impl BackgroundTask for PartitionMover {
         let is_current = current.sets == layout.sets
             && current.assignments == layout.assignments
             && current.settings == layout.settings;
+        // An outdated change is dropped, and the next step decides again.
         if is_current && let Err(error) = node.change_layout(&layout, change.clone()).await {
             let error = Error::from(error);
             tracing::info!(%error, "a step of a partition's move will be retried");
@@ -118,6 +123,7 @@ impl PartitionMover {
         let free_sets =
             layout.sets.iter().filter(|(id, set)| set.is_formed() && !busy.contains(id)).count();
         let has_source_and_target = free_sets >= 2;
+        // An operator's pause stops the balancing, but not a drain.
         let wants_moves = !layout.settings.paused || layout.sets.values().any(|set| set.draining);
         if !has_source_and_target || !wants_moves || Instant::now() < self.next_plan_at {
             return Ok(None);

@@ -1,5 +1,9 @@
 //! Checks and commits an operator's *orders* for the replica sets: to drain or remove a set, to move a partition, or to
 //! change the settings of moves. An order is checked on the layout that it would lead to.
+//!
+//! The *layout* is the directory's record of the sets and their partitions. A partition's *home* is the set that has
+//! it. A move first copies the partition to the target set, and can be cancelled only in that stage. The `number` of a
+//! partition's assignment rises with each step of a move.
 
 use super::{moves::busy_sets, reports::held_by, rules::conflict};
 use crate::{consensus::partition::RequestError, node::Node};
@@ -121,6 +125,7 @@ fn relocate(
     })?;
     let number = assignment.number;
     let copy = assignment.moving.filter(|moving| moving.stage == MoveStage::Copy);
+    // The set on which the partition will end up without this order.
     let destination = copy.map_or(assignment.voting(), |moving| moving.to);
     if destination.set == to {
         return Ok(None);

@@ -1,4 +1,7 @@
 //! Plans which partitions move between replica sets, to balance or to drain the sets, and checks that a move may begin.
+//!
+//! A partition's *home* is the set that has it now. A set is *formed* once it has voters, and a node is *silent* if it
+//! sent no report. A set's *room* is the free space above the reserve on its fullest voter.
 
 use super::{
     reports::GroupReports,
@@ -117,8 +120,8 @@ impl MovePlanner<'_> {
         )))
     }
 
-    /// Plans for the sets that can take partitions. If that leads nowhere, plans for all sets, so that the obstacles of
-    /// those moves are reported.
+    /// The moves, each with its target. Plans first for the sets that can take partitions. If that gives no moves,
+    /// plans for all sets, so that the obstacles of those moves are reported.
     fn plan(&self) -> Result<Vec<(PartitionId, SetId)>, Error> {
         let mut usable = BTreeMap::new();
         let mut all = BTreeMap::new();
@@ -144,6 +147,7 @@ impl MovePlanner<'_> {
         if moves.is_empty() && self.hooks.is_planted(PlantedFault::NoMargin) {
             moves.extend(self.move_without_margin());
         }
+        // An operator's pause stops the balancing, but not a drain.
         moves.retain(|(id, _)| !layout.settings.paused || self.is_draining(*id));
         Ok(moves)
     }
@@ -159,6 +163,8 @@ impl MovePlanner<'_> {
         Some((*id, to))
     }
 
+    /// Why a planned move cannot begin now. Beyond `check_move`, all voters of the target must respond. A move for
+    /// balance also waits for all voters of its source, and for a set that is about to form.
     fn obstacle(&self, id: PartitionId, to: SetId) -> Option<String> {
         let reports = self.reports;
         if let Err(error) = self.check_move(id, to) {
@@ -174,7 +180,8 @@ impl MovePlanner<'_> {
         reports.silent_voter(self.home(id)).or_else(|| self.forming_set())
     }
 
-    /// Balancing waits for a set that is about to form, because some partitions would otherwise move twice.
+    /// Names a set that is about to form. Balancing waits for that set, because some partitions would otherwise move
+    /// twice.
     fn forming_set(&self) -> Option<String> {
         let (id, _) = self.reports.layout.sets.iter().find(|(_, set)| {
             !set.is_formed() && set.members.waiting().any(|member| self.reports.responds(member))

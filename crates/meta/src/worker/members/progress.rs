@@ -3,6 +3,9 @@
 //!
 //! The reports count Raft *groups*. A group is *copied* to a node whose replica has caught up, and has *changed* once
 //! its voters are those that the directory prescribes.
+//!
+//! Each partition, including the directory, is one group. With one replica set, this node has every group, and compares
+//! the other nodes with its own replicas. With several sets, it relies on the reports of all nodes.
 
 use super::{
     reports::{GroupReports, MAX_LAG, STATUS_TIMEOUT, has_goal_voters},
@@ -23,7 +26,8 @@ use std::{collections::BTreeMap, sync::Arc};
 type Troubles = BTreeMap<NodeId, String>;
 
 impl Node {
-    /// Asks every node how far it has caught up. The groups of other sets count as copied.
+    /// Asks every node how far it has caught up, and reports that against the groups of the whole cluster. The groups
+    /// of sets other than a node's own count as copied to that node.
     pub(crate) async fn report_members(
         &self,
         layout: &Arc<SetLayout>,
@@ -72,6 +76,7 @@ impl Node {
                 tokio::join!(self.ask_all_sets(layout), self.report_only_set(&all));
             return Ok((reports, BTreeMap::from([(SetId::FIRST, only)])));
         }
+        // `troubles` must know the voters of all sets, not only those of the directory.
         all.voters.extend(layout.sets.values().flat_map(|set| &set.members.voters));
         let (reports, troubles) = tokio::join!(self.ask_all_sets(layout), self.troubles(&all));
         let map = self.registry.logged_map()?;
@@ -137,6 +142,7 @@ impl Node {
         troubles
     }
 
+    /// Why a node with this status cannot serve, or `None` if it can.
     fn trouble(&self, status: Option<&v1::NodeStatus>, votes: bool) -> Option<String> {
         let Some(status) = status else { return Some(SILENT_MEMBER.to_owned()) };
         if !status.trouble.is_empty() {
@@ -169,7 +175,8 @@ impl Node {
 }
 
 impl GroupReports {
-    /// The nodes of one set. Its groups are the directory, and the partitions in which the set is to vote.
+    /// The report on the nodes of one set. Its groups are the directory, and the partitions in which the set is to
+    /// vote.
     pub(super) fn members_report(
         &self,
         set: SetId,
@@ -205,7 +212,8 @@ impl GroupReports {
                 trouble: troubles.get(&member.id).cloned(),
             });
         }
-        // The join has checked the hosts too, but a node's host may become known only later, when its volumes register.
+        // If the next voters would give one host a majority, report that as the trouble of the new ones. The join has
+        // checked this too, but a node's host may become known only later, when its volumes register.
         if let Some(voters) = members.next_voter_set(&report.ready())
             && let Err(error) = check_new_voters(map, set, members, &voters)
         {
@@ -243,6 +251,7 @@ impl GroupReports {
         report
     }
 
+    /// The report on a partition's move, if it is moving. The bytes copied are those of the target's slowest voter.
     fn running_move(&self, id: PartitionId) -> Option<MoveReport> {
         let moving = self.layout.assignment(id).moving?;
         let mut report = self.move_report(id, moving.to.set);

@@ -1,4 +1,8 @@
 //! What the nodes report on their replicas. With replica sets, no node sees all Raft groups by itself.
+//!
+//! The *layout* is the directory's record of the sets and their partitions. A replica's *incarnation* tells it from
+//! earlier replicas of the same partition on the same node. A group's membership is *settled* while no change of it is
+//! in progress.
 
 use crate::{consensus::partition::Partition, node::Node, peers::peer_set::PeerSet};
 use futures::future::join_all;

@@ -15,6 +15,7 @@ pub(crate) const MIN_VOTERS: usize = 3;
 /// Checks the members of a set after a join.
 pub(crate) fn check_join(map: &ClusterMap, set: SetId, members: &Members) -> Result<(), Error> {
     let staying = addresses(members, |member| !member.leaving);
+    // More nodes than a set needs may let it grow to the largest number of voters.
     let size = if staying.len() > MIN_VOTERS { MAX_VOTERS } else { MIN_VOTERS };
     // A node's host may be unknown until its volumes register, after the join. `check_new_voters` checks it then.
     check_hosts(map, set, members, &with_known_host(map, &staying), size)
@@ -31,7 +32,9 @@ pub(super) fn check_new_voters(
     check_hosts(map, set, members, &addresses, voters.len())
 }
 
-/// Checks the members of a set after some were marked as leaving.
+/// Checks the members of a set after some were marked as leaving: enough voters must remain, and the voters that
+/// replace the leaving ones must not give one host a majority. `members.size` is the number of voters that the set is
+/// to have.
 pub(crate) fn check_departure(
     map: &ClusterMap,
     goals: &Goals,

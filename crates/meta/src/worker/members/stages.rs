@@ -2,6 +2,9 @@
 //!
 //! In the stage `Copy`, the nodes of the target set catch up as learners. In `Switch` they become the voters, and the
 //! nodes of the source set leave the Raft group. In `Cancel` the target's nodes leave instead.
+//!
+//! A replica's *incarnation* identifies the move that has created it, so it tells the target's replicas from the
+//! source's. A membership is *settled* while no change of it is in progress.
 
 use super::reports::GroupReports;
 use model::{Holder, MoveStage, PartitionId, PartitionMove};
@@ -33,6 +36,8 @@ pub(super) fn next_step(
         MoveStage::Cancel => during_cancel(reports, id, moving.to),
     };
     let home = reports.layout.assignment(id).home;
+    // If the group has no leader, that is the reason for the wait. The move is then blocked if a majority of the source
+    // set does not respond.
     match step {
         MoveStep::Wait(_) if !reports.has_leader(id) => blocked_without_majority(reports, home)
             .unwrap_or_else(|| MoveStep::Wait("the partition has no leader".to_owned())),

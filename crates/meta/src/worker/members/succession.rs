@@ -49,7 +49,8 @@ pub(in crate::worker) async fn run(node: Node) {
         let voters = node.directory().peer_set().voters().len();
         let interval = if voters > 1 { CHECK_INTERVAL } else { SOLO_CHECK_INTERVAL };
         node.pause(interval).await;
-        // A longer gap means that this process was suspended. The leader's messages may still wait in its sockets.
+        // Count a leader's silence only for the time that this process ran. A longer gap means that it was suspended,
+        // and the leader's messages may still wait in its sockets.
         let running_time = checked_at.elapsed().min(interval + PROBE_TIMEOUT);
         checked_at = Instant::now();
         for partition in node.partitions.values() {
@@ -68,6 +69,7 @@ pub(in crate::worker) async fn run(node: Node) {
         for id in node.directory().peer_set().nodes.into_keys() {
             slow_nodes.observe(id, node.penalty(id));
         }
+        // Hand over at once when yielding. Otherwise a better successor must have existed for `PENALTY_DELAY`.
         let find_better = |partition: &Partition| better_successor(&node, partition, &slow_nodes);
         if node.partitions.values().all(|partition| find_better(partition).is_none()) {
             last_without_better_successor = Instant::now();
@@ -107,6 +109,8 @@ pub(in crate::worker) async fn watch_for_broken_links(node: Node) {
     }
 }
 
+/// A voter that should take over a partition, if this node leads it and has a fault. `FAULT_PENALTY` is the penalty of
+/// one fault.
 fn better_successor(node: &Node, partition: &Partition, slow_nodes: &SlowNodes) -> Option<u64> {
     if !partition.is_leader() {
         return None;
@@ -131,7 +135,8 @@ impl SlowNodes {
         }
     }
 
-    /// Whether a node with this penalty should take over from a leader.
+    /// Whether a node with this penalty should take over from a leader. It must be better by a whole fault. A node that
+    /// was recently slow must also have fewer broken links than the leader.
     fn is_better(&self, id: u64, penalty: Penalty, of_leader: Penalty) -> bool {
         let was_slow = self.0.get(&id).is_some_and(|at| at.elapsed() < SLOWNESS_MEMORY);
         let reaches_more = penalty.for_broken_links < of_leader.for_broken_links;
