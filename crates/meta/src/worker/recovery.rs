@@ -6,6 +6,10 @@
 //! Nothing is deleted meanwhile. At its end, a pass notes whether there are lost versions for an operator to drop.
 //!
 //! A *stray* is a listed chunk that no chunk map references. An *unclaimed* blob is one that the backup does not know.
+//!
+//! The *remains* of a blob are its label and chunk map, as the footers of its chunks describe them. To *salvage* a blob
+//! is to pack those of its small objects again that the backup references. An *unread* blob may hold data of the
+//! backup, but could not be used; `unread_packs` counts these.
 
 pub(crate) mod lost;
 mod open_parts;
@@ -125,6 +129,8 @@ impl RecoveryWorker {
         Self { leader, up: BTreeSet::new(), since: Instant::now(), current_pass: None }
     }
 
+    /// Whether a pass is due, which it is only after the volumes have settled. The first pass needs a volume to search,
+    /// unless all volumes are out. A later pass needs a reason to expect another result. Also updates `up`.
     fn is_due(&mut self, map: &ClusterMap, recovery: &Recovery) -> bool {
         let up = map
             .volumes
@@ -151,7 +157,8 @@ impl RecoveryWorker {
     }
 }
 
-/// No backup contains its own blob, so the blob of a backup that is stored in the cluster is always unknown.
+/// Whether a blob is a pack, or belongs to a user's account. The system account is left out because it stores the
+/// backups: no backup contains its own blob, so that blob is always unclaimed.
 fn is_user_data(blob: &Remains) -> bool {
     blob.extent.blob.is_pack() || blob.label.account.as_str() != SYSTEM_ACCOUNT
 }
@@ -179,7 +186,7 @@ impl PartitionLeader {
         recovery: &Recovery,
         losses: Losses,
     ) -> Result<(), Error> {
-        // Only a recovery that an earlier release has begun is below that level.
+        // A lower feature level has no such record. That affects only a recovery that an earlier release has begun.
         if self.partition.feature_level() >= level::RECOVERY_STEPS {
             let note = RecoveryNote { era: recovery.era, losses, salvaged: None };
             self.propose(Command::NoteRecovery(note)).await?;
@@ -200,6 +207,7 @@ impl PartitionLeader {
             return Ok(None);
         };
         let mut reconciled = self.reconcile_listing(listing.clone()).await?;
+        // First point the chunk maps at the strays that are their moved chunks, and compare again.
         let adoptions =
             read::adoptions(&*self.partition.local_view(), &listing, &reconciled.strays)
                 .map_err(internal_error)?;
@@ -212,6 +220,7 @@ impl PartitionLeader {
                 .await?;
         }
         pass.chunks += reconciled.seen.values().sum::<u64>();
+        // Then adopt the unclaimed blobs that are re-encoded copies of extents, and salvage the others.
         let unclaimed = self.unclaimed_blobs(map, recovery, &reconciled.strays).await?;
         let mut copies =
             ReencodedCopies::find(self, (map, recovery), (listing, &reconciled), &unclaimed)
@@ -221,6 +230,7 @@ impl PartitionLeader {
         for (remains, chunks) in unclaimed {
             self.count_and_salvage(&remains, chunks, &copies, recovery, pass).await?;
         }
+        // Finally queue the chunks that are still missing for repair.
         self.note_last_copies(&reconciled.strays)?;
         pass.missing += self.confirm_damage(&reconciled.unlisted).await?.lost.len() as u64;
         Ok(reconciled.next)
@@ -356,7 +366,8 @@ impl PartitionLeader {
         }
     }
 
-    /// Salvages the backup's small objects from a blob. Returns the containers of the blob's other objects.
+    /// Salvages the backup's small objects from a blob. Returns the containers of the blob's other objects, which the
+    /// backup does not know.
     async fn salvage_blob(
         &self,
         blob: &Remains,
@@ -388,6 +399,7 @@ impl PartitionLeader {
             }
             if small_object.size == extent.length() {
                 recover(Some(small_object)).await?;
+                // A re-encoded blob is only a copy of that version. Any other blob may be a newer object.
                 if is_reencoded {
                     return Ok(BTreeSet::new());
                 }

@@ -1,4 +1,6 @@
 //! A circuit breaker that stops garbage collection on a volume with suspiciously many orphans.
+//!
+//! An *orphan* is a chunk for which no chunk map has a position. Many orphans suggest that the metadata is wrong.
 
 use model::VolumeId;
 use std::collections::BTreeMap;

@@ -5,6 +5,13 @@
 //! [`state::read::reconcile_chunks`] decides about each chunk; this worker only acts on the verdicts.
 //!
 //! Requests are dated by the epoch of the cluster map. A pass satisfies those up to the epoch in which it began.
+//!
+//! A *stray* is a listed chunk that no chunk map references, and an *orphan* is a stray for which no chunk map has a
+//! position. Garbage first goes to its volume's trash, and a later pass purges it. Too many orphans trip the volume's
+//! *circuit breaker*: they are then *held*, until an operator releases them.
+//!
+//! A volume's `standing` has two more epochs, each 0 if the event never happened: `garbage_allowed` of the last
+//! release, and `reverted` of the last time that the volume was found *rolled back* to an older state.
 
 mod breaker;
 pub(crate) mod listing;
@@ -74,6 +81,7 @@ impl BackgroundTask for ReconcileWorker {
         let chunks = pass.counts.chunks - chunks_before;
         let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
         pass.position = next.unwrap_or(BlobId::NONE);
+        // At the end of a stage the next one begins: review, purge (if allowed), and then the walk over the blobs.
         passes.current = match (next, pass.stage) {
             (Some(_), _) => Some(pass),
             (None, Stage::Review) if self.may_purge(&map, &passes) => {
@@ -115,6 +123,9 @@ impl ReconcileWorker {
         self.leader.node.worker_period(Worker::Comparison)
     }
 
+    /// Whether a pass is due: an operator has requested one, the period is over, or a volume that is up needs one. A
+    /// volume does if its garbage was released, if it was rolled back and not reconciled since, or if the last pass
+    /// skipped it.
     fn is_due(&self, map: &ClusterMap, passes: &Passes) -> bool {
         let last = passes.last.as_ref();
         let idle = self.idle_since.elapsed();
@@ -142,8 +153,8 @@ impl ReconcileWorker {
         is_requested || is_time || map.volumes.iter().any(needs_pass)
     }
 
-    /// Whether a period has passed since a log time, or the clock was set back since. While log time is ahead, it
-    /// runs slower than the clock.
+    /// Whether a period has passed since a log time, or the clock was set back since. The period may pass in log time
+    /// or by the clock, because log time runs slower than the clock while it is ahead.
     fn has_period_passed(&self, since: LogTime) -> bool {
         let view = self.leader.partition.local_view();
         let date = read::date_at(&*view, since).unwrap_or(Some(since.assumed_date()));
@@ -159,6 +170,8 @@ impl ReconcileWorker {
         self.leader.log_time() >= LogTime::from_micros(passes.trashed_at) + wait
     }
 
+    /// Whether the trash may be purged: it is old enough, and no volume has an *alarm*. A review raises an alarm when
+    /// it finds a referenced chunk in the trash, and an operator must acknowledge that.
     fn may_purge(&self, map: &ClusterMap, passes: &Passes) -> bool {
         self.is_trash_old(passes)
             && !map.volumes.iter().any(|volume| volume.exists() && passes.is_alarmed_by(volume))
@@ -172,11 +185,13 @@ impl ReconcileWorker {
         self.breaker = GarbageBreaker::default();
         self.pass_began = Instant::now();
         self.checked_volumes.clear();
-        // A backup knows nothing of the chunks that were trashed between it and the restore.
+        // A backup knows nothing of the chunks that were trashed between it and the restore, so assume that some were
+        // trashed at the restore.
         let recovery = read::recovery(&*self.leader.partition.local_view());
         if let Some(recovery) = recovery.map_err(internal_error)? {
             passes.trashed_at = passes.trashed_at.max(recovery.began);
         }
+        // If nothing was ever trashed, there is no trash to review.
         let stage = if passes.trashed_at == 0 { Stage::Walk } else { Stage::Review };
         let mut pass = WorkerPass::new(map.epoch, now.as_micros(), stage);
         // A tripped circuit breaker stays tripped until an operator resets it.
@@ -193,7 +208,9 @@ impl ReconcileWorker {
     }
 
     fn finish(&mut self, map: &ClusterMap, passes: &mut Passes, mut pass: WorkerPass) {
+        // A breaker stays tripped only if the pass has held chunks, or could not list the volume.
         pass.held.retain(|id, chunks| *chunks > 0 || pass.skipped.contains(id));
+        // Record the rollbacks that this pass has reconciled.
         for volume in map.volumes.iter().filter(|volume| !pass.skipped.contains(&volume.id)) {
             let was_rolled_back_before_pass = (1..=pass.epoch).contains(&volume.standing.reverted);
             if was_rolled_back_before_pass {
@@ -284,7 +301,8 @@ impl ReconcileWorker {
     ) -> Result<BTreeMap<VolumeId, Vec<ChunkName>>, Error> {
         let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
         let registry = &self.leader.node.registry;
-        // A volume's registration may yet show that the metadata was rolled back, and its heartbeats come after that.
+        // A volume that sends no heartbeats may not have registered yet, and its registration may show that the
+        // metadata was rolled back. So its orphans wait.
         let unregistered = registry.without_heartbeat()?;
         let newer_than_metadata = registry.newer_volumes()?;
         // After a rollback, the missing objects may have chunks on any volume.

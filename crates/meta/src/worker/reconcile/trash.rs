@@ -1,4 +1,10 @@
 //! Reviews the trash before it is purged, and sends trash requests to chunk servers.
+//!
+//! Garbage first goes to its volume's trash. A later pass goes through the trash twice, and judges each chunk again
+//! both times. The stage `Review` only returns referenced chunks to their volumes, and raises an *alarm*, which stops
+//! all purges until an operator acknowledges it. The stage `Purge` also deletes the *orphans*, for which no chunk map
+//! has a position, and the *replaced* chunks whose replacements are intact. A possible *last copy* of a position is
+//! kept for repairs.
 
 use super::listing::VolumeArea;
 use crate::{
@@ -24,7 +30,7 @@ pub(super) enum TrashAction {
     Purge,
 }
 
-/// Reviews or purges the next chunks in the trash, and returns the blob at which to continue.
+/// Reviews or purges the next chunks in the trash. Returns the blob at which to continue, or `None` at the stage's end.
 pub(super) async fn step(
     leader: &PartitionLeader,
     map: &ClusterMap,
@@ -38,6 +44,8 @@ pub(super) async fn step(
     };
     let view = leader.partition.linearizable_view().await?;
     let has_repairs = read::status(&*view).map_err(internal_error)?.repairs > 0;
+    // All orphans are kept if a volume had too many of them (`held`), or has shown that the metadata was rolled back.
+    // The objects that the metadata then lacks may have chunks on any volume.
     let holds_orphans = !pass.held.is_empty() || !leader.node.registry.newer_volumes()?.is_empty();
     let judge = move |(chunk, volume)| Ok((chunk, volume, read::judge(&*view, chunk, volume)?));
     let judged: Vec<_> =
@@ -54,8 +62,6 @@ pub(super) async fn step(
                 referenced.entry(volume).or_default().push(chunk);
             }
             ChunkVerdict::Pending => {}
-            // The circuit breaker has tripped, or the metadata was rolled back. The objects that the metadata lacks may
-            // have chunks on any volume.
             ChunkVerdict::Orphan if holds_orphans => {}
             // After a restore, the metadata may reference deleted packs whose objects were merged into this pack. Keep
             // it while repairs are queued.
@@ -101,6 +107,7 @@ pub(super) async fn send_trash_requests(
     pass: &mut WorkerPass,
 ) -> u64 {
     let send = async |id: VolumeId, chunks: Vec<ChunkName>| {
+        // The copies of the metadata must be current first, or a node that starts from one could need these chunks.
         if !matches!(action, TrashAction::Return) {
             leader.node.copies.wait_before_deletion().await?;
         }

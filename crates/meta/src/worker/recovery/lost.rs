@@ -2,6 +2,13 @@
 //!
 //! The repair queue and the census lag behind the volumes, and do not know the unreferenced chunks that a repair could
 //! use. So each page lists the volumes again, and the chunk servers verify every chunk that a verdict depends on.
+//!
+//! This runs after a restore. For each page of blobs:
+//!
+//! 1. The listing gives the *candidates*: the blobs with *doubtful* metachunks, which may have too few chunks.
+//! 2. The chunks of those metachunks are verified, unless they are known to exist.
+//! 3. Each *owner* of a candidate's bytes, a version or an upload, gets a verdict if its bytes are not intact.
+//!    `Dropped` means that the owner may be dropped, and any other verdict says why it is kept.
 
 use super::reencoded::ReencodedCopies;
 use crate::{
@@ -124,7 +131,8 @@ impl PartitionLeader {
         Ok(page)
     }
 
-    /// The candidates whose bytes may be in a blob that the search could not use. An unread pack may hold any object.
+    /// The candidates whose bytes may be in an unread blob: those with a re-encoded copy, and all packs, because an
+    /// unread pack may hold any object.
     async fn blobs_with_unread_copies(
         &self,
         map: &ClusterMap,
@@ -133,7 +141,8 @@ impl PartitionLeader {
         candidates: &[LostCandidate],
     ) -> Result<BTreeSet<BlobId>, Error> {
         let mut page = self.reconcile_listing(listing.clone()).await?;
-        // Chunks on volumes that are out are not among the unlisted ones.
+        // Copies are sought for the blobs with chunks in `unlisted`, which omits the volumes that are out. So add one
+        // chunk of each candidate.
         page.unlisted.extend(candidates.iter().filter_map(|candidate| {
             candidate.extent.chunks().next().map(|(volume, chunk)| (chunk, volume))
         }));
@@ -194,6 +203,7 @@ impl PartitionLeader {
     /// Whether a version or upload is to be dropped, or why not. `None` if its data is readable.
     fn verdict(&self, owner: &DataOwner, state: DataState, is_unread: bool) -> Option<Verdict> {
         let role = owner.role;
+        // A version is never dropped if its bucket takes part in replication, as a replica or as a source with a rule.
         let is_replica = role.replica || role.fenced;
         let (is_locked, is_replicated) = match owner.holder {
             Holder::Version { lock, .. } => {
@@ -275,7 +285,7 @@ fn state_of_metachunk(chunks: &[DataState], needed: usize) -> DataState {
     best_first.get(needed.saturating_sub(1)).copied().unwrap_or(DataState::Gone)
 }
 
-/// The state of a range of a pack, or of a whole blob.
+/// The state of a `range` of a pack, or with `None` of a whole blob: the worst state in any doubtful metachunk.
 fn state_of_bytes(extent: &Extent, states: &ChunkStates, range: Option<Range<u64>>) -> DataState {
     let geometry = StripeGeometry::new(extent.method);
     let state_in = |(&number, chunks): (&u32, &Vec<DataState>)| {

@@ -26,7 +26,8 @@ impl PartitionLeader {
         for chunks in blobs {
             let (first_chunk, _) = chunks[0];
             if read::is_part_of_open_upload(&*view, &first_chunk.blob).map_err(internal_error)? {
-                // The metadata knows this part, so it is no upload in progress, however young it is.
+                // `gather_blob` skips incomplete blobs that are newer than the cutoff, as uploads in progress. The
+                // metadata knows this part, so it must not be skipped.
                 let cutoff_millis = u64::MAX;
                 reads.push(self.gather_blob(map, chunks, cutoff_millis));
             }

@@ -4,6 +4,10 @@
 //! *address* of its first byte (see [`BlobId::address`]), and a copy keeps the addresses of its bytes. So the volumes
 //! list an extent and its copies close to each other, mostly in the same page. For the few extents whose copies may lie
 //! outside the page, the volumes are listed again. Nothing is carried from page to page.
+//!
+//! To *adopt* a copy is to make the restored chunk map reference it instead of the old chunks. Copies are found among
+//! the *unclaimed* blobs, which the backup does not know; `Remains` describes such a blob from the footers of its
+//! chunks. A *stray* chunk is listed but not referenced, and an *unlisted* chunk is referenced but not listed.
 
 use crate::worker::{PartitionLeader, internal_error, reconcile::listing::VolumeArea};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -67,6 +71,7 @@ impl<'a> ReencodedCopies<'a> {
                 }
             }
         }
+        // The further listings may have found copies of other extents, which belong to other pages.
         found.copies.retain(|blob, _| blobs.contains(blob));
         Ok(found)
     }
@@ -97,6 +102,7 @@ impl<'a> ReencodedCopies<'a> {
         Ok(())
     }
 
+    /// Records those of the unclaimed blobs that are copies, each under its extent.
     fn add(&mut self, unclaimed: &[(Remains, u64)]) -> Result<(), Error> {
         for (blob, _) in unclaimed {
             if let Some(Adoptable { current, .. }) = self.adoptable(blob)? {
@@ -150,6 +156,7 @@ impl<'a> ReencodedCopies<'a> {
             .take_while(move |(chunk, _)| chunk.blob == blob)
     }
 
+    /// Adopts those copies of one extent that can replace its tail, and with which it survives more losses.
     async fn adopt_for(
         &self,
         blob: BlobId,
@@ -168,7 +175,8 @@ impl<'a> ReencodedCopies<'a> {
             else {
                 continue;
             };
-            // The whole extent counts, because an intact tail would otherwise block the segments before it.
+            // Compare with the whole extent, not only with the part that is replaced. An intact tail would otherwise
+            // stay, and block the adoption of the segments before it.
             if self.tolerance(&command.extent) <= self.tolerance(&current) {
                 continue;
             }
@@ -209,6 +217,8 @@ impl<'a> ReencodedCopies<'a> {
         })
     }
 
+    /// The extent of which a blob is a copy (`current`), and the command that adopts the blob if that is possible now.
+    /// `None` if the blob is no copy. Only a re-encoded version or a part can be one.
     fn adoptable(&self, blob: &Remains) -> Result<Option<Adoptable>, Error> {
         if blob.label.reencoded_version().is_none() && blob.label.part_number().is_none() {
             return Ok(None);

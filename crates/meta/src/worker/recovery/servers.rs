@@ -15,7 +15,8 @@ use tonic::Code;
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Node {
-    /// Notes a chunk server that belongs to another generation, or cannot open a volume.
+    /// During a recovery, remembers a chunk server that has called but may have unregistered volumes: it still belongs
+    /// to the cluster from before the restore, or cannot open a volume.
     pub(crate) fn note_unsettled_server(&self, address: &str) {
         if self.directory().recovery().is_some() {
             self.workers.known_servers.note_call(address);

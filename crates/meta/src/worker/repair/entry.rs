@@ -2,6 +2,10 @@
 //!
 //! The attempt verifies the queued chunks, chooses sources and a target, checks the metachunk's other chunks, and
 //! rebuilds one lost chunk. Its verdict tells the worker when to try the metachunk again.
+//!
+//! A *position* is a chunk's place in its metachunk. The verdict `Done` means only that no delay is needed: a metachunk
+//! that is still queued is scheduled again at once. A *salvage* is a rebuild that also reads the intact blocks of
+//! damaged chunks. A *last copy* is an unreferenced chunk that was kept because its position may have no other.
 
 use super::{
     RebuildOutcome, RebuildTask,
@@ -55,7 +59,7 @@ pub struct RepairAttempt {
     pub progress: Arc<RepairProgress>,
     pub gate: Option<Arc<CommandGates>>,
     pub footers: Arc<FooterChecks>,
-    /// The shares of a slot that the repair takes.
+    /// How much of one of the node's repair slots the repair takes. Small repairs share a slot.
     pub shares: usize,
     pub meter: WorkMeter,
     pub outlook: RepairOutlook,
@@ -89,7 +93,7 @@ impl PositionAssessment {
         let mut damaged = self.salvageable.clone();
         damaged
             .retain(|(chunk, _)| sources.iter().all(|(other, _)| other.position != chunk.position));
-        // Replacing a bad block takes a spare chunk.
+        // With exactly `needed` chunks, a bad block could not be replaced. So a salvage needs at least one more.
         let is_useful = sources.len() < needed && sources.len() + damaged.len() > needed;
         if is_useful {
             sources.extend(damaged);
@@ -151,6 +155,7 @@ impl RepairAttempt {
         });
     }
 
+    /// Makes the attempt, and returns when the metachunk is to be tried again.
     async fn try_repair(&self, metachunk_key: MetachunkKey) -> Result<RepairVerdict, Error> {
         let PartitionLeader { node, partition } = &self.leader;
         let QueuedRepair { key, repair } = &self.queued;
@@ -191,11 +196,13 @@ impl RepairAttempt {
         if sources.intact.len() > metachunk_info.method.data() {
             let rate = || node.volume_rate(Worker::Repair);
             let pace = node.workers.rate_limiter(Worker::Repair, Some(target));
+            // Give up the slot instead of waiting longer. The metachunk stays queued.
             if timeout(RATE_LIMIT_TIMEOUT, pace.acquire(bytes, rate)).await.is_err() {
                 return Ok(RepairVerdict::Done);
             }
         }
         let verified = verified_by_rebuild(metachunk_info.method, &sources.intact, position);
+        // If more chunks are lost than the entry says, start again with the updated entry.
         if self.queue_other_lost_chunks(&task, &assessment, &verified).await? {
             return Ok(RepairVerdict::Done);
         }
@@ -257,7 +264,8 @@ impl RepairAttempt {
         Ok(node.repairs.target_load.least_loaded(task.map, &candidates))
     }
 
-    /// Ends an attempt that lacks a target or sources. It usually still checks the metachunk's other chunks.
+    /// The verdict of an attempt that lacks a target or sources. It usually still checks the metachunk's other chunks,
+    /// and returns `Done` if that has queued any.
     async fn verdict_without_rebuild(
         &self,
         task: &RebuildTask<'_>,
@@ -287,12 +295,13 @@ impl RepairAttempt {
         self.queued.repair.positions >> position & 1 == 1
     }
 
-    /// Checks the metachunk's chunks that are not queued for repair. Returns whether it queued any.
+    /// Checks the metachunk's chunks that are not queued for repair, and queues the lost ones. Returns whether there
+    /// were any.
     ///
-    /// If a chunk is damaged or missing, all the others are read in full. After the loss of a volume, that would double
-    /// the reads of the rebuild. So in that case only the footers are read, except those of the `verified` positions,
-    /// which the rebuild verifies itself. Chunks on remote volumes, where reads cost money, are also checked by footer
-    /// only.
+    /// - If a queued chunk was found damaged or missing, the other chunks are read in full.
+    /// - Otherwise, as after the loss of a volume, only their footers are read, because full reads would double those
+    ///   of the rebuild. The `verified` positions are skipped, because the rebuild verifies them itself.
+    /// - On remote volumes, where reads cost money, only footers are ever read.
     async fn queue_other_lost_chunks(
         &self,
         task: &RebuildTask<'_>,

@@ -2,6 +2,9 @@
 //!
 //! A partition puts the commands that arrive together into one entry, with one sync. Repairs end one at a time, so
 //! their commands rarely arrive together unless they wait for each other.
+//!
+//! A repair proposes two commands: the *announcement* of its new chunk before the rebuild, and the *swap* that puts the
+//! chunk into the chunk map afterwards.
 
 use std::{
     sync::atomic::{AtomicUsize, Ordering},

@@ -5,6 +5,10 @@
 //!
 //! The partitions of a node take turns in its repair *slots*. A slot is divided into *shares*: a small repair takes one
 //! share, and any other repair a whole slot. A metachunk's *tolerance* is the number of further losses it survives.
+//!
+//! The worker runs in *rounds*. A round advances the search for chunks on lost volumes, scans the queue from its head
+//! to start repairs, and collects results for up to a second. Each result starts further repairs. A repair that cannot
+//! succeed now is *postponed*: it stays in the queue, and scans skip it until its retry is due.
 
 mod entry;
 mod footers;
@@ -46,8 +50,8 @@ const PAGE: usize = 256;
 /// Maximum entries scanned in one search for a repair that can start.
 const MAX_SCANNED: usize = 8_192;
 
-/// While repairs are [overwhelmed](PostponedRepairs::is_overwhelmed), a round ends after this many results, and is
-/// followed by this pause.
+/// Repairs are *overwhelmed* when more attempts in a row have found no target than can be postponed. A round then ends
+/// after this many results, and is followed by this pause.
 const OVERWHELMED_RESULTS: usize = 256;
 const OVERWHELMED_PAUSE: Duration = Duration::from_secs(5);
 
@@ -87,11 +91,12 @@ pub(super) struct RepairWorker {
     postponed: PostponedRepairs,
     gate: Arc<CommandGates>,
     footers: Arc<FooterChecks>,
-    /// Where the last scan stopped, unless it reached the end of the queue.
+    /// Where the scan of the queue's deeper part continues, behind the entries that a scan from the head reaches.
+    /// `None` after the end of the queue.
     resume: Option<RepairKey>,
     /// Whether [`Self::continue_scan`] has reached the end of the queue in this round.
     has_reached_end: bool,
-    /// The entry after which the next repair waits for a slot.
+    /// Where a scan stopped because all slots were taken. `refill` continues after this entry.
     front: Option<RepairKey>,
     /// The volumes that were up, and those that were lost, at the last check.
     up: BTreeSet<VolumeId>,
@@ -234,11 +239,13 @@ impl RepairWorker {
         match self.scan(None, outlook, &mut seen)? {
             ScanEnd::Full(front) => self.front = front,
             ScanEnd::End => {
+                // The scan has seen the whole queue, so forget the metachunks that have left it.
                 self.resume = None;
                 self.postponed.retain(&seen);
                 self.progress.retain(&seen);
             }
             ScanEnd::More(end) => {
+                // Slots are still free. Scan one deeper part, from where the last such scan stopped.
                 let from = self.resume.filter(|resume| *resume > end).unwrap_or(end);
                 self.resume = match self.scan(Some(from), outlook, &mut seen)? {
                     ScanEnd::More(end) => Some(end),
@@ -253,8 +260,8 @@ impl RepairWorker {
         Ok(())
     }
 
-    /// Refills the slot of a finished repair. The head of the queue is left to the next round, because a scan there
-    /// must step over the tombstones of all finished entries.
+    /// Refills the slot of a finished repair, from `front` on if possible. A scan from the head is the last resort,
+    /// because it must step over the tombstones of all finished entries.
     fn refill(&mut self, outlook: &RepairOutlook) -> Result<(), RequestError> {
         if self.postponed.lacks_targets() {
             return self.continue_scan(outlook);
@@ -325,8 +332,8 @@ impl RepairWorker {
         }
     }
 
-    /// Whether a repair only replaces small chunks of lost volumes, or dropped ones. Any other repair reads much more,
-    /// or waits for a provider.
+    /// Whether a repair only replaces small chunks that were on lost volumes or that a write has dropped. Any other
+    /// repair reads much more, or waits for a provider.
     fn is_small(&self, repair: &RepairRecord, outlook: &RepairOutlook) -> bool {
         let view = self.leader.partition.local_view();
         // The attempt reads the metachunk again, and reports any error.

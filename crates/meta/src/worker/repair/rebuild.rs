@@ -2,6 +2,9 @@
 //!
 //! The new chunk's name is committed to the Raft log first (`BeginRebuilds`), so this leader or the next always either
 //! adds the chunk to the chunk map or abandons it, which deletes it.
+//!
+//! So a rebuild has three steps: *announce* the new chunk, have the target's server write it, and *swap* it for the old
+//! chunk in the chunk map.
 
 use super::{ABANDON_GRACE, gate::CommandGates, targets::sources};
 use crate::{
@@ -68,6 +71,7 @@ impl RebuildTask<'_> {
         let millis = node.mint_time(self.leader.log_time())?.as_millis();
         let write = WriteId::new(millis, u16::from_le_bytes(node.seams.random_bytes()));
         let chunk = ChunkName { write, ..self.chunk_name(position) };
+        // Tell the repair worker first. It abandons every announced chunk that this node is not rebuilding.
         guard.announce(chunk);
         let rebuilds = vec![AnnouncedChunk { chunk, volume: target }];
         if let Some(gate) = self.gate {
@@ -98,6 +102,7 @@ impl RebuildTask<'_> {
             }
         }
         node.workers.census.note_change(self.leader.partition.id());
+        // The response names the positions of the sources that the rebuild could not read.
         let mut lost = source_chunks.to_vec();
         lost.retain(|(source, _)| rebuilt.lost.contains(&source.position.into()));
         self.leader.confirm_damage(&lost).await?;
@@ -153,7 +158,7 @@ impl RebuildTask<'_> {
         self.leader.node.rebuild_chunk(find_volume(self.map, target)?, request).await
     }
 
-    /// The write id of the same chunk in the blob that this blob is a link of, if that chunk is on `target`. The target
+    /// If this blob is a link, and the same chunk of its origin is on `target`: the write id of that chunk. The target
     /// can then clone its file instead of storing a second copy. A stale result only costs space.
     async fn origin_write(&self, chunk: ChunkName, target: VolumeId) -> Option<WriteId> {
         let origin = &self.metachunk.origin;
