@@ -1,5 +1,11 @@
 //! The census: a scan that counts how many losses each metachunk of a partition survives. It proposes no commands. Its
 //! result is kept in the leader's memory, so a new leader scans again.
+//!
+//! A scan counts the versions and parts in concurrent ranges, and then the packs. It also notes the data that misses
+//! its *redundancy goal*, the failures that a policy must survive. The partition's *goal watch* raises an *alarm* when
+//! such data is stored after the scan has begun.
+//!
+//! This file also builds the leader's report on its partition, around the last census.
 
 mod range;
 
@@ -42,6 +48,7 @@ const DELAY_DURING_GOAL_WORK: ScanDelay =
     ScanDelay { factor: 100, minimum: Duration::from_secs(2) };
 
 impl PartitionLeader {
+    /// What the result of a census depends on. A change of these inputs makes the last result outdated.
     fn census_inputs(
         &self,
         map: &ClusterMap,
@@ -50,6 +57,8 @@ impl PartitionLeader {
         let view = self.partition.local_view();
         let now = self.node.time();
         let reconciliation = read::passes(&*view, Worker::Comparison).map_err(internal_error)?;
+        // A volume is *off* if it is down, out or paused. It is *doubted* if it was rolled back to an older state, and
+        // has not been reconciled since.
         let unavailable =
             map.volumes.iter().filter(|volume| volume.is_off(now) || reconciliation.doubts(volume));
         Ok(CensusInputs {
@@ -69,8 +78,9 @@ impl PartitionLeader {
 
     /// The leader's report on its partition.
     pub(crate) fn report(&self) -> Result<PartitionReport, Error> {
-        // Read these first: a finished reconciliation or examination has then queued its findings before the view is
-        // taken.
+        // Three kinds of checks may yet find lost chunks: those of sleeping disks that were woken, of restarted
+        // volumes, and of *suspects*, which have lost a chunk and may have lost more. Read their state first: a
+        // finished check has then queued its findings before the view is taken.
         let awaits_disks = self.node.registry.sleep.delays_proofs(&*self.node.registry.map()?);
         let restarted_volumes = self.awaited_starts()?;
         let suspects = self.suspects()?;
@@ -87,11 +97,13 @@ impl PartitionLeader {
             .iter()
             .map(|volume| volume.id)
             .filter(|id| !inputs.unavailable_volumes.contains(id));
+        // An *unconfirmed* volume has failed a probe, and has sent no heartbeat since.
         let unconfirmed: Vec<_> = serving.filter(|id| registry.is_unconfirmed(*id)).collect();
         // Suspect and unconfirmed volumes are reported as unavailable. That lowers the reported tolerance, but does
         // not prove that anything is lost.
         let mut unavailable = inputs.unavailable_volumes.clone();
         unavailable.extend(suspects.keys().chain(&unconfirmed));
+        // So are the disks that were asked to wake long ago, and are still not checked.
         unavailable.extend(registry.sleep.overdue(&*registry.map()?));
         // The tolerances in the repair queue account for lost volumes, but not for those that are only unresponsive.
         let lost = read::lost_volumes(&*view).map_err(internal_error)?;
@@ -106,6 +118,7 @@ impl PartitionLeader {
         let awaits_volume_checks =
             awaits_disks || !unconfirmed.is_empty() || restarted_volumes.iter().any(is_relied_on);
         let mut reencode = self.node.workers.reencode_status(id);
+        // The rate is that of the whole node, so each partition reports an equal share.
         reencode.per_second /= self.node.led_partitions().count().max(1) as u64;
         reencode.queued = read::status(&*view).map_err(internal_error)?.transitions;
         Ok(PartitionReport {
@@ -113,9 +126,11 @@ impl PartitionLeader {
             term: self.partition.metrics().current_term,
             census: last.map(|last| last.census.clone()),
             current: last.is_some_and(|last| last.inputs == inputs),
+            // A requested census counts as unfinished until the volume checks have ended too.
             counting: last.is_none_or(|last| last.requests < state.requests)
                 || awaits_volume_checks,
             off: unavailable,
+            // Assume the worst: that each silent volume has a chunk of the weakest metachunk.
             queued: least_queued_tolerance.map(|tolerance| tolerance - silent as i32),
             comparison: dated_passes(&*view, Worker::Comparison).map_err(internal_error)?,
             moves: dated_passes(&*view, Worker::Moves).map_err(internal_error)?,
@@ -169,6 +184,8 @@ impl CensusWorker {
         Self { leader, scan: None, cuts: Vec::new() }
     }
 
+    /// Whether a scan is due: there is no result yet, a scan was requested, the period is over, or the partition has
+    /// changed and the delay for that kind of change has passed.
     fn is_due(&self, state: &PartitionCensus, applied: u64) -> Result<bool, Error> {
         let PartitionLeader { node, partition } = &self.leader;
         let Some(last) = &state.last else { return Ok(true) };

@@ -2,6 +2,9 @@
 //!
 //! Every log entry carries a date. If the last date is too far from the clock, the leader appends an empty entry. The
 //! leader also confirms a step of the clock, if the other nodes agree with the clock or the clock is trusted.
+//!
+//! A *step* is a jump of the clock. Retentions, lifecycle rules and expiries ignore a step ahead until it is confirmed,
+//! so that a wrong clock deletes nothing.
 
 pub(super) mod overdue;
 

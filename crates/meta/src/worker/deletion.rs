@@ -1,5 +1,9 @@
 //! Deletes the chunks of deleted data once their grace period is over. An entry leaves the queue only when all its
 //! chunks are gone, so none is forgotten across restarts and dead volumes.
+//!
+//! Each step takes a batch of entries from the queue, keeps the chunks that are being read or may still be needed, and
+//! deletes the others. One command then removes the finished entries and postpones the rest. A chunk may be needed if
+//! it is the *last copy* of its position: the chunk map has no other chunk there that is known to exist.
 
 use super::{IDLE, PartitionLeader, internal_error, repair::ABANDON_GRACE};
 use crate::{
@@ -45,8 +49,14 @@ pub(crate) struct DeletionBatch {
     upto: LogTime,
 }
 
-/// Returns the next batch of the queue. While the cluster is full, users are deleting to free space. Entries are then
-/// taken before they are due, so that their grace period shrinks to [`SHORT_GRACE`].
+/// Returns the next batch of the queue: the first of these groups that has entries.
+///
+/// 1. The entries that are due.
+/// 2. While the volumes are full: the old packs that are kept for backups, although they are not due.
+/// 3. While the volumes or the metadata disk are full: other entries that are not due. Users are then deleting to free
+///    space, so the grace period shrinks to [`SHORT_GRACE`].
+///
+/// The partition's cursors remember where the scans for the first and the third group begin.
 pub(crate) async fn next_batch(node: &Node, partition: &Partition) -> Result<DeletionBatch, Error> {
     let view = partition.local_view();
     let log_time = read::status(&*view).map_err(internal_error)?.log_time;
@@ -75,7 +85,8 @@ pub(crate) async fn next_batch(node: &Node, partition: &Partition) -> Result<Del
             return Ok(DeletionBatch { entries, upto });
         }
     }
-    // Abandoned chunks get their full grace period: they may still be on their way to a disk.
+    // Skip the entries that are due within `ABANDON_GRACE`. They may be the chunks of abandoned rebuilds, which must
+    // get their full grace period, because they may still be on their way to a disk.
     let from = cursors.early_deletions.max(now + ABANDON_GRACE + LogTime::RESOLUTION);
     let upto = now + node.config.delete_grace.saturating_sub(SHORT_GRACE);
     if !node.is_full() || from > upto {
@@ -249,8 +260,9 @@ fn is_up(map: &ClusterMap, volume: VolumeId) -> bool {
     map.volume(volume).is_some_and(|volume| volume.liveness == Liveness::Up)
 }
 
-/// The retry delay for a volume: as long as it has been down. Every repaired chunk leaves an entry for its dead volume,
-/// and all those entries are retried until the volume is marked out.
+/// The retry delay for a volume, which is the time that the volume has been down. The delay must grow, because every
+/// repaired chunk leaves an entry for its dead volume, and all those entries are retried until the volume is marked
+/// out.
 fn retry_delay(map: &ClusterMap, volume: VolumeId, now: u64) -> Duration {
     let since = map.volume(volume).and_then(|volume| volume.standing.down_since);
     Duration::from_micros(now.saturating_sub(since.unwrap_or(now)))

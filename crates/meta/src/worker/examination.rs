@@ -2,6 +2,9 @@
 //!
 //! An examination checks that the file of every chunk exists. It also reads chunks, for as long as reading keeps
 //! finding damage: one bad sector must not cost days of reading, and a badly corrupted disk must not look healthy.
+//!
+//! A volume is a *suspect* from the loss of one of its chunks until its examination. To *reconcile* a page of the
+//! volume's listing is to compare it with the chunk maps; the *unlisted* chunks are referenced, but not in the listing.
 
 use super::{IDLE, PartitionLeader, reconcile::listing::VolumeArea};
 use crate::node::{chunk_rpc::find_volume, worker_state::suspects::VolumeLosses};
@@ -35,6 +38,7 @@ struct Retry {
 
 struct ExaminationProgress {
     volume: VolumeId,
+    /// The volume's losses when the examination began. After a later loss, the volume remains a suspect.
     losses: VolumeLosses,
     has_checked_files: bool,
     /// The first blob that is not reconciled yet; `None` after the last.

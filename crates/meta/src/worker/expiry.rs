@@ -75,7 +75,8 @@ async fn expire_next_page(
     let page = {
         let view = partition.local_view();
         let clock = node.date();
-        // The versions that a doubtful jump of the clock has made due must wait, so the scan skips to the jump's end.
+        // After a recent jump of the clock, which may be an error, the versions that expire before the jump's end must
+        // wait. So the scan skips them.
         if let Some(jumped_to) = partition.clock_jump(clock.as_micros()) {
             let after_jump = ExpiryCursor::before(Date::from_micros(jumped_to));
             pass.cursor = pass.cursor.take().max(Some(after_jump));

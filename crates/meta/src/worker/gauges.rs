@@ -65,7 +65,8 @@ fn publish_volumes(status: &NodeStatus, map: &ClusterMap) {
     gauge!("cairn_capacity_bytes").set(volumes_in_use().map(|v| v.capacity as f64).sum::<f64>());
 }
 
-/// Also keeps the problems that only a scan of the repair queue shows, for [`Node::problems`].
+/// Publishes the number of problems of each kind. Also stores the `VolumeNotEmpty` problems for [`Node::problems`],
+/// because finding them takes a scan of the repair queue.
 fn publish_problems(node: &Node, status: &NodeStatus, map: &ClusterMap) {
     let problems = known_problems(status, map);
     for kind in Kind::ALL {

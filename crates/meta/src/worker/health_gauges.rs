@@ -1,5 +1,8 @@
 //! Publishes the figures of `cairn cluster health` as metrics. All nodes publish the same values, except that each
 //! counts only the problems that it has seen itself.
+//!
+//! The figures come from a *survey*, which collects the reports of all nodes. A *tolerance* is the number of further
+//! losses that data survives. A *source* is a bucket that is replicated to another site.
 
 use super::{internal_error, job_gauges::for_each_source, status::known_problems};
 use crate::node::{
@@ -98,6 +101,8 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     warnings.extend(node.workers.gateways.recent().iter().filter_map(GatewayWorker::warning));
     let sites = read::sites(&*node.directory().local_view(), None).unwrap_or_default();
     warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
+    // The warnings about replication. With several replica sets, the directory's leader reads the sources of all sets.
+    // Any other node reads only its own replicas.
     if node.has_sets() && node.directory().is_leader() {
         // The survey reports a silent set, so that set must not fail the assessment.
         for first_page in node.read_each(&[sources_after(None)], Freshness::Local).await {
@@ -121,6 +126,7 @@ fn sources_after(after: Option<ContainerId>) -> PartitionRead {
     PartitionRead::Replications { after, due_only: false, limit: SOURCES_PAGE }
 }
 
+/// Adds the warnings about all sources of a partition. `partition` holds the first page of the sources.
 async fn add_replication_warnings(
     node: &Node,
     mut partition: PartitionView,

@@ -33,7 +33,7 @@ const OVERSIZED_SNAPSHOTS_FACTOR: u64 = 3;
 
 const MIN_RENEWAL_GAIN_BYTES: u64 = 16 << 20;
 
-/// The sizes of a partition's state at earlier checks.
+/// Notices when a partition's state has shrunk, by comparing its size with those at earlier checks.
 struct ShrinkTracker {
     last_bytes: u64,
     /// The largest size since the snapshots were last measured. It is `u64::MAX` after a start, so that the state
@@ -77,6 +77,7 @@ impl IdleTracker {
     /// Checks again, and returns whether the partition has become idle with a stale log.
     fn is_idle(&mut self, partition: &Partition) -> bool {
         let Ok(status) = state::read::status(&*partition.local_view()) else { return false };
+        // The log holds the data of small objects, which is garbage once they are packed.
         self.has_stale_log |= status.small.packs > 0 || status.small.unpacked > 0;
         let before = std::mem::replace(&mut self.applied, *partition.watch_applied().borrow());
         let is_idle =
@@ -107,6 +108,8 @@ impl CheckPace {
     }
 }
 
+/// Checks all partitions in turn. Renews the snapshots of those that have shrunk, and purges the log of those that have
+/// become idle.
 pub async fn run(node: Node) {
     let mut trackers = BTreeMap::<_, (IdleTracker, ShrinkTracker)>::new();
     let mut is_log_long = false;
@@ -114,8 +117,8 @@ pub async fn run(node: Node) {
     loop {
         pace.wait(&node).await;
         let partitions = || node.partitions.values();
-        // Partitions share log segments, so once the shared log is long, every partition with enough entries purges
-        // its own. The log then counts as long until it is below a much lower limit.
+        // Partitions share log segments, so once the shared log is long, every partition with enough entries purges its
+        // own. The log becomes long above half of `snapshot_log_bytes`, and stays long down to a sixteenth.
         let total_log_bytes: u64 = partitions().map(|partition| log_bytes(&node, partition)).sum();
         let limit_divisor = if is_log_long { 16 } else { 2 };
         is_log_long = total_log_bytes > node.config.snapshot_log_bytes / limit_divisor;
@@ -126,6 +129,7 @@ pub async fn run(node: Node) {
                 tracker.has_stale_log |= sizes.lost_bytes() > MIN_RENEWAL_GAIN_BYTES;
                 let renewed = renew_oversized_snapshots(&node, partition).await;
                 let is_postponed = matches!(renewed, Ok(false));
+                // Forget the peak, so that only further shrinking leads to another renewal.
                 if !is_postponed {
                     sizes.peak_bytes = sizes.last_bytes;
                 }
@@ -177,7 +181,7 @@ async fn renew_oversized_snapshots(node: &Node, partition: &Partition) -> io::Re
         return Ok(false);
     }
     let limit = OVERSIZED_SNAPSHOTS_FACTOR * partition.store().size() + MIN_RENEWAL_GAIN_BYTES;
-    // An idle partition needs one round, and a busy one needs a round for each snapshot.
+    // One round replaces both snapshots of an idle partition, but only one snapshot of a busy partition.
     for _ in 0..2 {
         let snapshots = partition.snapshots().clone();
         if disk::offload(&*node.seams.disk, move || snapshots.retained_bytes()).await? <= limit {
@@ -203,7 +207,8 @@ fn log_bytes(node: &Node, partition: &Partition) -> u64 {
     node.wal.bytes_after(partition.id().0, 0)
 }
 
-/// Whether the log is large compared with the state that must be rewritten.
+/// Whether the log is large compared with the state that must be rewritten. The log must exceed the threshold for
+/// snapshots, clamped to between once and twice the state's size. A tiny log is never worth it.
 fn is_worth_compacting(node: &Node, partition: &Partition) -> bool {
     let state_bytes = partition.store().size();
     let snapshot_threshold = node.config.snapshot_log_bytes;

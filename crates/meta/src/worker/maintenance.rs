@@ -40,6 +40,7 @@ impl PartitionTurns {
     }
 }
 
+/// Does the node's small periodic duties at every check. Every few checks, it also runs a round over the partitions.
 pub async fn run(node: Node) {
     let mut turns = PartitionTurns::default();
     let mut synced_index_sum = 0;
@@ -50,6 +51,7 @@ pub async fn run(node: Node) {
         node.pause(CHECK_INTERVAL).await;
         let log_index_sum = node.log_index_sum();
         let has_unsynced_changes = log_index_sum != synced_index_sum;
+        // The *ballast* is a set of files that the node deletes when other programs have filled the disk.
         node.space.maintain_ballast(has_unsynced_changes).await;
         if let Err(error) = node.space.measure().await {
             tracing::warn!(%error, "cannot measure the free space of the metadata disk");
@@ -150,7 +152,8 @@ pub(super) async fn take_snapshot(node: &Node, partition: &Partition) -> bool {
         .is_ok()
 }
 
-/// Purges the log up to the older of the two snapshots.
+/// Purges the log up to the older of the two snapshots. Does nothing while a follower or a copy of the metadata still
+/// needs those entries, or if a snapshot is damaged.
 pub(crate) async fn purge_log(node: &Node, partition: &Partition) {
     let id = partition.id();
     let purge_limit = match partition.snapshots().purge_limit() {
@@ -172,7 +175,7 @@ pub(crate) async fn purge_log(node: &Node, partition: &Partition) {
     }
 }
 
-/// Verifies the snapshots from before the start, and replaces a damaged one.
+/// Whether the snapshots from before the start are intact. If one is damaged, triggers a new snapshot to replace it.
 async fn has_intact_snapshots(node: &Node, partition: &Partition) -> bool {
     let snapshots = partition.snapshots().clone();
     match disk::offload(&*node.seams.disk, move || snapshots.verify_retained()).await {
@@ -193,6 +196,7 @@ fn follower_needs_log(node: &Node, partition: &Partition, index: u64) -> bool {
     let matched_by_node = partition.metrics().replication.unwrap_or_default();
     let is_any_behind =
         matched_by_node.into_values().any(|last| last.is_none_or(|last| last.index < index));
+    // The log is kept only while the disk has room, and while the log is below twice the size of the state.
     let is_large = state_bytes > node.config.large_partition_bytes;
     is_large
         && !node.space.is_low()
@@ -200,9 +204,9 @@ fn follower_needs_log(node: &Node, partition: &Partition, index: u64) -> bool {
         && is_any_behind
 }
 
-/// The free bytes that a snapshot of a partition requires. A snapshot may use the reserve if the reserve can hold
-/// snapshots of all partitions together: while only deletes are accepted, the log must still be purged, or the deletes
-/// would never free any space.
+/// The free bytes that a snapshot of a partition requires. Normally the snapshot must fit above the disk's reserve. It
+/// may use the reserve if the free space would hold the snapshots of all partitions together: while only deletes are
+/// accepted, the log must still be purged, or the deletes would never free any space.
 pub(super) fn space_for_snapshot(node: &Node, partition: &Partition) -> u64 {
     // Allow twice the store's size: the store's tables are compressed, and snapshots of lower feature levels are not.
     let snapshot_bytes = |partition: &Partition| 2 * partition.store().size();

@@ -94,6 +94,8 @@ impl BackgroundTask for MoveWorker {
             self.scan = self.begin()?;
             return Ok(if self.scan.is_some() { NextStep::More } else { IDLE });
         };
+        // Start the planned moves. Then plan the next page if no plan is left, or else wait for a move. The pass ends
+        // when neither remains.
         let slots = self.leader.node.repairs.scheduler.slots();
         while scan.tasks.len() < slots
             && let Some(plan) = scan.ready.pop_front()
@@ -128,7 +130,11 @@ impl MoveWorker {
         Self { leader, scan: None, rebalance: RebalanceProgress::default(), retry: None }
     }
 
-    /// Starts a pass if a draining volume has chunks, metachunks are badly spread, or a rebalance was requested.
+    /// Starts a pass if a draining volume has chunks, metachunks are badly spread, or a rebalance was requested. Waits
+    /// for a current census.
+    ///
+    /// A rebalance request is dated by the epoch of the cluster map. The last recorded pass holds the epoch up to which
+    /// requests are satisfied.
     fn begin(&self) -> Result<Option<MoveScan>, Error> {
         let PartitionLeader { node, partition } = &self.leader;
         let map = node.registry.map()?;
@@ -158,6 +164,8 @@ impl MoveWorker {
         let loads = &census_result.census.volumes;
         let has_chunks_to_drain =
             |volume: &model::Volume| is_draining(volume) && loads.contains_key(&volume.id);
+        // A volume with a surplus of bytes *offers* chunks for moves: a sample in the first scan of a rebalance, and
+        // all in later scans. If it offers none, only crowded metachunks and draining volumes cause moves.
         let balance = if must_rebalance {
             let sampling = VolumeBalance::new(&map.volumes, loads);
             let is_first_scan = self.rebalance.scans == 0;
@@ -181,6 +189,7 @@ impl MoveWorker {
         }))
     }
 
+    /// Ends a scan. Records the pass, unless a rebalance needs another scan, and backs off if nothing was moved.
     async fn finish(&mut self) -> Result<(), Error> {
         let Some(MoveScan { pass, scan_time, is_rebalance, has_planned, .. }) = &self.scan else {
             return Ok(());
@@ -209,7 +218,8 @@ impl MoveWorker {
         Ok(())
     }
 
-    /// Stores a finished pass. It satisfies the rebalance requests up to the epoch `satisfies`.
+    /// Stores a finished pass. It satisfies the rebalance requests up to the epoch `satisfies`; with `None`, the epoch
+    /// of the previous pass is kept.
     async fn record(&self, pass: WorkerPass, satisfies: Option<u64>) -> Result<(), Error> {
         if !self.leader.records_passes() {
             return Ok(());

@@ -37,7 +37,8 @@ const SYNC_WAIT: Duration = Duration::from_secs(1);
 enum Delivery {
     Empty,
     Sent,
-    /// Nothing was sent, because all destinations are in replica sets that are absent.
+    /// Nothing was sent, because all destinations are in other replica sets that have stopped responding (are
+    /// *absent*).
     AwaitsSet,
 }
 
@@ -131,6 +132,7 @@ impl Node {
                 partition.propose(self.now(), None, delivered).await?;
             }
             after = batch.upto;
+            // The cursor must not pass a state that is still undelivered.
             if missed.is_empty() {
                 cursors.outbox = after;
             }

@@ -67,7 +67,7 @@ impl RemovalWorker {
     }
 }
 
-/// When a volume went down, if it has been down long enough to be removed and is not paused.
+/// The time at which a volume went down. `None` unless it has been down long enough to be removed, and is not paused.
 fn overdue_down_since(node: &Node, volume: &Volume, period: Duration) -> Option<u64> {
     if !volume.exists() || volume.is_paused(node.time()) {
         return None;

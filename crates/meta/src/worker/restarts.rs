@@ -3,6 +3,9 @@
 //! Files may vanish while their server is off, and after a crash the server does not know which files it had. `cairn
 //! cluster health` waits for this check, for at most [`HEALTH_WAIT`]. The start numbers that were checked are stored as
 //! `settled` in the partition's record of the `scrub` worker.
+//!
+//! Each start of a volume has a random *start number*. In a pass, the volumes first check their indexes against their
+//! files. Their listings are then compared with the chunk maps, page by page, and missing chunks are queued for repair.
 
 use super::{
     IDLE, PartitionLeader, internal_error, reconcile::listing::VolumeArea, waits_for_recovery,
@@ -84,8 +87,9 @@ impl RestartWorker {
         }
     }
 
-    /// Starts a pass if one is due. After another restart, the unchecked volumes join the current pass, which may last
-    /// longer than [`HEALTH_WAIT`].
+    /// Adds the unchecked volumes that are up to the pass, and starts a pass if none is running. A new start is added
+    /// at once, because the current pass may last longer than [`HEALTH_WAIT`]. A volume whose check has failed waits
+    /// for the end of the pass and for the retry delay.
     fn begin(&mut self) -> Result<(), Error> {
         let mut volumes = self.leader.unchecked_starts()?;
         if volumes.is_empty() {
@@ -195,7 +199,9 @@ impl RestartPass {
         let volumes: Vec<_> = self.volumes.keys().filter_map(|id| map.volume(*id)).collect();
         let listed =
             leader.list_chunks(&map, volumes.into_iter(), VolumeArea::Chunks, self.position).await;
+        // Without a listing, the partition has no more blobs.
         let Some(listing) = listed else { return Ok(self.move_to(None)) };
+        // A volume that gives no listing, or no verdict on a chunk, leaves this pass unchecked.
         self.volumes.retain(|id, _| listing.volumes.contains(id));
         let reconciled = leader.reconcile_listing(listing).await?;
         let confirmed = leader.confirm_damage(&reconciled.unlisted).await?;

@@ -1,5 +1,8 @@
 //! Searches a partition's metadata for chunks on lost volumes, and queues them for repair. A search records its
 //! position, so a new leader resumes it. Searches at the same position share their reads and their log entries.
+//!
+//! Each lost volume has one search, which the state machine calls a *scan*. The partition's *GC watermark* is the time
+//! before which an upload must not have begun if it is to commit.
 
 use super::internal_error;
 use crate::{

@@ -1,4 +1,8 @@
 //! This node's report on itself, its replicas, and the volumes that send it heartbeats.
+//!
+//! A *search* looks through a partition's metadata for the chunks of a lost volume, and queues them for repair. Its
+//! status counts how many of them are `left` in the queue, and says whether the unread rest of the queue may hold
+//! `more`.
 
 mod message;
 
@@ -77,7 +81,8 @@ impl Node {
             return Vec::new();
         };
         let mut problems = known_problems(&status, &map);
-        // Only a scan of the repair queue shows whether a volume is empty.
+        // Only a scan of the repair queue shows whether a volume is empty. `status` makes no such scan, so take these
+        // problems from the last update of the gauges.
         problems.retain(|problem| problem.kind != diagnosis::Kind::VolumeNotEmpty);
         problems.extend_from_slice(&self.workers.volumes_not_empty.lock());
         problems.into_iter().map(|problem| problem.text).collect()
@@ -109,6 +114,7 @@ impl Node {
         })
     }
 
+    /// The small objects that wait for a pack, if there are any.
     fn unpacked_status(
         &self,
         partition: &Partition,
@@ -128,6 +134,8 @@ impl Node {
         }))
     }
 
+    /// The policies that a partition uses, each replaced by the policy of its redundancy goal, if it has one. Only the
+    /// leader reports them.
     fn policies_in_use(&self, partition: &Partition) -> Result<Vec<PolicyName>, Error> {
         if !partition.is_leader() {
             return Ok(Vec::new());
@@ -171,7 +179,8 @@ impl Node {
         }
     }
 
-    /// Adds a search for each suspect volume that is up, if this node leads the partition.
+    /// Adds an unfinished search for each *suspect* volume that is up, if this node leads the partition. A suspect has
+    /// lost a chunk, and is still to be examined for further losses.
     fn with_examinations(
         &self,
         partition: &Partition,

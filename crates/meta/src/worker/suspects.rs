@@ -71,6 +71,7 @@ impl Node {
         self.count_losses(volumes).await
     }
 
+    /// A planted fault for tests: losses are not reported to the directory.
     fn hides_losses(&self) -> bool {
         self.config.hooks.is_planted(PlantedFault::LocalLosses)
     }
@@ -120,10 +121,11 @@ impl Node {
 }
 
 impl PartitionLeader {
-    /// The volumes that this partition has not examined since their last loss. Those that are out need no
-    /// examination.
+    /// The suspects: the volumes that this partition has not examined since their last loss. Volumes that are out need
+    /// no examination, and a partition whose feature level cannot record examinations has no suspects.
     pub(crate) fn suspects(&self) -> Result<BTreeMap<VolumeId, VolumeLosses>, Error> {
         let mut cache = self.node.workers.suspects.cache.lock();
+        // Refresh the cached record of each partition that has applied commands since, and with it the sums.
         for partition in self.node.partitions.values() {
             let id = partition.id();
             let applied = *partition.watch_applied().borrow();
@@ -154,7 +156,8 @@ impl PartitionLeader {
         Ok(suspects)
     }
 
-    /// Marks volumes as suspects in all partitions.
+    /// Marks volumes as suspects in all partitions. Counts a loss on each volume in this partition, and also in the
+    /// directory if that is needed.
     pub(super) async fn mark_suspects(&self, volumes: BTreeSet<VolumeId>) -> Result<(), Error> {
         if volumes.is_empty() || !self.records_passes() {
             return Ok(());
@@ -164,8 +167,8 @@ impl PartitionLeader {
             return self.add_losses(volumes).await;
         }
         self.add_losses(volumes.clone()).await?;
-        // The local directory may predate the second set. A set that is formed after this check gets the count from
-        // `share_losses`.
+        // The local replica of the directory may not know yet that a second set has formed, so catch up and ask again.
+        // A set that is formed after this check gets the count from `share_losses`.
         if self.partition.feature_level() >= level::SETS {
             self.node.wait_for_current_directory().await?;
             if self.node.must_report_losses(&volumes)? {

@@ -2,6 +2,9 @@
 //!
 //! The ranges of versions and parts are scanned concurrently, and then merged. The packs are scanned last, because only
 //! the versions show how much of a pack is under object lock.
+//!
+//! A *redundancy goal* names the failures that a policy must survive. An extent's *margin* is the number of further
+//! volumes that it can lose after the host failures that its goal names.
 
 use crate::storage::goal_watch::GoalCheck;
 use diagnosis::CensusBuilder;
@@ -99,7 +102,8 @@ impl RangeScan {
         self.end = ChunkMapCursor::end();
     }
 
-    /// Scans the next page, and returns its number of chunks.
+    /// Scans the next page, and returns its number of chunks. Counts the inline objects, notes the locked data of each
+    /// blob, and then counts the extents.
     pub(super) fn scan_page(&mut self, view: &dyn kvstore::Read) -> Result<u64, state::Failure> {
         let start = Instant::now();
         let mut chunks = 0;

@@ -65,7 +65,8 @@ pub async fn run(node: Node) {
     }
 }
 
-/// The steps of the clock, if only an operator confirms them and they can delay something for too long.
+/// The unconfirmed steps of the clock, if they can delay something for more than a day. `None` with several voters,
+/// which confirm steps without an operator, and on a node that does not lead the directory.
 fn long_steps(node: &Node) -> Option<ClockSteps> {
     let directory = node.directory();
     if directory.has_clock_witnesses() || !directory.is_leader() {
@@ -176,6 +177,7 @@ impl PartitionSearch<'_> {
         }
     }
 
+    /// Whether a retention ended over a day ago by the clock, but still binds because the unconfirmed steps prolong it.
     fn is_lock_overdue(&self, entry: &ObjectEntry) -> bool {
         let deadline = LockClock::without_jumps(Date::from_micros(self.deadline()));
         let skipped = Duration::from_micros(self.lock_steps.delay(entry.created));
@@ -239,7 +241,8 @@ impl<'a> RuleScans<'a> {
 
     /// Processes the next entry of the listing, and returns whether an action is overdue.
     fn step(&mut self, entry: ObjectEntry) -> bool {
-        // A rule's date can be older than the version.
+        // A rule with a fixed date may have been due long before the version was written. A version that is less than a
+        // day old cannot have waited for a day.
         let is_old = entry.created <= self.search.deadline();
         let version = ListedVersion::from(entry);
         let mut due = DueActions::default();
@@ -258,9 +261,11 @@ impl<'a> RuleScans<'a> {
         self.is_delayed(&due, &done)
     }
 
+    /// Whether actions were `due` a day ago, while a gateway would do none now. `done` has the gateway's actions.
     fn is_delayed(&self, due: &DueActions, done: &DueActions) -> bool {
         let deletes_nothing = done.expired.is_empty() || self.search.are_rules_deferred;
-        // A transition stays due after it has happened, so only a difference shows a delay.
+        // A transition stays due after it has happened. So it counts as delayed only if the gateway's scan finds no
+        // action at all.
         let does_nothing = done.expired.is_empty() && done.transitions.is_empty();
         let is_expiry_delayed = !due.expired.is_empty() && deletes_nothing;
         let is_transition_delayed = !due.transitions.is_empty() && does_nothing;

@@ -99,6 +99,7 @@ impl FileTally {
             self.on_disks += share;
             self.shared += file.allocated - share;
 
+            // The data of a referenced chunk is counted from the chunk maps, so only the file's overhead is added here.
             if let Some(fragment_bytes) = referenced_bytes {
                 self.checksums += file.length.saturating_sub(fragment_bytes);
                 self.rounding += file.allocated as i64 - file.length as i64;

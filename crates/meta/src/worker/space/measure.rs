@@ -124,6 +124,7 @@ fn add_page(page: &ChunkMapPage, measurement: &mut SpaceMeasurement, expected: &
         if used.kind == DataKind::Packed {
             measurement.pack_unused += extent.length().saturating_sub(used.bytes);
         }
+        // A dropped part still has its chunk map, but only waits for its removal.
         let is_dropped = page.dropped_parts.contains(&extent.blob);
         for metachunk in &extent.metachunks {
             let chunk_bytes = extent.method.chunk_bytes(metachunk.length);

@@ -36,8 +36,8 @@ impl Node {
         requests: Vec<PartitionRead>,
         read: impl FnOnce(&dyn Read) -> Result<T, Failure> + Send + 'static,
     ) -> BoxFuture<'_, Result<T, Error>> {
-        // A local replica catches up once, at the start of a report. Each page from another set may come from a
-        // different node, so each must be confirmed.
+        // A local replica is read as it is, because it has caught up at the start of the report. Each page from another
+        // set may come from a different node, so that node must confirm that it has all acknowledged changes.
         let freshness =
             if self.readable(id).is_some() { Freshness::Local } else { Freshness::Confirmed };
         Box::pin(async move {
