@@ -1,4 +1,8 @@
 //! The packer's access to the small objects and packs of one partition.
+//!
+//! A small object is first stored *inline*, in the metadata. The packer moves it into a *pack*, a blob that many
+//! objects share, and *compacts* the packs in which many objects were deleted. To *unpack* an object is to give it
+//! chunks of its own. None of these *conversions* may lower the redundancy of a locked version.
 
 use super::{BlobPlacer, BlobPurpose, PackRedundancy};
 use crate::{
@@ -127,8 +131,8 @@ impl PartitionHandle {
         Box::pin(leader.confirm_damage(chunks)).await.map(drop)
     }
 
-    /// The current definition of a policy, without its rule for small objects.
-    /// A name that a goal replaces has the code of that goal.
+    /// The current definition of a policy, without its rule for small objects. If a redundancy goal replaces the policy
+    /// with another, the result has the other's definition, but still this name.
     pub fn policy(&self, name: &PolicyName) -> Result<Policy, Error> {
         Ok(Policy { name: name.clone(), ..self.target(name)?.policy })
     }
@@ -138,8 +142,9 @@ impl PartitionHandle {
         self.node.volumes_are_full() || self.node.lacks_space_for(policy, method)
     }
 
-    /// The latest log time in the pre-upgrade copy of the metadata, to which the operator can still roll a single
-    /// server back. [`LogTime::MAX`] until this partition is upgraded, and `None` without such a copy.
+    /// The log time to which the operator could still roll a single server back: that of the copy of the metadata which
+    /// the server made before its upgrade. [`LogTime::MAX`] until this partition is upgraded, and `None` without such a
+    /// copy.
     pub fn rollback_time(&self) -> Option<LogTime> {
         if !self.node.is_single() {
             return None;
@@ -170,7 +175,8 @@ impl PartitionHandle {
         purpose: BlobPurpose,
     ) -> Result<BlobPlacer, Error> {
         self.node.admission.check_log()?;
-        // The volumes' reserve may be on this node's disk, which still needs space for the commands.
+        // A pack that frees space is written into the volumes' reserve. That reserve may be on this node's disk, which
+        // must still have space for the commands afterwards.
         let bytes_from_reserve = match purpose {
             BlobPurpose::FreeSpace { bytes } => {
                 bytes * policy.method.width() as u64 / policy.method.data() as u64
@@ -219,6 +225,7 @@ impl PartitionHandle {
                         "StorePack returned the result of another command",
                     ));
                 }
+                // This command has moved nothing, but the other commands still may.
                 Err(error) if error.kind == ErrorKind::Conflict => {}
                 Err(error) => return Err(error),
             }
@@ -255,7 +262,8 @@ impl PartitionHandle {
         self.node.packs.failures.lock().insert(self.id(), failures);
     }
 
-    /// How long to keep the old packs whose objects move into the blob `into`, in microseconds.
+    /// How long to keep the old packs whose objects move into the blob `into`, in microseconds. The time is short if
+    /// `into` is written to free space in a full cluster.
     fn pack_grace_micros(&self, into: BlobId) -> u64 {
         let grace = self.node.config.bounded_pack_grace();
         let grace = if into.makes_room() { grace.min(SHORT_GRACE) } else { grace };

@@ -3,6 +3,9 @@
 //!
 //! The workers ask before they copy data. From feature level 13 on, the state machine decides again when it applies
 //! the conversion; below that level, the last check is the one before the proposal.
+//!
+//! A small object is *inline* (`Waiting`) until it is packed, and has no code meanwhile. Its redundancy counts as that
+//! of the *promised* code: the code with the most parity that its policy has had while objects waited.
 
 use super::handle::to_error;
 use crate::node::packer::PartitionHandle;

@@ -58,6 +58,7 @@ impl BlobPlacer {
             u16::from_le_bytes(seams.random_bytes()),
         );
         let placer = Self { services, policy, purpose, write, random: seams.random_bytes() };
+        // A trial placement shows whether the volumes suffice.
         placer.sample()?;
         Ok(placer)
     }
@@ -82,8 +83,8 @@ impl BlobPlacer {
     /// Chooses the volumes of one metachunk.
     fn place_one(&self, map: &ClusterMap, avoid: &[VolumeId]) -> Result<Placement, Error> {
         let node = &self.services.node;
-        // A goal may replace the blob's policy with another. If the blob has the code of that policy, it gets that
-        // policy's volume class too.
+        // A redundancy goal may replace the blob's policy with another. If the blob has the code of that other policy,
+        // it is placed in that policy's volume class too.
         let goal_policy = map.policy(node.registry.goals()?.resolve(&self.policy.name));
         let policy = match goal_policy {
             Ok(goal_policy) if goal_policy.method == self.policy.method => goal_policy,

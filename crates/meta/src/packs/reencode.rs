@@ -2,6 +2,9 @@
 //!
 //! The worker rewrites stored data with another code or volume class. It does so for a *transition*, which requests a
 //! policy for one version, and for a *goal*, by which one policy replaces others for all of their data.
+//!
+//! A goal also names the failures of hosts and disks that its data must survive. A goal from a restored backup is
+//! *dormant*: it rewrites nothing until it is set again. The *census* is the leader's periodic scan of the chunk maps.
 
 use super::{BlobPlacer, BlobPurpose, handle::to_error, locks::Effect};
 use crate::node::packer::{
@@ -26,7 +29,7 @@ use std::{
 /// Records and metachunks in one page of a goal's walk.
 const PAGE_RECORDS: usize = 2048;
 
-/// Data may grow only while this fraction of its volume class is free.
+/// Data may grow only while the free space of its volume class is at least the capacity divided by this.
 const MIN_FREE_DIVISOR: u128 = 10;
 
 /// The policy to which data is re-encoded, as it is defined now.
@@ -108,6 +111,7 @@ fn is_crowded(map: &ClusterMap, extent: &Extent) -> bool {
     if survives_host_loss {
         return false;
     }
+    // The placement is avoidable if the volumes in service, writable now or not, could survive the loss of a host.
     let in_service =
         Vec::from_iter(pool.iter().filter(|volume| volume.administrative == Administrative::In));
     let one_host = Failures { hosts: 1, disks: 0 };
@@ -129,7 +133,8 @@ impl PartitionHandle {
         }
         for partition in self.node.partitions.values().filter(|partition| partition.is_leader()) {
             let (counts, rate) = self.node.repairs.progress(partition.id()).current();
-            // Repairs that move no bytes do not count: they may succeed only once the data has a narrower code.
+            // Repairs come first, but only while they move bytes. Stuck repairs must not block re-encoding, because
+            // they may succeed only once the data has a narrower code.
             if counts.active > 0 && rate > 0 {
                 return Some("re-encoding waits for repairs");
             }
