@@ -1,4 +1,7 @@
 //! Commits: new versions, and extents that are appended to existing ones.
+//!
+//! An *extent* is the data of one upload or append, with its chunk map. A *revision* is a version or a delete marker.
+//! While a container keeps versions, a new one is *numbered*; otherwise it is the *null revision*, with the id `null`.
 
 use super::{
     condition, event, lock, recent_deletion,
@@ -99,8 +102,8 @@ pub(crate) fn commit(
     cx: &mut ApplyContext,
     command: &Commit,
 ) -> Result<CommandResponse, ApplyError> {
-    // A gateway of release 0.1 may have sent this just before the upgrade. If it were stored now, its pointer would
-    // become an empty version that hides the version it references.
+    // Release 0.1 made an older version current by writing a pointer, an empty version that references it. A gateway
+    // may have sent one just before the upgrade. Stored now, it would hide the version that it references.
     let is_pointer = pointed_version(command.size, &command.mime_type).is_some();
     if cx.has_revision_links() && command.mode == CommitMode::Version && is_pointer {
         return Err(Reason::GatewayTooOld.into());
@@ -213,6 +216,7 @@ pub(crate) fn create(
     let event_kind = data.event_kind();
     let body = write_data(cx, command, revisions, version, data)?;
     let (lock, later_retention) = lock::for_new_version(cx, revisions.container, command.lock)?;
+    // A delete marker's record supplies the defaults of the other fields.
     let blank = VersionRecord::marker(command.policy.clone(), cx.date(), cx.date());
     let record = VersionRecord {
         blob,
@@ -401,6 +405,7 @@ fn append_data(
         // No extent records that the blob was committed, so a tombstone must.
         blob::write_tombstone(cx, &blob, true)?;
     } else if record.size == 0 {
+        // The appended data is all the data.
         record.hash = command.hash;
         record.md5 = command.md5;
     } else {

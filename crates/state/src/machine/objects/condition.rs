@@ -1,4 +1,7 @@
-//! Conditions of commands on objects.
+//! Checks the conditions of commands on objects.
+//!
+//! A `Condition` is about the revision (a version or a delete marker) that the command addresses. A `Precondition` is
+//! always about the current revision, which is also called the *latest*.
 
 use super::revisions::ObjectRevisions;
 use crate::{
@@ -41,7 +44,8 @@ impl AddressedRevision {
         let revision = revisions.visible(cx, which)?;
         let current = revisions.current(cx)?;
         let Some((number, record)) = revision else { return Ok(Self::MISSING) };
-        // A version that only an unconfirmed jump of the clock has expired must not be replaced as absent.
+        // Expiry is judged without the unconfirmed jumps of the clock, so that a wrong jump cannot let a write replace
+        // a version as absent.
         if record.is_expired(cx.lock_clock(&record).undoubted()) {
             return Ok(Self::MISSING);
         }
@@ -179,7 +183,8 @@ pub(crate) fn check_latest(
         },
         Precondition::Version(expected) => {
             let is_current = latest.as_ref().is_some_and(|(version, _)| version == expected);
-            // The caller may have seen a release 0.1 pointer as the latest version.
+            // Release 0.1 made an older version current with a pointer, an empty version. Opening the revisions has
+            // removed it, but the caller may have seen it as the latest version.
             is_current || revisions.pointer == Some(*expected)
         }
         Precondition::Etag(expected) => {

@@ -1,4 +1,7 @@
-//! Removes expired versions.
+//! Removes expired versions, and handles the other times that fall due for an object.
+//!
+//! A version *expires* at its `delete_at`, and is then removed. A version that was made current only until a given time
+//! *lapses* then: it is kept, but its object has no current version any more.
 
 use super::{
     event::{self, Deletion},
@@ -13,7 +16,8 @@ use crate::{
 };
 use model::Version;
 
-/// Removes the listed versions that have expired, within the work limit of one command.
+/// Removes the listed versions that have expired, within the work limit of one command. The response counts the entries
+/// that it looked at, and those for which something was removed or has lapsed.
 pub(crate) fn expire(
     cx: &mut ApplyContext,
     command: &Expire,
@@ -37,6 +41,7 @@ pub(crate) fn expire(
         let has_lapsed = clear_current_if_lapsed(cx, &mut revisions)?;
         postpone_if_retained(cx, &mut revisions, *version)?;
         let expired = find_expired(cx, &revisions, *version)?;
+        // A pointer is an empty version with which release 0.1 made an older one current. `open` removes it.
         let has_removed_pointer = revisions.pointer.is_some();
         if has_lapsed || has_removed_pointer || expired.is_some() {
             versions += 1;
@@ -83,8 +88,9 @@ fn find_expired(
     if is_expired { Ok(Some((version, record))) } else { Ok(None) }
 }
 
-/// Postpones the expiry of a version whose second, longer retention (`later_retention`) has begun. Storing that
-/// retention in the lock moves the version's entry in the expiry index.
+/// Postpones the expiry of a version whose `later_retention` has begun. That is a second, longer count of its default
+/// retention, in case the clock was behind at the write. Storing it in the lock moves the version's entry in the expiry
+/// index.
 fn postpone_if_retained(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,

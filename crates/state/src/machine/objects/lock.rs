@@ -1,5 +1,8 @@
 //! Object lock: [`permit`] is the one place that allows a version to be removed or changed, and [`permit_conversion`]
 //! the one that allows its data to get another encoding.
+//!
+//! A version is locked by a legal hold, or by a retention until a date. No error of the clock may end a retention
+//! early, so the time that a large jump forward has skipped counts only once the jump is confirmed.
 
 use super::{
     condition,
@@ -53,6 +56,7 @@ pub(crate) fn permit_retention(
     }
     let object = name.clone();
     let seconds_left = |date: Date| until.saturating_sub(date.second().as_secs());
+    // The retention binds, so only the reason is left to choose. `undoubted` is the time without unconfirmed jumps.
     let ended_in_unconfirmed_jump = seconds_left(now.clock()) == 0 && now.undoubted() < now.clock();
     if ended_in_unconfirmed_jump {
         let seconds = seconds_left(now.undoubted());
@@ -61,7 +65,7 @@ pub(crate) fn permit_retention(
     Err(Reason::UnderRetention { object, version, mode, seconds: seconds_left(now.clock()) })
 }
 
-/// How to know whether a conversion lowers redundancy.
+/// How to know whether a conversion, which gives data another encoding, lowers its redundancy.
 #[derive(Clone, Copy)]
 pub(crate) enum Rating<'a> {
     /// Redundancy falls if the new code has less parity.
@@ -107,7 +111,8 @@ pub(crate) fn permit_conversion(
     Ok(())
 }
 
-/// The lock of a new version: the requested one, with the container's default retention if none was requested.
+/// The lock of a new version: the requested one, with the container's default retention if none was requested. If log
+/// time is ahead of the clock, also returns that default retention as counted from log time.
 pub(crate) fn for_new_version(
     cx: &ApplyContext,
     container: &ContainerRecord,
@@ -220,6 +225,7 @@ fn set_container_lock(
 ) -> Result<(), ApplyError> {
     let mut container = container::configurable(cx, id)?;
     if container.lock != Some(lock) {
+        // A replica that a site's user writes belongs to a mirrored account, and only the source may change its lock.
         if cx.partition.feature_level >= level::ONE_WRITER
             && replica::read(&cx.txn, id)?.is_some_and(|replica| is_site_user(&replica.user))
         {

@@ -24,7 +24,9 @@ enum ExpiryChange {
 }
 
 impl ExpiryChange {
-    /// Interprets a command's `delete_at` for the revision that `which` addresses.
+    /// Interprets a command's `delete_at` for the revision that `which` addresses. The time only ends the version's
+    /// being current if Swift's rules keep the version, or if the current version is addressed and has such a limit
+    /// already.
     fn of(
         delete_at: Option<Option<u64>>,
         revisions: &ObjectRevisions,
@@ -131,8 +133,7 @@ fn apply(
 ) -> Result<StoredRevision, ApplyError> {
     let (version, mut record) = revision;
     if record.is_multipart() {
-        // A multipart object has no other ETag, and callers replace the listing attributes together with the media
-        // type.
+        // The notes hold the only copy of a multipart object's ETag, which must survive a caller that replaces them.
         after.notes.etag.clone_from(&before.notes.etag);
     }
     validate::description(&after)?;
@@ -147,6 +148,7 @@ fn apply(
     let only_retagged = Description { tags: after.tags.clone(), ..before };
     let changes_other_metadata = after != only_retagged;
 
+    // Redirects make a version a Swift manifest or symlink, for which gateways serve other objects' data.
     if changes_redirects {
         revisions::served_data_changed(cx, &mut record);
     }

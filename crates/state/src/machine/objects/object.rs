@@ -1,4 +1,7 @@
 //! Removing the versions of one object, making them current again, and discarding their data.
+//!
+//! A *revision* is a version or a delete marker. The *null revision* has the version id `null`, as in S3, and all
+//! others are *numbered*. A newer revision *covers* the older ones.
 
 use super::{
     condition,
@@ -38,8 +41,8 @@ pub(crate) fn remove(
     })
 }
 
-/// The revision that a removal addresses. In Swift, `null` means the object itself, deleted without a marker. The
-/// exception is a null revision that another protocol left among the older revisions.
+/// The revision that a removal addresses. In Swift, `null` means the object itself, and so `Current`, unless another
+/// protocol has left a null revision that is not current.
 fn removal_target(
     cx: &ApplyContext,
     revisions: &ObjectRevisions,
@@ -52,7 +55,8 @@ fn removal_target(
     Ok(command.which)
 }
 
-/// Deletes the object as the container's versioning prescribes.
+/// Deletes the object as the container's versioning prescribes. `command.which` is still `Null` if Swift asked for a
+/// deletion without a marker.
 fn delete_object(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
@@ -127,8 +131,9 @@ fn add_numbered_marker(
     Ok(Deletion { removed: None, marker: Some(marker) })
 }
 
-/// Removes the revision that an unnumbered write would replace, and keeps older versions from becoming current. S3 does
-/// that with a delete marker as the null revision, and Swift without a marker.
+/// Removes the revision that a new null revision would replace, and keeps older versions from becoming current. S3
+/// hides them behind a delete marker that is the null revision. Swift adds no marker, and records that no version is
+/// current.
 fn remove_and_hide_older(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,

@@ -1,5 +1,8 @@
-//! Records what clients delete during a recovery, so that `cairn recovery put-back` does not bring it back. Without
-//! versioning a deletion leaves no other trace. The record is a tombstone, which expires after the recovery.
+//! Records what clients delete during a recovery, so that `cairn recovery put-back` does not bring it back.
+//!
+//! A *recovery* follows the restore of a metadata backup, and `put-back` stores versions again that were written after
+//! that backup. Without versioning a deletion leaves no trace, so it is recorded as the tombstone of a blob id that is
+//! derived from the names (`BlobId::of_deletion`). The tombstone expires after the recovery.
 
 use crate::{
     error::ApplyError,
@@ -9,7 +12,8 @@ use crate::{
 };
 use model::{BlobId, ContainerId, ContentId, ObjectName, Which};
 
-/// Records the deletion of an object. To remove one of the restored versions says nothing about the later ones.
+/// Records the deletion of an object, unless the client only removes one version from before the restore. That says
+/// nothing about the later versions, which may still be put back.
 pub(crate) fn record_object(
     cx: &mut ApplyContext,
     container: &ContainerId,
@@ -35,7 +39,8 @@ pub(crate) fn record_container(
     Ok(())
 }
 
-/// Rejects a version that is put back, if a client has deleted its object.
+/// Rejects a write of `put-back`, which its content id reveals, if a client has deleted the object, or emptied or
+/// deleted its container, since the restore.
 pub(crate) fn check(
     cx: &ApplyContext,
     container: &ContainerId,

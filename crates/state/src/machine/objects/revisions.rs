@@ -133,7 +133,8 @@ pub(crate) fn remove_markers(
     Ok(complete)
 }
 
-/// Runs a command on the revisions of one object, and saves the container if that changed.
+/// Runs a command on the revisions of one object. Saves the container if the command has changed its counters or has
+/// set `modifies`.
 pub(crate) fn edit<T>(
     cx: &mut ApplyContext,
     object: ObjectAddress,
@@ -165,10 +166,11 @@ pub(crate) struct ObjectRevisions<'a> {
     pub(crate) bypass: bool,
     /// Whether the command modifies the container even if the counters stay.
     pub(crate) modifies: bool,
-    /// The release 0.1 pointer that was the newest revision, and was removed when the revisions were opened. Callers
-    /// may have seen it as the latest version.
+    /// The pointer that was the newest revision, and was removed when the revisions were opened. A pointer is an empty
+    /// version with which release 0.1 made an older one current. Callers may have seen it as the latest version.
     pub(crate) pointer: Option<Version>,
-    /// The alias of the revision that was removed last, for its event.
+    /// The alias of the revision that was removed last, for its event. An alias is the version id that a revision had
+    /// in the store from which it was imported.
     pub(crate) removed_alias: Option<String>,
     /// The lowest version with which this command has queued the name for replication.
     queued: Option<Version>,
@@ -245,7 +247,8 @@ impl<'a> ObjectRevisions<'a> {
     ) -> Result<(), Fatal> {
         record.authorship = self.new_authorship(cx);
         if cx.has_revision_links() {
-            // An object has at most one null revision, and Swift gives an id to every version that is covered.
+            // The null revision so far gets its number as id if the new revision becomes the null revision. By Swift's
+            // rules, it does so as soon as any newer revision is added.
             let mut older_null = self.links().null_revision;
             if !numbered || self.rules == Rules::Swift {
                 self.number_null(cx)?;

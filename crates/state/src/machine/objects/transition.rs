@@ -1,4 +1,8 @@
 //! Begins and ends the transition of a version to another policy. In between, `reencode` replaces its extents.
+//!
+//! A transition begins as a queued *request* for a policy. At its end, data that needs no re-encoding is *relabelled*:
+//! it only gets the new policy's name. The data of a small object is either inline in the metadata (`Waiting`) or in a
+//! pack (`Packed`).
 
 use super::{
     condition,
@@ -27,7 +31,8 @@ use crate::{
 use model::{BlobId, PolicyName, Rules, UploadId, Which};
 use std::collections::BTreeSet;
 
-/// Requests a policy for a version. The response says whether the request is new.
+/// Requests a policy for a version. Rejected if the version is locked and the policy `weakens` its redundancy. The
+/// response says whether the request is new.
 pub(crate) fn queue(
     cx: &mut ApplyContext,
     command: &QueueTransition,
@@ -64,6 +69,7 @@ pub(crate) fn finish(
     let Some(queued) = transition::requested(&cx.txn, at)? else {
         return Ok(CommandResponse::Changed(true));
     };
+    // Another request has replaced the one that the worker carried out.
     if queued != command.request {
         return Ok(CommandResponse::Changed(false));
     }

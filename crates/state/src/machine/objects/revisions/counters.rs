@@ -39,6 +39,7 @@ impl ObjectRevisions<'_> {
         let after = self.live_version(cx)?;
         self.counted = after;
         let container = &mut *self.container;
+        // If the same version is still current, only its size can have changed.
         if let Some(before) = before
             && let Some(after) = after
             && before.version == after.version

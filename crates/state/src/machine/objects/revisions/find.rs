@@ -1,4 +1,8 @@
 //! Looks up revisions. A lookup reads at most three version records, however many the object has.
+//!
+//! A *revision* is a version or a delete marker. The *null revision* has the version id `null`, as in S3, and all
+//! others are *numbered*. The newest revision links to the null revision and to the current version, which may be
+//! current only until a given time.
 
 use super::{ApplyContext, ObjectRevisions};
 use crate::{
@@ -30,7 +34,7 @@ impl ObjectRevisions<'_> {
         version::marked_current(&cx.txn, self.object.container, self.object.name, newest)
     }
 
-    /// As `marked_current`, unless the revision has stopped being current.
+    /// As `marked_current`, but `None` once the time until which the revision is current has passed.
     pub(crate) fn current(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         match &self.newest {
             Some((_, newest)) if newest.has_current_lapsed(cx.clock()) => Ok(None),
@@ -84,8 +88,9 @@ impl ObjectRevisions<'_> {
         Ok(null.is_none() || null == current)
     }
 
-    /// The revision that an unnumbered write replaces, and that a deletion without a marker removes. A container
-    /// without version ids may still have versions from a time with versioning; those are kept unless they are current.
+    /// The revision that a write of a null revision replaces, and that a deletion without a marker removes. With
+    /// version ids, that is the null revision. Without them, it is the newest revision, unless that is a numbered one
+    /// from a time with versioning and is not permanently current.
     pub(crate) fn replaced(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         if self.container.versioning.has_ids() {
             return self.null(cx);

@@ -1,4 +1,7 @@
-//! Records which part of a container's history the removal of a revision destroys, so that a rewind can refuse.
+//! Records which part of a container's history the removal of a revision destroys.
+//!
+//! A *rewind* makes a container's objects as they were at an earlier time. It cannot do that for a time at which a
+//! removed revision was current, so the container keeps those periods as its `lost_history`.
 
 use super::{ApplyContext, ObjectAddress, ObjectRevisions};
 use crate::{
@@ -8,22 +11,25 @@ use crate::{
 use model::{Version, level};
 
 impl ObjectRevisions<'_> {
-    /// Records the period in which a revision was current. Must precede its removal.
+    /// Adds the period in which a revision was current to the lost history. Must precede the revision's removal.
     pub(super) fn record_loss(
         &mut self,
         cx: &ApplyContext,
         version: Version,
         record: &VersionRecord,
     ) -> Result<(), Fatal> {
+        // A hidden container is an unfinished snapshot, which no client has seen.
         if cx.partition.feature_level < level::LOST_HISTORY || self.container.is_hidden() {
             return Ok(());
         }
         let now = cx.date();
         if !self.container.versioning.has_ids() {
-            // Every overwrite comes here, and one period keeps the container's record small.
+            // Without versioning, every overwrite removes a version. Counting all of the past as lost needs only one
+            // period, which keeps the container's record small.
             self.container.lost_history.add(0..now.as_micros());
             return Ok(());
         }
+        // A delete marker that hides no version makes no difference to the history.
         if record.is_marker() && !self.covers_a_version(cx, version)? {
             return Ok(());
         }
@@ -34,7 +40,7 @@ impl ObjectRevisions<'_> {
         Ok(())
     }
 
-    /// Whether the next older revision is a version. If it is not, the object looks the same without the marker.
+    /// Whether the next older revision exists, and is a version rather than another delete marker.
     fn covers_a_version(&self, cx: &ApplyContext, marker: Version) -> Result<bool, Fatal> {
         let ObjectAddress { container, name } = self.object;
         let older = version::before(&cx.txn, container, name, marker)?;

@@ -1,4 +1,8 @@
 //! The links of the newest revision: which version is current, and which is the null revision.
+//!
+//! A *revision* is a version or a delete marker. The *null revision* has the version id `null`, as in S3; the id of
+//! every other revision is its number. Without a `current` link, the newest revision is current without a time limit.
+//! Records of format 1, which release 0.1 wrote, have no links.
 
 use super::{ApplyContext, NextCurrent, ObjectRevisions};
 use crate::{
@@ -9,7 +13,7 @@ use crate::{
 };
 use model::{CurrentVersion, Description, Version, level, sites::SET_ASIDE};
 
-/// Below this many versions that were set aside, a removal leaves no version current.
+/// The most revisions that a removal visits in search of one that is not set aside.
 const MAX_SET_ASIDE: usize = 1000;
 
 /// The link that says that no version is current from now on.
@@ -53,8 +57,8 @@ impl ObjectRevisions<'_> {
         self.set_links(cx, RevisionLinks { current, ..self.links() })
     }
 
-    /// How `version` is current now, or `Unchanged` if it is not. A caller that removes and rewrites the version
-    /// restores this state with [`Self::set_current`].
+    /// The argument for [`Self::set_current`] that makes `version` current in the same way as now, for a caller that
+    /// removes and rewrites the version. `Unchanged` if the version is not current.
     pub(crate) fn keeping_current(&self, version: Version) -> CurrentVersion {
         match self.links().current {
             Some(CurrentLink { version: current, since, until }) if current == Some(version) => {
@@ -113,8 +117,8 @@ impl ObjectRevisions<'_> {
         self.set_links(cx, RevisionLinks { null_revision, ..self.links() })
     }
 
-    /// Inserts a revision of a snapshot or a replica. No version is current until one arrives with `current`, so the
-    /// order of imports does not matter.
+    /// Inserts a revision of a snapshot or a replica. Only `current` changes which version is current, and an object
+    /// begins without a current version. So the order of imports does not matter.
     pub(crate) fn import(
         &mut self,
         cx: &mut ApplyContext,
@@ -209,13 +213,17 @@ impl ObjectRevisions<'_> {
         Ok(RevisionLinks { null_revision, current })
     }
 
-    /// The link that makes the newest remaining revision current, unless a mirror has set that one aside.
+    /// The `current` link after the removal of the current revision. It leads to the newest remaining revision that is
+    /// not set aside, or to no version if the search finds none. Returns `None` if no revision had to be skipped,
+    /// because the newest revision is current without a link.
+    ///
+    /// A version is *set aside* if a mirror has given it up, and only its compliance lock still keeps it.
     fn link_to_newest_without(
         &self,
         cx: &ApplyContext,
         removed: Version,
     ) -> Result<Option<CurrentLink>, Fatal> {
-        // Without a link, the newest revision is current.
+        // No version can be set aside without object lock, or below this feature level.
         if self.container.lock.is_none() || cx.partition.feature_level < level::ONE_WRITER {
             return Ok(None);
         }
@@ -224,8 +232,9 @@ impl ObjectRevisions<'_> {
         for _ in 0..MAX_SET_ASIDE {
             let Some((version, record)) = next else { break };
             if version != removed {
-                if record.is_marker() || record.delete_at != Some(UnixSeconds::from_secs(SET_ASIDE))
-                {
+                let is_set_aside = !record.is_marker()
+                    && record.delete_at == Some(UnixSeconds::from_secs(SET_ASIDE));
+                if !is_set_aside {
                     let link =
                         CurrentLink { version: Some(version), until: None, since: record.created };
                     return Ok(has_skipped.then_some(link));
@@ -248,7 +257,8 @@ impl ObjectRevisions<'_> {
         if let Some(current) = links.current {
             // That the newest revision is permanently current needs no link.
             let is_implied = current.version == Some(*version) && current.until.is_none();
-            // In the target of a snapshot, newer revisions may follow and need the link's date.
+            // A hidden container is an unfinished snapshot. Newer revisions may still arrive there, and need the link's
+            // date.
             let needs_date = self.container.is_hidden() && current.since != record.created;
             if is_implied && !needs_date {
                 links.current = None;

@@ -1,4 +1,5 @@
-//! Upgrades the newest revision of an object from format 1, which release 0.1 wrote, to format 2, which has links.
+//! Upgrades the newest revision of an object from format 1, which release 0.1 wrote, to format 2, which has links. The
+//! *links* of the newest revision say which version is current, and which revision has the version id `null`.
 //!
 //! Release 0.1 made an older version current with a *pointer*: an empty version that references the older one. The
 //! upgrade replaces the pointer with a link.

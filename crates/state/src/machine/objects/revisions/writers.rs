@@ -1,4 +1,8 @@
-//! Records who adds, changes or removes a revision, so that a rewind can undo one key's changes.
+//! Records who adds, changes or removes a revision, so that a rewind can undo the changes of one access key.
+//!
+//! An `Authorship` names the creator (`writer`) and the last change in place (`edit`). Of earlier changes it keeps only
+//! `edit.other_writer_date`: the date of the last change by anybody other than `edit.writer`, or 0 if there was none.
+//! `cx.writer` is the sender of the log entry, if the entry names one.
 
 use super::{ApplyContext, ObjectAddress, ObjectRevisions};
 use crate::{
@@ -11,9 +15,10 @@ use crate::{
 use model::{Authorship, Version, Versioning};
 
 impl ObjectRevisions<'_> {
-    /// The authorship of a revision that is about to cover the newest one.
+    /// The authorship of a revision that is about to become the newest; `None` if the entry names no sender.
     pub(super) fn new_authorship(&self, cx: &ApplyContext) -> Option<Authorship> {
         let mut authorship = Authorship::new(cx.writer.clone()?);
+        // A link means that the newest revision so far was not simply current, which a rewind has to know.
         authorship.replaced_current_link = self.links().current.is_some();
         Some(authorship)
     }
@@ -34,7 +39,8 @@ impl ObjectRevisions<'_> {
         self.change(cx, (version, record), None)
     }
 
-    /// Records the other writers of a completed upload as having changed its version in place.
+    /// Records those who took part in a completed upload, besides its completer, as having changed its version in
+    /// place. In `upload`, `writer` is the upload's creator, and `edit` is the last other writer who took part.
     pub(crate) fn record_upload_writers(
         &mut self,
         cx: &mut ApplyContext,
@@ -44,11 +50,14 @@ impl ObjectRevisions<'_> {
         let Some((_, mut record)) = self.find(cx, version)? else { return Ok(()) };
         let authorship = record.authorship.get_or_insert_with(Authorship::unknown);
         let completer = authorship.writer.clone();
-        authorship.edit = upload
-            .edit
-            .filter(|edit| !edit.writer.is_same(&completer) || edit.other_writer_date > 0);
-        if !upload.writer.is_same(&completer) {
-            authorship.record_edit(upload.writer, cx.date().as_micros());
+        let creator = upload.writer;
+        // The completer is the version's `writer` already, so an edit that tells of nobody else is dropped.
+        authorship.edit = upload.edit.filter(|edit| {
+            let has_earlier_writer = edit.other_writer_date > 0;
+            !edit.writer.is_same(&completer) || has_earlier_writer
+        });
+        if !creator.is_same(&completer) {
+            authorship.record_edit(creator, cx.date().as_micros());
         }
         self.change(cx, (version, record), None)
     }
@@ -62,6 +71,7 @@ impl ObjectRevisions<'_> {
     ) -> Result<(), Fatal> {
         let keeps_all =
             matches!(self.container.versioning, Versioning::Unlimited | Versioning::Keep(_));
+        // Other modes of versioning delete versions routinely, and a hidden container is an unfinished snapshot.
         if !keeps_all || self.container.is_hidden() {
             return Ok(());
         }
@@ -69,7 +79,8 @@ impl ObjectRevisions<'_> {
         cx.record_irreversible(container, ChangeKind::Deletion, Some(name))?;
         let Some(Authorship { edit: Some(edit), .. }) = &record.authorship else { return Ok(()) };
         let kind = ChangeKind::EditOfDeletedVersion;
-        if edit.other_writer_date > 0 {
+        let has_earlier_writer = edit.other_writer_date > 0;
+        if has_earlier_writer {
             let earlier = IrreversibleChange::by_unknown_writer(
                 kind,
                 Date::from_micros(edit.other_writer_date),
