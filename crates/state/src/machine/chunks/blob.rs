@@ -1,7 +1,8 @@
 //! Tombstones of blobs that must not be committed, and the GC watermark.
 //!
-//! Chunks that were written before the *GC watermark* can no longer be committed, so garbage collection may delete
-//! them.
+//! A blob is committed at most once. While it is in use, its owner record rejects another commit. After its removal or
+//! abort, a *tombstone* does. When the tombstone expires, the *GC watermark* takes over: chunks that were written
+//! before that time can no longer be committed, so garbage collection may delete them.
 
 use super::staging;
 use crate::{
@@ -145,7 +146,7 @@ fn is_expired(cx: &ApplyContext, written_at: LogTime) -> bool {
     written_at + TOMBSTONE_TTL <= cx.log_time()
 }
 
-/// The recovery in progress, if the partition records deletions for it.
+/// The recovery that is in progress after the restore of a metadata backup, if the partition records deletions for it.
 pub(crate) fn recording_recovery(cx: &ApplyContext) -> Result<Option<Recovery>, Fatal> {
     if cx.partition.feature_level < level::RECOVERY_DELETIONS {
         return Ok(None);

@@ -1,4 +1,7 @@
 //! Validates and writes the extents that a command adds to a version.
+//!
+//! An *extent* is the data of one blob, with its chunk map. The command either carries that map (`Inline`), or earlier
+//! commands have stored it page by page (`Staged`). The *owner* record of a blob names the version that has the blob.
 
 mod check;
 

@@ -1,4 +1,7 @@
 //! Chunks that are being rebuilt, and the list of lost volumes.
+//!
+//! A new chunk is *announced* before it is written. It is then either swapped into its chunk map, or abandoned and
+//! queued for deletion, so that no crash leaves it behind.
 
 use super::deletion;
 use crate::{

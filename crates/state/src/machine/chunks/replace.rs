@@ -65,6 +65,7 @@ pub(crate) fn swap(
     cx: &mut ApplyContext,
     command: &SwapChunk,
 ) -> Result<CommandResponse, ApplyError> {
+    // Garbage collection may already have deleted a chunk that was written before the watermark.
     if command.write.millis() < cx.partition.gc_watermark {
         return Err(Reason::ChunkTooOld.into());
     }
@@ -122,7 +123,8 @@ fn swap_in(
     if cx.partition.lost_volumes.contains(&volume) {
         return Err(Reason::TargetVolumeLost { volume }.into());
     }
-    // A chunk that is no longer announced was abandoned, and may be deleted at any time.
+    // The worker announced the new chunk before writing it. If that record is gone, the chunk was abandoned, and may be
+    // deleted at any time.
     let chunk = new_chunk(command);
     let announced_volume = rebuild::remove_announcement(cx, &chunk)?;
     if announced_volume != Some(volume) {
@@ -146,6 +148,8 @@ fn extent_of<'a>(
     }
 }
 
+/// Rejects a swap unless the position still has the chunk that the worker read, the new chunk's volume has no other
+/// chunk of the metachunk, and the new write id is not in use in the metachunk.
 fn check_swap(metachunk: &Metachunk, command: &SwapChunk) -> Result<(), Reason> {
     if usize::from(command.position) >= metachunk.volumes.len() || command.volume == VolumeId(0) {
         return Err(Reason::InvalidChunkPosition);

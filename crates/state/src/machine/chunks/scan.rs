@@ -1,8 +1,8 @@
-//! Scans for the chunks of a volume, and queues them for repair.
+//! Records the progress of a worker's scan for the chunks of a volume, and queues the found chunks for repair.
 //!
-//! A scan visits the versions, then the parts, then the packs, and has a cursor for each. A step moves one cursor; to
-//! `None` after the last record. A step must begin at the stored cursor, so that two leaders do not count the same
-//! chunks twice.
+//! A scan visits the versions, then the parts, then the packs, and has a cursor for each: `cursor`, `parts` and
+//! `packs`. A step moves one cursor. After the last record that cursor becomes `None`, and the next phase that has
+//! records begins. A step must begin at the stored cursor, so that two leaders do not count the same chunks twice.
 
 use super::replace;
 use crate::{
@@ -73,7 +73,7 @@ fn sort_key(at: &ScanCursor) -> (ContainerId, &ObjectName, Reverse<Version>, u32
     (at.container, &at.object, Reverse(at.version), at.extent, at.metachunk)
 }
 
-/// `from` is `None` in the first step of a scan.
+/// Moves the cursor of the versions. `from` is `None` in the first step of a scan, and `to` after the last version.
 fn advance_versions(
     cx: &ApplyContext,
     scan: &mut VolumeScan,

@@ -18,8 +18,8 @@ use crate::{
 use model::BlobId;
 use std::time::Duration;
 
-/// How long a staged chunk map is kept without a commit. The GC watermark passes its
-/// chunks sooner than this.
+/// How long a staged chunk map is kept without a commit. By then its chunks are too old to be committed: they were
+/// written before the GC watermark.
 pub(crate) const STAGED_TTL: Duration = Duration::from_hours(3 * 24);
 
 /// Writes the next page of a chunk map.
@@ -58,7 +58,8 @@ pub(crate) fn page(
     Ok(CommandResponse::Done)
 }
 
-/// Checks that the container accepts pages. A replica does, because only its session can commit them.
+/// Checks that the container accepts pages. Even a read-only replica does, because a page has no effect until its
+/// commit, which only the replica's replication session can send.
 fn check_container(cx: &ApplyContext, command: &StagePage) -> Result<(), ApplyError> {
     let id = &command.container;
     let container = match container::read_including_hidden(&cx.txn, id)? {

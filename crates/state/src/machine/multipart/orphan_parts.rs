@@ -1,4 +1,8 @@
 //! Closes and aborts multipart uploads, and removes their orphan parts in bounded steps.
+//!
+//! An *orphan part* belongs to no version: the completion did not select it, or its upload was *dropped*, by an abort
+//! or with the data of its version. The upload is then queued with a due time, and `RemoveParts` removes the parts
+//! later.
 
 use crate::{
     CommandResponse, Fatal, LogTime, PartId, RemoveParts,

@@ -1,4 +1,7 @@
 //! Creating, completing and aborting multipart uploads, and storing their parts.
+//!
+//! An open upload has an `UploadRecord` with the metadata of the future version, a `PartRecord` for each part, and an
+//! `UploadLayout` with its stage and the totals of its parts. The upload's id is also the blob id of its version.
 
 use super::{
     assembly::{self, PartAssembly},
@@ -127,7 +130,8 @@ fn is_written_by_session(cx: &ApplyContext, id: &ContainerId) -> Result<bool, Ap
         return Ok(false);
     }
     let Some(container) = containers::read(&cx.txn, id)? else { return Ok(false) };
-    // An ordinary container may be a promoted replica, whose session must learn of the promotion.
+    // A container that is neither a replica nor a snapshot may be a replica that was promoted, and so made writable. It
+    // counts too, so that its session learns of the promotion.
     Ok(container.role.replica || container.snapshot.is_none())
 }
 
@@ -143,6 +147,7 @@ pub(crate) fn store_part(
     let mut container = upload_container(cx, object.container, command.job)?;
     let mut layout = assembly::open(cx, object, &upload)?;
     check_part(command, &layout)?;
+    // Only clients count as writers of an upload, not replication or snapshots.
     if command.job.is_none() {
         writers::record_sender(cx, object.container, object.name, &upload)?;
     }
@@ -200,7 +205,7 @@ fn make_room_for_part(
     } else {
         layout.parts += 1;
     }
-    // A snapshot copies all of its source, even if the source is over its quota.
+    // A hidden container is an unfinished snapshot, which copies all of its source even if that is over its quota.
     if !container.is_hidden() {
         commit::check_quota(container, size, used_before)?;
     }

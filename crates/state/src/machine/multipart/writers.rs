@@ -1,4 +1,7 @@
 //! Records who takes part in an upload besides its creator.
+//!
+//! A rewind of one access key cannot separate the work of several writers of one upload, so such an upload is recorded
+//! as an irreversible change. In the upload's `Authorship`, `writer` is the creator and `edit` the last other writer.
 
 use crate::{
     Fatal,
@@ -23,6 +26,7 @@ pub(super) fn record_sender(
     let key = upload::key(container, object.as_str(), id);
     let mut record: UploadRecord = kv::required(&cx.txn, &key)?;
     let writers = record.writers.get_or_insert_with(Authorship::unknown);
+    // Two unknown writers compare as the same, but need not be.
     let is_creator = writers.writer.is_same(&sender) && sender.kind() != WriterKind::Unknown;
     if is_creator && writers.edit.is_none() {
         return Ok(None);
