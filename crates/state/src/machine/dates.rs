@@ -57,8 +57,8 @@ impl ApplyContext<'_> {
         }
     }
 
-    /// The date of this entry if a recent setback of the clock was a mistake. It dates a container's last change, which
-    /// must not be too early, because a rewind skips everything later.
+    /// The date that this entry would have if a recent setback of the clock was a mistake. It dates a container's last
+    /// change, which must not be too early: a rewind begins at that date, and skips the objects written after it.
     pub(crate) fn latest_date(&self, container: &ContainerRecord) -> Date {
         let setback = self.doubted_setback(container).map_or(Duration::ZERO, Setback::size);
         (self.date() + setback).min(self.log_time().assumed_date())
@@ -81,7 +81,7 @@ impl ApplyContext<'_> {
 
     /// The time at which a version's retention and its expiry are judged.
     pub(crate) fn lock_clock(&self, record: &VersionRecord) -> LockClock {
-        // Most versions have no end, and their commands must not pay for a long list of steps.
+        // Most versions have neither a retention nor an expiry time, and need not pay for reading the clock's steps.
         let has_end = record.lock.retention.is_some() || record.delete_at.is_some();
         if !has_end {
             return LockClock::without_jumps(self.clock());
@@ -89,7 +89,7 @@ impl ApplyContext<'_> {
         let steps = self.clock_steps.get_or_init(|| self.partition.clock.all_steps(&self.txn));
         let skipped = match steps {
             Ok(steps) => clock::delay(steps, record.created, self.partition.feature_level),
-            // The entry then fails as a whole.
+            // The error stays in `clock_steps`, and fails the whole entry after the command.
             Err(_) => Duration::MAX,
         };
         LockClock::new(self.clock(), skipped)
@@ -105,7 +105,8 @@ impl ApplyContext<'_> {
         (seconds > 0).then(|| self.clock() + Duration::from_secs(seconds))
     }
 
-    /// The log time at which a job's pause ends. Log time runs at half speed while it is ahead.
+    /// The log time at which a job's pause ends. While log time is ahead of the clock it runs at half speed, so half as
+    /// much of it makes a pause of the same length.
     pub(crate) fn after_pause(&self, micros: u64) -> LogTime {
         let is_ahead = self.date() < self.log_time().assumed_date();
         self.log_time() + Duration::from_micros(if is_ahead { micros / 2 } else { micros })

@@ -1,5 +1,7 @@
-//! Records the changes that a rewind of one key cannot revert. An entry without a writer, as is every entry below
-//! feature level 13, is not recorded.
+//! Records the changes that a rewind of one access key cannot revert, so that the rewind can report them.
+//!
+//! Such a rewind undoes what one key did to a container, as far as the versions show it. The *writer* of a change is
+//! the sender of its log entry. An entry without a writer, as is every entry below feature level 13, is not recorded.
 
 use super::ApplyContext;
 use crate::{
@@ -39,8 +41,9 @@ impl ApplyContext<'_> {
         kv::put(&mut self.txn, irreversible::key(container), &changes)
     }
 
-    /// Records the end of a mode in which overwrites delete noncurrent versions, so that no overwrite has to. Without
-    /// versioning, the lost history covers every deletion.
+    /// Records that a container leaves a mode of versioning in which overwrites delete noncurrent versions. This one
+    /// change stands for all those deletions, which are not recorded singly. A container without versioning needs no
+    /// such change, because all of its past counts as lost history.
     pub(crate) fn record_end_of_versioning(
         &mut self,
         container: &ContainerId,
@@ -55,7 +58,7 @@ impl ApplyContext<'_> {
         self.add_irreversible(container, change)
     }
 
-    /// Replaces the changes of a deleted container by the date of the deletion.
+    /// Removes the recorded changes of a deleted container, and records the date of the deletion instead.
     pub(crate) fn record_container_deletion(
         &mut self,
         container: &ContainerId,

@@ -1,5 +1,9 @@
 //! Replaces an extent, or its tail, with a blob that holds the same bytes in another code. The new blob is called a
 //! *segment*. The extent belongs to a version, or to a part of a multipart upload.
+//!
+//! An *extent* is the data of one blob, with its chunk map, and the blob's *owner* record names its version or part.
+//! The command keeps the first `keep` metachunks of the old extent. Its `request` is the version's queued request for
+//! another policy, as the worker read it. A command without one serves a redundancy goal of the cluster.
 
 use super::{
     ApplyContext,
@@ -34,7 +38,7 @@ use crate::{
 };
 use model::Extent;
 
-/// Applies either of the two commands that share the encoding of `ReplaceExtent`.
+/// Re-encodes data, or with `adopt` records a re-encoding that a recovery has found on the volumes.
 pub(super) fn replace(
     cx: &mut ApplyContext,
     command: &ReplaceExtent,
@@ -71,7 +75,8 @@ fn reencode(
         return Err(Reason::IncompleteSegment.into());
     }
 
-    // Without a tombstone the old chunks would count as orphans, and could trip the garbage circuit breaker.
+    // A tombstone explains why the old chunks are unreferenced. Without it they would count as orphans, and too many
+    // orphans stop garbage collection.
     blob::renew_tombstone(cx, &old.extent.blob)?;
     let target = VersionRef::from(key);
     let mut record = old_record.clone();
@@ -144,6 +149,8 @@ fn check_segment(
     let replaces_data = command.keep < old.metachunk_count;
     // A part has only one extent, so it is replaced as a whole.
     let splits_part = is_part && command.keep > 0;
+    // A blob id is also an address, which advances with the bytes of the data. The segment's id must be the address of
+    // the first byte that it replaces.
     let starts_after_kept =
         new.blob.slot() == old.blob.slot() && new.blob.address(0) == old.blob.address(kept_bytes);
     let ends_with_old = end_offset(new, kept_bytes) == Some(old.bytes);
@@ -167,7 +174,7 @@ fn replace_in_part(
     command: &ReplaceExtent,
 ) -> Result<(), ApplyError> {
     remove::extent(cx, &old.extent, command.delete_grace)?;
-    // With an owner, the old chunks would be judged against the part's new chunk map.
+    // If the old blob kept its owner, its chunks would be compared with the part's new chunk map.
     cx.txn.delete(owner::key(&old.extent.blob).into_bytes());
     let BlobOwner { container, object, version, .. } = &old.owner;
     let target = VersionRef { container, object, version: *version };

@@ -1,9 +1,12 @@
-//! Remotes, account mirrors and their shared items. `bucket` has the commands for containers, and `one_writer` the
-//! rule for a site that follows the other one.
+//! Remotes, account mirrors and their shared items. `bucket` has the commands for containers, and `one_writer` the rule
+//! for a site that follows the other one.
 //!
-//! A *shared item* is an identity or an access key that a mirror copies to the other site, and its *mark* records what
-//! the source had. An *order* gives a mirror its role; later orders have higher numbers. In a *switch*, the sites swap
-//! roles.
+//! A *remote* is another site, and a *mirror* copies an account between this site and a remote. A *shared item* is an
+//! identity or an access key that a mirror copies, and its *mark* records what the source had. An *order* gives a
+//! mirror its role; later orders have higher numbers.
+//!
+//! In a *switch*, the sites swap roles. The source first stops the writes and sends the last ones (`Draining`), and
+//! then has the other site take over (`HandingOver`).
 
 pub(crate) mod bucket;
 pub(super) mod one_writer;
@@ -80,7 +83,7 @@ fn check_room(
     Ok(())
 }
 
-/// Creates an account mirror, or replaces the revision that the caller has read.
+/// Creates an account mirror, or replaces the revision that the caller has read. An `order` of 0 asks for a new order.
 fn put_mirror(
     cx: &mut ApplyContext,
     mut mirror: AccountMirror,
@@ -146,6 +149,8 @@ fn share(
     Ok(())
 }
 
+/// Records whether the source has suspended an account. At a site that follows the source, the account is then
+/// suspended if the source or this site itself has suspended it.
 fn follow_suspension(
     cx: &mut ApplyContext,
     account: &AccountName,
@@ -173,8 +178,8 @@ fn item_digest(
     Ok(item.map(|item| item.digest))
 }
 
-/// Rejects a change of rights that the last pass of a switch could miss. Grants stop together with the writes of
-/// objects, and revocations go on until the handover.
+/// Rejects a change of rights during a switch, if it might no longer reach the other site. A grant is rejected as soon
+/// as the writes of objects stop, and a revocation only during the handover.
 pub(crate) fn check_not_switching(cx: &ApplyContext, command: &Command) -> Result<(), ApplyError> {
     if cx.partition.feature_level < level::SITES {
         return Ok(());
