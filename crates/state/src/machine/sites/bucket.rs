@@ -1,6 +1,10 @@
 //! Fences, drills, and the settings that a replica gets from its source.
 //!
 //! A *fence* stops the writes and lifecycle rules of a container. A *drill* makes a replica writable for a test.
+//!
+//! An *order* gives the mirror of a whole account its role, such as source or replica. Later orders have higher
+//! numbers. Gateways carry out an order container by container, and each of those commands has the order's number. A
+//! command without a number concerns one container alone.
 
 use crate::{
     CommandResponse, Fatal, PropertyChanges, PutDocument, SetBucketSite, UpdateContainer,
@@ -30,6 +34,7 @@ pub(crate) fn set(
 ) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = addressed(cx, id, command.incarnation)?;
+    // 0 if no order has reached the container.
     let last_order = sites::bucket(&cx.txn, id)?.order;
     if command.order.is_some_and(|order| order < last_order) {
         return Err(Reason::MirrorChanged.into());
@@ -43,7 +48,8 @@ pub(crate) fn set(
             }
         }
         BucketChange::Unfence => {
-            // An order lifts only the fence of an earlier order.
+            // An order lifts only a fence that an earlier order has set, so the first order lifts none. It is not
+            // recorded either, or a repetition of this command would no longer be the first, and would lift the fence.
             let is_first_order = command.order.is_some() && last_order == 0;
             if is_first_order {
                 return Ok(CommandResponse::Progress { complete: true });
@@ -122,7 +128,8 @@ fn configure(
     Ok(response)
 }
 
-/// Changes the settings of a fenced source, which takes no other change.
+/// Applies revocations of access to the settings of a fenced source, which still serves reads but takes no other
+/// change. Rejected if its configurations have changed since the caller read them.
 fn revoke(
     cx: &mut ApplyContext,
     command: &SetBucketSite,
@@ -161,6 +168,7 @@ fn revoke(
     Ok(CommandResponse::Progress { complete: true })
 }
 
+/// Writes the settings of `change` to a replica. The response is incomplete if the command must be repeated.
 fn write_settings(
     cx: &mut ApplyContext,
     command: &SetBucketSite,

@@ -1,5 +1,10 @@
 //! Only its source changes a mirrored account. A site that follows the source takes restrictions, and nothing else.
 //!
+//! An *item* is an identity (such as a user, a group or a policy) or an access key. An item is *mirrored* if it has a
+//! *mark*: a record with the *copy*, which is the item as the source had it. An item without a mark is this site's own,
+//! and may change unless that gives access to a mirrored identity. A *restriction* is a change that only removes
+//! rights. In a *drill*, the following site is writable for a test.
+//!
 //! A command runs first, and is then judged by its result, so no list of commands and fields has to be complete.
 
 use crate::{
@@ -53,9 +58,11 @@ pub(crate) fn execute(
     Ok(response)
 }
 
+/// Rejects lifting a suspension of the account that came from the source.
 fn check_suspension_stays(cx: &ApplyContext, command: &Command) -> Result<(), ApplyError> {
     if let Command::SetSuspended(set) = command
-        && let (SuspensionTarget::Account(account), false) = (&set.target, set.suspended)
+        && let SuspensionTarget::Account(account) = &set.target
+        && !set.suspended
         && let Some(MirrorRecord(mirror, suspension)) = sites::mirror_record(&cx.txn, account)?
         && mirror.role.follows()
         && suspension.by_source
@@ -66,6 +73,7 @@ fn check_suspension_stays(cx: &ApplyContext, command: &Command) -> Result<(), Ap
 }
 
 impl Target {
+    /// `None` if the command changes no item of an account.
     fn of(cx: &ApplyContext, command: &Command) -> Result<Option<Self>, ApplyError> {
         let put_key = |put: &PutAccessKey| match put {
             PutAccessKey::New { id, user, .. }
@@ -110,6 +118,7 @@ impl Target {
         Ok(cx.has(sites::mark_key(&self.account, name).as_bytes())?)
     }
 
+    /// Whether a following site may change the item from `before` to `after`. `None` is an item that does not exist.
     fn permits(
         &self,
         cx: &ApplyContext,
@@ -117,35 +126,43 @@ impl Target {
         after: Option<&LocalItem>,
     ) -> Result<bool, ApplyError> {
         let copy = sites::mark(&cx.txn, &self.account, &self.name)?.map(|mark| mark.source);
+        let is_mirrored = copy.is_some();
+        let is_group_or_policy = self.name.is_attachment();
         let Some(after) = after else {
-            // Nobody holds a group or a policy that can be deleted, so that restricts nobody.
-            return Ok(copy.is_none() || !self.name.is_attachment());
+            // Deleting a mirrored item must be a restriction. Deleting a group or a policy never is, because only an
+            // unused one can be deleted.
+            let is_mirrored_group_or_policy = is_mirrored && is_group_or_policy;
+            return Ok(!is_mirrored_group_or_policy);
         };
         if let Some(before) = before
             && self.restricts(cx, before, copy.as_ref(), after)?
         {
             return Ok(true);
         }
-        if copy.is_some() {
+        if is_mirrored {
             return Ok(false);
         }
+
+        // The item is this site's own. It must give a mirrored identity neither a key nor rights.
         if let Some(user) = after.item.user_of_key()
             && self.is_marked(cx, &user)?
         {
             return Ok(false);
         }
-        match (&after.item, self.name.is_attachment()) {
-            (SharedItem::Identity(identity), true) => {
+        match &after.item {
+            SharedItem::Identity(identity) if is_group_or_policy => {
                 let IdentityName { kind, name, .. } = &identity.name;
                 let grants = read::effects(&cx.txn, &self.account, *kind, name)?.grants;
-                Ok(!grants || !self.has_mirrored_holder(cx, &identity.name)?)
+                let grants_to_mirrored = grants && self.has_mirrored_holder(cx, &identity.name)?;
+                Ok(!grants_to_mirrored)
             }
             // A mirrored user must get no other login here, which would outlast its revocation at the source.
             _ => Ok(!self.has_mirrored_sender(cx)?),
         }
     }
 
-    /// A restriction of this site may also be lifted again, as far as the copy allows.
+    /// Whether `after` differs only by restrictions from `before`, or from the copy. The comparison with the copy lets
+    /// this site lift a restriction that it has added itself.
     fn restricts(
         &self,
         cx: &ApplyContext,
@@ -173,7 +190,7 @@ impl Target {
         Ok(false)
     }
 
-    /// Whether the sender is of the account, and no user of this site's own.
+    /// Whether the command's sender belongs to the account, and is not one of this site's own users.
     fn has_mirrored_sender(&self, cx: &ApplyContext) -> Result<bool, ApplyError> {
         let user = cx.writer.as_ref().and_then(|writer| writer.user());
         let user =
@@ -185,7 +202,7 @@ impl Target {
         Ok(!is_own)
     }
 
-    /// Whether a mirrored identity has a group or a policy, also through a group.
+    /// Whether the group or policy `name` applies to a mirrored identity, directly or through a group.
     fn has_mirrored_holder(
         &self,
         cx: &ApplyContext,
@@ -203,7 +220,9 @@ impl Target {
         Ok(false)
     }
 
-    /// A drill may change anything. The marks then make the source undo that change, which is no restriction of this site.
+    /// Runs a command during a drill, which may change anything, and updates the marks so that the source undoes the
+    /// change afterwards. The new mark keeps the restrictions from before the command, so that the change does not
+    /// count as a restriction by this site, which would stay.
     fn run_in_drill(
         &self,
         cx: &mut ApplyContext,
@@ -212,27 +231,32 @@ impl Target {
     ) -> Result<CommandResponse, ApplyError> {
         let before = self.read(cx)?;
         let restrictions = read::restrictions(&cx.txn, &self.account, &self.name)?;
-        let mut with_keys = vec![self.name.clone()];
+        // Deleting a user also deletes its keys, so they are listed before the command runs.
+        let mut item_and_keys = vec![self.name.clone()];
         if let Some(user) =
             before.as_ref().and_then(|before| before.item.identity()?.name.user_name())
         {
             let (keys, _) = read::list_access_keys(&cx.txn, Some(&user), None)?;
-            with_keys.extend(keys.into_iter().map(|details| SharedName::Key(details.key.id)));
+            item_and_keys.extend(keys.into_iter().map(|details| SharedName::Key(details.key.id)));
         }
         let response = run(cx, command)?;
         let Some(after) = self.read(cx)? else {
-            // Without a mark, the source sends an item as a new one.
-            for name in with_keys.iter().filter(|_| before.is_some()) {
-                cx.txn.delete(sites::mark_key(&self.account, name).into_bytes());
+            let was_deleted = before.is_some();
+            if was_deleted {
+                // Once the marks are gone, the source sends these items again as new ones.
+                for name in &item_and_keys {
+                    cx.txn.delete(sites::mark_key(&self.account, name).into_bytes());
+                }
             }
             return Ok(response);
         };
-        let is_mirrored = match before {
+        let needs_undo = match before {
             Some(_) => self.is_marked(cx, &self.name)?,
-            // With a mark, the source deletes an item that this site could not have of its own.
+            // A new item that would be rejected outside a drill gets a mark too, so that the source deletes it.
             None => self.is_marked(cx, &self.name)? || !self.permits(cx, None, Some(&after))?,
         };
-        if is_mirrored {
+        if needs_undo {
+            // `UNKNOWN` matches no digest at the source, so the source sees that the item differs.
             let mark = SharedMark { source: SharedMark::UNKNOWN, local: after.digest };
             let record =
                 MarkRecord { name: self.name.clone(), mark, source: after.item, restrictions };
