@@ -65,6 +65,7 @@ pub(super) fn update_index(
     }
     let old = old.filter(|container| holds_name(container));
     let new = new.filter(|container| holds_name(container));
+    // The entry of a container that keeps its name and its rank stays as it is.
     if let (Some(old), Some(new)) = (old, new)
         && old.created == new.created
     {

@@ -119,17 +119,20 @@ pub(crate) fn count_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
     Ok(())
 }
 
-/// Records which accounts have a quota. Marks can arrive out of order, so a removed quota keeps its record.
+/// Records in the directory which accounts of a partition have a quota. Each such *mark* has the log index at which
+/// that partition was read. Marks may arrive out of order: the higher index wins, and a removed quota keeps its mark.
 pub(crate) fn mark(
     cx: &mut ApplyContext,
     command: &MarkQuotas,
 ) -> Result<CommandResponse, ApplyError> {
     for (account, &has_quota) in &command.accounts {
         let mark = QuotaMark { index: command.index, has_quota };
+        // Marks compare by index first. At the same index, the one with a quota wins.
         if mark > quota_mark::read(&cx.txn, account)? {
             kv::put(&mut cx.txn, quota_mark::key(account), &mark)?;
         }
     }
+    // The last command records that every quota of the partition is marked.
     if command.completes {
         let marked = MarkedPartition::current(&cx.txn)?;
         kv::put(&mut cx.txn, quota_mark::partition_key(command.partition), &marked)?;

@@ -82,7 +82,8 @@ pub(crate) fn set_policy(
     let was_default = cluster.default_policy == policy.name;
     let becomes_default = make_default && !was_default;
     if is_changed || becomes_default {
-        // A policy that stays the default may still get another policy for small objects.
+        // `was_default` counts too: the default may now name another policy for small objects, which makes the earlier
+        // one a former default.
         if was_default || becomes_default {
             record_former_defaults(cx, &cluster.default_policy, policy)?;
             cluster.default_policy = policy.name.clone();
@@ -122,7 +123,8 @@ pub(crate) fn check_min_parity(cx: &ApplyContext, policy: &PolicyName) -> Result
     Ok(())
 }
 
-/// Remembers a code that a weaker one replaces. Locked objects that are still inline must be packed in it.
+/// Remembers a policy's old erasure code if the new one has less parity. Locked objects that are still inline must be
+/// packed in the old code.
 fn record_former_code(cx: &mut ApplyContext, old: Method, new: &Policy) -> Result<(), ApplyError> {
     if cx.partition.feature_level >= level::KEPT_REDUNDANCY && new.method.parity() < old.parity() {
         let key = goal::former_codes(&new.name).u32(old.parity() as u32);

@@ -1,7 +1,8 @@
 //! Redundancy goals: how many hosts and disks may fail.
 //!
-//! A goal *covers* its own policy and the policies that it replaces. The name of a replaced policy stays an alias for
-//! ever, because stored data keeps that name.
+//! A goal has a storage policy that meets it, and may *replace* other policies, whose data then follows the goal. The
+//! goal *covers* its own policy and the replaced ones. The name of a replaced policy stays an alias for ever,
+//! because stored data keeps that name.
 
 use super::{class, cluster};
 use crate::{

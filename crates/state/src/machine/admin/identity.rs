@@ -1,5 +1,7 @@
-//! Identities, and the reach of bucket policies. Every group and policy that an identity names exists, and has a link
-//! to that identity.
+//! IAM identities, such as users, groups, roles and named policies, and the APIs to which bucket policies apply.
+//!
+//! Every group and policy that an identity names exists, and has a *link*: an index entry that leads back to that
+//! identity. A user that was created outside IAM has no identity record until its identity is first changed.
 
 use super::{
     account_number, cluster, has_records,
@@ -219,7 +221,8 @@ pub(crate) fn set_policies_bind(
 
 /// Prepares the directory for identities, when it is upgraded from the feature level `from`.
 pub(crate) fn upgrade(cx: &mut ApplyContext, from: u32) -> Result<(), Fatal> {
-    // Without bucket policies, as in a new cluster, nobody relies on a policy that binds S3 alone.
+    // Bucket policies used to bind S3 alone. A cluster that could not have any yet, such as a new one, cannot rely on
+    // that, so its policies bind all APIs.
     let predates_bucket_policies = from < level::BUCKET_CONFIGS;
     if predates_bucket_policies && is_directory(cx)? {
         kv::put(&mut cx.txn, iam::policies_bind_key(), &PoliciesBind::All)?;

@@ -1,4 +1,8 @@
 //! The metadata nodes, and single-use tokens.
+//!
+//! The nodes form *replica sets*, and each partition has its replicas on the nodes of one set. A small cluster has only
+//! set 0. The *members* of a set are its nodes, those of them that vote in Raft, and `size`, the minimum number of
+//! voters.
 
 use super::cluster;
 use crate::{
@@ -59,7 +63,7 @@ pub(super) fn check_set(layout: &SetLayout, set: SetId, new: &Members) -> Result
     if has_unknown_voter(new) {
         return Err(Reason::InvalidVoters);
     }
-    // A removal lowers `size` first, and the voters follow.
+    // The two numbers may differ: the removal of a node lowers `size` first, and the number of voters later.
     let has_valid_size = matches!(new.voters.len(), 3 | 5) && matches!(new.size, 3 | 5);
     if !new.voters.is_empty() && !has_valid_size {
         return Err(Reason::InvalidSetSize { set });
@@ -88,6 +92,7 @@ pub(super) fn replace_nodes(
     Ok(())
 }
 
+/// Runs `list_replicas` for every partition.
 pub(super) fn list_all_replicas(cx: &mut ApplyContext) -> Result<(), ApplyError> {
     let layout = read::set_layout(&cx.txn)?;
     for (id, assignment) in &layout.assignments {
@@ -103,6 +108,7 @@ pub(super) fn list_replicas(
     id: PartitionId,
     assignment: &Assignment,
 ) -> Result<(), Fatal> {
+    // The two sets differ only at the end of a move, while the target's nodes become the voters.
     let mut holders = vec![assignment.home.set, assignment.voting().set];
     holders.dedup();
     let sets = holders.iter().filter_map(|set| layout.sets.get(set));
@@ -110,6 +116,7 @@ pub(super) fn list_replicas(
     kv::put(&mut cx.txn, records::members_key(id), &records::PartitionReplicas { id, nodes })
 }
 
+/// Stores the hash of a new token, which is valid for `seconds`.
 pub(crate) fn put_token(
     cx: &mut ApplyContext,
     hash: &Hash,

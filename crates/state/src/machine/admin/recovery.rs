@@ -49,7 +49,7 @@ fn reset_directory(
     record.epoch = record.epoch.max(BeginRecovery::first_number(command.generation));
     cluster::save_changed(cx, record)?;
 
-    // Every node is in set 0 afterwards, so the next step removes them all.
+    // Dropping the replica sets leaves every node in set 0, whose members are then replaced by the restored node.
     sets::drop_all(cx)?;
     let node = &command.node;
     let nodes = vec![Member { id: node.id, address: node.address.clone(), leaving: false }];
@@ -57,7 +57,8 @@ fn reset_directory(
     members::drop_all_tokens(cx)?;
     for volume in map.volumes.iter().filter(|volume| volume.exists()) {
         volume::set_liveness(cx, volume.id, Liveness::Down)?;
-        // The recovery keeps all garbage, and its end is the operator's decision about it.
+        // A volume that is marked as newer than the metadata keeps its garbage. The recovery makes that mark needless:
+        // all garbage stays until the operator ends the recovery.
         volume::unmark_newer(cx, volume.id)?;
     }
     Ok(())
@@ -136,6 +137,7 @@ pub(crate) fn count_adopted(cx: &mut ApplyContext, chunks: u64) -> Result<(), Ap
     Ok(())
 }
 
+/// Stores the result of the latest pass of the recovery.
 pub(crate) fn record(
     cx: &mut ApplyContext,
     pass: &RecoveryPass,

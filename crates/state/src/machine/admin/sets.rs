@@ -1,4 +1,11 @@
 //! The replica sets, and the moves of partitions between them.
+//!
+//! A *replica set* is a group of metadata nodes. A partition's *assignment* names its *home*, the set that has its
+//! replicas, and its move, if one is running. A move has three steps:
+//!
+//! 1. `Begin` starts the stage `Copy`, in which the target's nodes catch up.
+//! 2. `Switch` makes the target's nodes the voters, or `Cancel` gives up the move.
+//! 3. `Finish` ends the move. The set that votes by then is the home.
 
 use super::{cluster, members};
 use crate::{
@@ -57,6 +64,8 @@ pub(crate) fn change(
     Ok(CommandResponse::Done)
 }
 
+/// Replaces the members of a set other than set 0 by compare-and-set. The first nodes create the set, and a set without
+/// nodes is deleted.
 fn set_members(
     cx: &mut ApplyContext,
     layout: &SetLayout,
@@ -89,7 +98,7 @@ fn set_members(
 
 /// Checks that the cluster can have another set, and records the voters of set 0, which may be implicit so far.
 fn prepare_new_set(cx: &mut ApplyContext, layout: &SetLayout) -> Result<(), ApplyError> {
-    // A recovery begins by dropping all sets, so this also rules out moves.
+    // A recovery begins by dropping all sets but set 0. Without a new set, no partition can move during it either.
     if read::recovery(&cx.txn)?.is_some_and(|recovery| recovery.finished.is_none()) {
         return Err(Reason::SetInRecovery.into());
     }
@@ -124,6 +133,7 @@ fn save_set(
     kv::put(&mut cx.txn, sets::key(id), &record)
 }
 
+/// Takes one step of a move. Every step raises the assignment's number, so an outdated or repeated step is rejected.
 fn advance(
     cx: &mut ApplyContext,
     layout: &SetLayout,
@@ -156,6 +166,7 @@ fn advance(
     Ok(members::list_replicas(cx, layout, partition, &assignment)?)
 }
 
+/// The target must take partitions, and each set takes part in only one move at a time.
 fn check_new_move(layout: &SetLayout, from: SetId, to: SetId) -> Result<(), Reason> {
     let target = existing(layout, to)?;
     if !target.is_formed() || target.draining {

@@ -1,4 +1,12 @@
 //! Volumes in the cluster map.
+//!
+//! A volume registers at each start, and sends the numbers of its recent starts. Such a *start number* has a random
+//! part, and a count of the earlier starts whose registration was acknowledged. The cluster records the last number,
+//! and so detects two kinds of rollback:
+//!
+//! - The volume does not know the recorded start: the volume was *rolled back*.
+//! - The volume counts registrations that the cluster lacks: the volume is *newer* than the metadata, so chunks that
+//!   look like garbage may be data.
 
 use super::cluster::{self, check_address};
 use crate::{
@@ -20,8 +28,8 @@ use model::{
 /// The longest identity, in bytes.
 const MAX_IDENTITY_BYTES: usize = 128;
 
-/// Assigns a number to a new volume, or updates the registration of a known one. `starts` has a random number for each
-/// recent start of the volume, the newest last.
+/// Assigns a number to a new volume, or updates the registration of a known one. `starts` has the volume's recent start
+/// numbers, the newest last.
 pub(crate) fn register(
     cx: &mut ApplyContext,
     command: &RegisterVolume,
@@ -40,7 +48,9 @@ pub(crate) fn register(
             let status = Standing { drive: drive.cloned(), ..Standing::default() };
             let history = VolumeHistory { last_start: starts.last().copied(), status };
             let id = register_new(cx, command, history)?;
-            if starts.iter().any(|earlier| registered_since(*earlier, starts) > 0) {
+            let has_registered_before =
+                starts.iter().any(|earlier| registered_since(*earlier, starts) > 0);
+            if has_registered_before {
                 mark_newer(cx, id)?;
             }
             Ok(CommandResponse::Volume { id })
@@ -97,7 +107,7 @@ fn register_again(
     if is_rolled_back(&record.history, starts) {
         record.history.status.reverted = epoch;
     }
-    // The recorded start itself accounts for one registration.
+    // The recorded start itself accounts for one registration. The cluster lacks any further one.
     if record.history.last_start.is_some_and(|recorded| registered_since(recorded, starts) > 1) {
         mark_newer(cx, id)?;
     }
@@ -124,8 +134,8 @@ fn registered_since(earlier: u64, starts: &[u64]) -> u64 {
     starts.last().map_or(0, |present| registered_between(earlier, *present))
 }
 
-/// Records that a volume remembers a registration which the metadata lacks. After a restore that is expected, and the
-/// recovery keeps the garbage.
+/// Records that a volume remembers a registration which the metadata lacks. Does nothing during the recovery after a
+/// restore: newer volumes are expected then, and no garbage is deleted.
 fn mark_newer(cx: &mut ApplyContext, id: VolumeId) -> Result<(), ApplyError> {
     if cx.partition.feature_level < level::NEWER_VOLUMES {
         return Ok(());
@@ -199,6 +209,7 @@ pub(crate) fn mark(
             unmark_newer(cx, id)?;
         }
         VolumeMark::Identify(ref identity) => {
+            // A placeholder is a record that has a volume's number, but no identity.
             check_identity(identity)?;
             let key = volume::identity_key(identity);
             if record.identity.is_empty() && !cx.has(key.as_bytes())? {
@@ -239,7 +250,8 @@ fn down_since(cx: &ApplyContext, record: &VolumeRecord) -> Option<u64> {
         return None;
     }
     let recorded = record.history.status.down_since.map(Date::from_micros);
-    // A time in the future comes from a clock that was ahead, unless the present clock is the wrong one.
+    // A recorded time in the future comes from a clock that was ahead, and is replaced. The time stays if the present
+    // clock is in doubt, because that clock may be the wrong one.
     let is_clock_trusted = cx.has_dates() && cx.partition.clock.doubt.is_none();
     let since = match recorded {
         Some(recorded) if is_clock_trusted && recorded.is_future(cx.date()) => cx.clock(),
