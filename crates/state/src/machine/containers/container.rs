@@ -1,4 +1,7 @@
 //! Creating, changing, freezing and deleting containers.
+//!
+//! A *frozen* container rejects changes, either for ever or during a job's lease. A *hidden* container is an unfinished
+//! snapshot. A *replica* is written only by a replication *session* of its source.
 
 use super::job::{self, SettingKind};
 use crate::{

@@ -1,5 +1,7 @@
 //! Empties a container in bounded steps. Names are visited in reverse order and revisions oldest first, so no
 //! overwritten or deleted version becomes visible between steps. Open uploads are aborted last.
+//!
+//! A *revision* is a version or a delete marker. *Flush* is the command that empties a container.
 
 use super::{
     container,
@@ -106,8 +108,8 @@ fn select_unlocked(
     Ok(None)
 }
 
-/// Removes a container that has no revision visible to the protocol, after removing the invisible ones. Delete markers
-/// do not count in a container without version ids.
+/// Deletes a container that looks empty to the caller's protocol (`rules`), after removing the revisions that this
+/// protocol does not show. Delete markers do not count in a container without version ids.
 pub(crate) fn delete_empty(
     cx: &mut ApplyContext,
     id: &ContainerId,

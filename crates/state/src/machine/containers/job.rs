@@ -1,4 +1,10 @@
 //! Jobs that gateways share, and the event queue of a notification job.
+//!
+//! The lifecycle rules and the notifications of a container each have a *job*. When a job is due, one gateway takes
+//! its lease, becomes its *holder*, and runs a *pass*. While the job is held, `due` is the end of the lease.
+//!
+//! A *touch* is an update of a container that changes no setting, and asks for its state to be sent to its webhooks.
+//! The cursor of the notification job tracks it: `TOUCHED`, then `SENDING`, then empty.
 
 use crate::{
     CommandResponse, ExpectedJob, Fatal, LogTime, MAX_EVENT_BATCH, RecordJob,
@@ -37,7 +43,8 @@ const TOUCHED: &[u8] = b"touched";
 /// Replaces [`TOUCHED`] once a gateway holds the job, so that another touch in the meantime is noticed.
 const SENDING: &[u8] = b"sending";
 
-/// Decides which kinds of replication carry a bucket's setting.
+/// Decides which kinds of replication carry a bucket's setting. A *mirror* replicates one bucket or a whole account,
+/// and a plain *copy* carries no settings.
 #[derive(Clone, Copy)]
 pub(crate) enum SettingKind {
     /// The setting can restrict access. Every mirror carries it.

@@ -1,4 +1,5 @@
-//! The scans of a whole container that a command will run, so that its proposer can run them first.
+//! The scans of a whole container that a command will run, so that the node that proposes it can run them first. The
+//! store then knows the ranges that hold only tombstones, and skips them when the command is applied.
 //!
 //! A command reads a bounded number of records, but passes any number of tombstones between them. The tests' harness
 //! checks that each such scan of each command is listed here.
@@ -41,6 +42,8 @@ pub fn scans_container(command: &Command) -> bool {
     of_command(command).is_some()
 }
 
+/// The container that a command scans, and the scans. Unless its arm returns early, a command scans the open uploads,
+/// after the scan of revisions that the arm gives, if any.
 pub(crate) fn of_command(command: &Command) -> Option<(&ContainerId, Vec<PlannedScan>)> {
     let removals = MAX_REMOVED as usize;
     let (id, revisions) = match command {
@@ -84,6 +87,7 @@ pub(crate) fn of_command(command: &Command) -> Option<(&ContainerId, Vec<Planned
     Some((id, revisions.into_iter().chain([uploads]).collect()))
 }
 
+/// The scan that finds out whether a container has any revision.
 fn first_revision(id: &ContainerId) -> (&ContainerId, Vec<PlannedScan>) {
     (id, vec![ascending(version::all(id), 0)])
 }

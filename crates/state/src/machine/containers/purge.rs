@@ -2,6 +2,9 @@
 //!
 //! No overwritten or deleted version may become visible between two steps. So when all versions of an object are
 //! removed, the oldest is removed first.
+//!
+//! A *revision* is a version or a delete marker. An object's newest revision may have a link that names the current
+//! version. Release 0.1 wrote a *pointer* for that: a revision of its own that only names the current version.
 
 use super::container;
 use crate::{
@@ -133,7 +136,8 @@ impl RemovalBatch {
     }
 }
 
-/// Removes all but the newest `keep` versions of each object.
+/// Removes all but the newest `keep` versions of each object, and all revisions of the objects that were deleted before
+/// `markers_before`.
 pub(crate) fn purge(cx: &mut ApplyContext, command: &Purge) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = container::writable(cx, id)?;

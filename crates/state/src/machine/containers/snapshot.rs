@@ -1,4 +1,8 @@
 //! Builds a snapshot in a hidden target container, then publishes or discards it.
+//!
+//! A client's *job* creates the target, imports the revisions (versions and delete markers) of the source one by one,
+//! and publishes the target, which makes it visible and frozen. An imported revision keeps its number, which is a log
+//! time of the source's partition.
 
 use super::{container, empty};
 use crate::{
@@ -90,6 +94,7 @@ pub(crate) fn import_object(
     let authenticated = cx.is_authenticated(&command.protection);
     let mut record =
         with_body(cx, object, &mut container, version, record, &command.body, authenticated)?;
+    // Release 0.1 named the current version with a *pointer*, a version that is recognized by its size and media type.
     record.copied_pointer = pointed_version(record.size, &command.description.media_type).is_some();
     let is_null = match command.id {
         Some(id) => id == VersionId::Null,
@@ -128,8 +133,8 @@ fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason>
     if numbered_at > limit {
         return Err(Reason::VersionInFuture { version });
     }
-    // From feature level 13 on, the source's log time may be years ahead. Such a number raises only the later numbers
-    // of its own object (see `next_version`), not those of the whole partition.
+    // With `has_dates` (feature level 13), log time is separate from the date, and the source's may be years ahead.
+    // Such a number raises only the later numbers of its own object (see `next_version`), not those of the partition.
     let is_far_ahead = cx.has_dates() && numbered_at > cx.log_time() + MAX_VERSION_LEAD;
     if !is_far_ahead {
         cx.partition.last_version = cx.partition.last_version.max(version.0);

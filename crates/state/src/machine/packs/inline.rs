@@ -1,4 +1,8 @@
 //! The data of small objects: storing it inline, releasing it, and moving it into chunks of its own.
+//!
+//! *Inline* data is kept in the metadata, in records that are numbered in the order of writing. The data is *waiting*,
+//! or *unpacked*, until the packer moves it into a *pack*, a blob that many small objects share. Its *weight* is its
+//! size, but at least `MIN_WEIGHT`.
 
 use super::pack;
 use crate::{
@@ -103,7 +107,8 @@ pub(crate) fn update_lowest_number(cx: &mut ApplyContext) -> Result<(), Fatal> {
     Ok(())
 }
 
-/// Gives a small object chunks of its own, in place of its inline or packed data.
+/// Gives a small object chunks of its own, in place of its inline or packed data. `rating` tells whether that lowers
+/// the redundancy, which a locked version forbids.
 pub(crate) fn unpack(
     cx: &mut ApplyContext,
     command: &Unpack,

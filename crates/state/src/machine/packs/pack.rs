@@ -1,4 +1,8 @@
-//! Packs. A pack exists exactly as long as a version record references it.
+//! Packs: blobs that hold the data of many small objects. A pack exists exactly as long as a version record references
+//! it.
+//!
+//! An object *moves* into a pack from its inline record or from another pack. A `Rating` tells whether a move lowers
+//! the redundancy. A pack's *utilization* (`PackUse`) counts the objects and bytes that are still referenced.
 
 use super::inline;
 use crate::{
@@ -106,6 +110,7 @@ fn move_all(
         if !lock_permits_move(cx, target, &record, pack, rating)? {
             continue;
         }
+        // With `relabel`, the move also gives the objects the pack's policy.
         if !command.relabel.is_empty() {
             let gets_pack_policy = accept_relabel(cx, target, &record, &command.relabel)?;
             if !gets_pack_policy {
