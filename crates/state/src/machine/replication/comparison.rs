@@ -1,4 +1,8 @@
-//! Comparisons of a whole source with its target, which queue the names that differ.
+//! Comparisons of a whole source container with its replication target, which queue the names that differ.
+//!
+//! A gateway compares one range of names after another. In the source's record, `comparison` is the running comparison
+//! and `compared` the last finished one. `reset` is when the target's contents last became unknown. For a name that was
+//! queued at `unproven` or earlier, the target may also lack changes from before the name was queued.
 
 use crate::{
     Fatal, LogTime,
@@ -51,7 +55,7 @@ pub(super) fn record_range(
     comparison.names.extend_from_slice(&range.differing);
     comparison.names.truncate(MAX_LISTED_NAMES);
 
-    // Of a comparison that has been replaced, only the differing names count.
+    // If the range is from an earlier comparison, which this one has replaced, only its differing names count.
     if comparison.number != range.number {
         return Ok(());
     }

@@ -1,4 +1,6 @@
-//! What comparisons check beyond metadata.
+//! The data check of a comparison. A *comparison* of a replication source with its target normally reads only metadata.
+//! Its `DataCheck` records how many versions had their data read too, and whether each side's list of lost objects was
+//! consulted.
 
 use super::rule;
 use crate::{

@@ -1,4 +1,7 @@
 //! Replaces lost data with equal bytes from another site.
+//!
+//! A gateway has written those bytes as a new blob. The command checks that they are the version's, usually by their
+//! hash, and puts the new blob in place of the old one. New data *weakens* a version if its code has less redundancy.
 
 use crate::{
     CommandResponse, Date, HealData, PartId, VersionKey,
@@ -214,8 +217,8 @@ fn has_less_parity(command: &HealData, old: Option<Method>) -> bool {
     old.is_some_and(|old| command.extent.method.parity() < old.parity())
 }
 
-/// From feature level 14 on, the gateway has found the old data unreadable, so any code is better. Earlier gateways did
-/// not check that, and must not weaken a locked version.
+/// Checks that the version's lock allows the new code. From feature level 14 (`ONE_WRITER`) on, even a weaker code is
+/// allowed, because the gateway has found the old data unreadable. Earlier gateways did not check that.
 fn permit_new_code(
     cx: &ApplyContext,
     command: &HealData,

@@ -62,6 +62,8 @@ pub(crate) fn record(
         ReplicationStep::Compare if record.comparison.is_some() => {}
         ReplicationStep::Compare => comparison::start(cx, &mut record),
         ReplicationStep::Compared(range) => {
+            // An initial comparison runs while the target's contents are unknown. Like a transfer, it establishes that
+            // the replica has data.
             if record.initial().is_some() {
                 require_checkpoint(cx, id, &record)?;
             }

@@ -1,7 +1,11 @@
 //! Accepting and promoting a replica, and its sessions.
 //!
 //! A *replica* is a container that clients only read, and that one *session* of its source writes. A cluster's
-//! *generation* rises with each restore. `job` explains checkpoints.
+//! *generation* rises with each restore. *Accepting* makes a container a replica, and *promoting* makes it writable
+//! again; a *drill* is a promotion for a test.
+//!
+//! A *checkpoint* is a log time that the source sends after its writes. The replica keeps the last one as `received`.
+//! A former source keeps as `required` the checkpoint that its new source must have received from it.
 
 use crate::{
     CommandResponse, LogTime, SetReplica,
@@ -50,6 +54,7 @@ pub(crate) fn set(
                 keep_only_object_lock(cx, id, &mut container, versioning)?;
             } else {
                 set_versioning_and_lock(&mut container, versioning, lock)?;
+                // Once the source has object lock too, the warning of `keep_only_object_lock` is obsolete.
                 if lock.is_some()
                     && !sites::bucket(&cx.txn, id)?.warnings.is_empty()
                     && follows_account(cx, id)?
@@ -84,14 +89,15 @@ pub(crate) fn set(
     Ok(response)
 }
 
+/// Whether the replica belongs to the mirror of a whole account. False below the feature level `ONE_WRITER`.
 fn follows_account(cx: &ApplyContext, id: &ContainerId) -> Result<bool, ApplyError> {
     let is_of_account =
         replica::read(&cx.txn, id)?.is_some_and(|record| is_site_user(&record.user));
     Ok(is_of_account && cx.partition.feature_level >= level::ONE_WRITER)
 }
 
-/// A drill, an earlier bucket or an unsent change has left object lock on a replica whose source has none. The lock stays,
-/// because it may guard versions, but without a default retention. The replica's warning lists that as its own.
+/// Handles a replica that has object lock although its source has none, for example after a drill. Object lock stays
+/// on, because it may guard versions, but loses its default retention. A warning on the replica reports the difference.
 fn keep_only_object_lock(
     cx: &mut ApplyContext,
     id: &ContainerId,
@@ -133,8 +139,8 @@ pub(crate) fn accept(
 ) -> Result<bool, ApplyError> {
     let record = accepted_record(cx, id, container, user, contents)?;
     let is_queue_removed = source::remove(&mut cx.txn, id, container)?;
-    // If the unsent changes were saved, the first command already makes the replica. A repeated one would find the rule
-    // half removed, and `safe_source` would reject the container.
+    // `Saved` means that the unsent changes in the queue were saved elsewhere. The container then becomes a replica at
+    // once: in a repeated command, `safe_source` would find the rule half removed, and reject it.
     if is_queue_removed || contents == Contents::Saved {
         become_replica(cx, id, container)?;
         kv::put(&mut cx.txn, replica::key(id), &record)?;
@@ -190,8 +196,8 @@ fn has_revisions(cx: &ApplyContext, id: &ContainerId) -> Result<bool, ApplyError
     Ok(first.is_some())
 }
 
-/// The only source that can overwrite a container's objects without a loss: the container's own complete mirror.
-/// Rejected if there is none.
+/// The only source that can overwrite a container's objects without a loss: the target to which the container has so
+/// far been mirrored completely. Rejected if there is none.
 fn safe_source(
     cx: &ApplyContext,
     id: &ContainerId,

@@ -1,4 +1,9 @@
 //! Starting, stopping, verifying and resuming the replication of a container.
+//!
+//! The *rule* names the target. Gateways run its *job* in *turns*, each under a lease, and send the names in its queue.
+//! `lease(None, now)` frees the job and makes it due. A *comparison* checks the whole container against the target, and
+//! is *initial* if the target's contents are unknown. A cluster's *generation* rises with each restore, which pauses
+//! the job.
 
 use super::comparison;
 use crate::{

@@ -1,4 +1,7 @@
-//! The writes of a replica's session.
+//! The writes that a source makes to its replica, within a replication session.
+//!
+//! A *revision* is a version or a delete marker, and has the same number as at the source. A container's *lost history*
+//! lists the periods in which a removed revision was current, and to which the container can no longer be rewound.
 
 use crate::{
     CommandResponse, Date, ImportBody, LogTime, MAX_REMOVED, SyncObject, SyncedVersion,
@@ -70,7 +73,8 @@ fn write(
     let Some((policy, body)) = &synced.body else {
         return update(cx, revisions, attributes);
     };
-    // The version returns at once, so its removal must neither change the current version nor count as lost history.
+    // The version is written again at once, so its removal must neither change the current version nor count as lost
+    // history.
     let current = revisions.keeping_current(attributes.version);
     let lost_history = revisions.container.lost_history.clone();
     remove(cx, revisions, attributes.version, grace)?;
