@@ -145,11 +145,13 @@ impl StateEditor {
         if id == PartitionId::DIRECTORY {
             return Ok(stated);
         }
-        // A state that ran on after a rollback lacks objects from long before its end.
+        // A state that ran on after a rollback lacks the objects that the rollback lost, however recent its source is.
+        // So no period counts as complete.
         if was_rolled_back {
             return Ok(0);
         }
-        // The offline backups of earlier releases have the date of their writing, however old their state is.
+        // Earlier releases dated an offline backup by when it was written, however old its state was. So the state
+        // counts as complete only up to its last log entry.
         Ok(stated.min(read::status(&*view)?.log_time.as_micros()))
     }
 

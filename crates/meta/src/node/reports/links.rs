@@ -16,7 +16,8 @@ use transport::{ProbeSize, load};
 /// How long a report counts. A daemon repeats it every second or two.
 const LIFETIME_SECONDS: u64 = 6;
 
-/// The penalty of a broken link, or of a slow log. A slow link has half of it, because a single daemon's view can be wrong.
+/// The penalty of a broken link or of a slow log, and the least for which a leader looks for a better node. A slow link
+/// has half of it, so two reports are needed: a single daemon's view can be wrong.
 pub(crate) const FAULT_PENALTY: usize = 2;
 
 /// How long a probe waits without load. Clients wait three seconds for the status that contains the result.

@@ -136,7 +136,8 @@ impl<'a> AuditedCall<'a> {
             Effect::Write | Effect::Settings => {
                 let changes_rights =
                     self.needs.iter().any(|need| Kind::of(need.action.name()) == Kind::Rights);
-                // A daemon makes the calls that need no operator on behalf of a gateway's client.
+                // If a daemon makes a call that needs no operator's rights, it is taken to be a gateway that acts for a
+                // client.
                 let is_for_gateway_client =
                     self.call.caller == Caller::Daemon && rpc.right < Right::Cluster;
                 if changes_rights {

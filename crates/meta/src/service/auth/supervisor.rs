@@ -176,7 +176,8 @@ impl NodeSupervisor {
         request.extensions_mut().insert(self.cache.clone());
         let mut result = audited.run(handler(request)).await;
         if decides_again && result.is_ok() {
-            // The handler may have found a newer object than the decision did.
+            // The handler may have read a newer object than the one whose tags were checked, and its tags may forbid
+            // the read.
             user_call.authorize(resource.as_ref(), MAX_AGE).await?;
         }
         if call.rpc.effect == Effect::Read
@@ -197,8 +198,10 @@ impl UserSupervisor for NodeSupervisor {
     fn is_misdated(&self, claims: &Claims, is_delegated: bool) -> bool {
         let lifetime = self.node.config.token_lifetime.as_secs();
         let now = self.node.time() / 1_000_000;
-        // Only the token of a login is held to `lifetime`. The console's tokens last longer, and never leave the
-        // gateway. Below the feature level IAM, they cannot be told from the tokens of logins.
+        // Any token may last a week or `lifetime`, whichever is longer. If log time is ahead, the clock has gone back,
+        // and the token of a login may last only `lifetime`. Passing 0 for `log_time_ahead` exempts the console's
+        // tokens, which last longer and never leave the gateway. Below the feature level IAM, they cannot be told from
+        // the tokens of logins, so all tokens are exempt.
         let is_login = !is_delegated && self.node.directory().feature_level() >= model::level::IAM;
         let is_suspect = is_login && claims.outlasts(now, lifetime);
         let log_time_ahead = if is_suspect { self.node.log_time_ahead() } else { 0 };

@@ -48,7 +48,8 @@ impl Services {
             if step.scanned > 0 || purge.after.is_some() {
                 return self.remove_picked(partition, &purge, step).await;
             }
-            // There is nothing to remove. A command that keeps everything still reports a missing container or object.
+            // The scan found no version at all, so the container is empty or the object is missing. The command tells
+            // these apart and reports the error. With this `keep`, it spares any version that was written meanwhile.
             purge.keep = u32::MAX;
         }
         match self.propose(partition, &message.request_id, Command::Purge(purge)).await? {

@@ -108,15 +108,16 @@ impl Services {
         let map = self.node.registry.map()?;
         let policy = map.policy(&message.policy.parse()?).ok();
         let command = self.store_command(container, message, content)?;
-        // If this commit follows an attempt with inline data that is too old to repeat safely, only that attempt's
-        // recorded result counts.
+        // The client may first have sent this object as inline data, at `first_sent`, without learning the outcome. If
+        // that was too long ago, nothing is proposed: the reply is that attempt's recorded result, and without one the
+        // call fails as indeterminate.
         let reply = match self.result_if_late(partition, &request_id, first_sent).await? {
             Some(reply) => reply,
             None => {
                 self.propose_version(partition, &request_id, command, quota_account, writer).await?
             }
         };
-        // The result may belong to an earlier attempt that sent inline data.
+        // The reply may be that of the inline attempt, whose tolerance `store_response` computes from the policy.
         store_response(partition, &map, policy, reply)
     }
 
@@ -179,7 +180,8 @@ impl Services {
     }
 
     /// Rejects chunk locations on unknown volumes: they could never be reached, and their deletions would stay
-    /// queued forever. Also rejects a code below the minimum parity, whatever policy the client names.
+    /// queued forever. Also rejects a code below the minimum parity, whatever policy the client names. A staged chunk
+    /// map has passed these checks in `stage_page`.
     pub(crate) fn check_chunk_map(&self, extent: &CommitExtent) -> Result<(), Error> {
         match &extent.chunk_map {
             ChunkMapSource::Inline(metachunks) => self.check_volumes(extent.method, metachunks),
@@ -190,7 +192,8 @@ impl Services {
     fn check_volumes(&self, method: Method, metachunks: &[Metachunk]) -> Result<(), Error> {
         let map = self.node.registry.logged_map()?;
         let mut volumes = metachunks.iter().flat_map(|metachunk| &metachunk.volumes).flatten();
-        // Volumes are never removed from the map, so an unknown one may be newer than this copy.
+        // Volumes are never removed from the map, so an unknown one may be newer than this node's map. The error is
+        // therefore *unavailable*, which lets the client retry.
         if let Some(volume) = volumes.find(|volume| map.volume(**volume).is_none()) {
             return Err(unknown_volume(*volume));
         }

@@ -201,7 +201,8 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let account: AccountName = message.account.parse()?;
         let SharedState { name, digest, mark } = decode(&message.record)?;
-        // The mark in the request only carries two flags. Each is set if its digest is `UNKNOWN`, which no item has.
+        // The request's mark is not stored, and only selects what to do. `UNKNOWN` as its `local` digest removes the
+        // item's mark. `UNKNOWN` as its `source` digest marks the item as shared, but still to be sent.
         let removes_mark = mark.is_some_and(|mark| mark.local == SharedMark::UNKNOWN);
         let is_unsent = mark.is_some_and(|mark| mark.source == SharedMark::UNKNOWN);
         let mut source = None;

@@ -75,8 +75,9 @@ impl Ballast {
         self.is_over_quota.load(Ordering::Relaxed)
     }
 
-    /// Creates the files if there is space. Deletes them only if the node `is_busy`: a program that is still
-    /// filling the disk would consume the freed space too.
+    /// Creates the files if there is space. On a full disk, deletes them only if the node `is_busy`, that is, has
+    /// changes to write. If they were deleted sooner, a program that is still filling the disk would take the freed
+    /// space before the node needs it.
     pub(super) async fn maintain(&self, is_busy: bool) {
         self.run(move |ballast| {
             let is_complete = ballast.disk.exists(&ballast.file(FILES - 1))?;

@@ -141,8 +141,9 @@ impl PartitionLeader {
         candidates: &[LostCandidate],
     ) -> Result<BTreeSet<BlobId>, Error> {
         let mut page = self.reconcile_listing(listing.clone()).await?;
-        // Copies are sought for the blobs with chunks in `unlisted`, which omits the volumes that are out. So add one
-        // chunk of each candidate.
+        // `ReencodedCopies::find` seeks copies of the blobs in `unlisted`: those with referenced chunks that the
+        // listing lacks. That omits the chunks on volumes that are out, so one chunk of each candidate is added to have
+        // its blob examined too.
         page.unlisted.extend(candidates.iter().filter_map(|candidate| {
             candidate.extent.chunks().next().map(|(volume, chunk)| (chunk, volume))
         }));

@@ -357,7 +357,8 @@ impl RepairWorker {
         self.active
             .insert(MetachunkKey::of(&queued.repair), ActiveRepair { tolerance, shares, start });
         self.report_activity();
-        // Many small repairs wait for each other to share log entries, unless the metachunk survives no further loss.
+        // When more repairs are active than there are slots, a small one waits at the `gate` for others, so that their
+        // commands share a log entry. A metachunk that survives no further loss does not wait.
         let shares_log_entries =
             is_small && self.active.len() > repairs.scheduler.slots() && tolerance > 0;
         let attempt = entry::RepairAttempt {

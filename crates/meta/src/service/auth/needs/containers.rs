@@ -28,7 +28,8 @@ impl<'a> Needs<'a> {
         message: &'a dyn Any,
         highest_right: Right,
     ) -> bool {
-        // The clearing of all properties spares the grants and quotas that the caller's role may not change.
+        // `clear` removes all properties, except the grants and quotas that the caller's role may not change. So it
+        // counts as a change of those only if the role is high enough.
         let changes_grants = |changes: &v1::PropertyChanges| {
             (changes.clear && highest_right >= Right::Manage)
                 || changed_keys(changes).any(is_private)
