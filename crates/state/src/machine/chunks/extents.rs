@@ -127,7 +127,7 @@ pub(crate) fn check<'a>(
 }
 
 /// As [`check()`], with another limit on the metachunks that the command itself carries. The limit must not exceed a
-/// page.
+/// page, because `write` stores such a chunk map in at most one page.
 pub(crate) fn check_within<'a>(
     cx: &ApplyContext,
     container: &ContainerId,
@@ -172,7 +172,8 @@ pub(crate) fn check_adopted<'a>(
     let method = extent.method;
     let mut summary = ChunkMapSummary::EMPTY;
     for (number, metachunk) in metachunks.iter().enumerate() {
-        // Unlike the chunks of a new metachunk, these may have been repaired or moved.
+        // `check::metachunk` is for new metachunks, and rejects rewritten chunks. These chunks may have been repaired
+        // or moved, so it gets a copy without that list.
         let unmoved = Metachunk { rewritten: Vec::new(), ..metachunk.clone() };
         check::metachunk(method, extent.chunk_blocks, number, &unmoved)?;
         let durable = metachunk.durable();
@@ -293,8 +294,8 @@ fn queue_repairs(
     Ok(())
 }
 
-/// Writes a version record without updating counters or indexes. Outside `revisions`, only the location of its data
-/// and its policy may have changed.
+/// Writes a version record without updating counters or indexes. The module `revisions` updates those itself. Any other
+/// caller may have changed only the location of the version's data and its policy.
 pub(crate) fn write_version(
     cx: &mut ApplyContext,
     target: VersionRef,

@@ -139,8 +139,9 @@ pub(crate) fn accept(
 ) -> Result<bool, ApplyError> {
     let record = accepted_record(cx, id, container, user, contents)?;
     let is_queue_removed = source::remove(&mut cx.txn, id, container)?;
-    // `Saved` means that the unsent changes in the queue were saved elsewhere. The container then becomes a replica at
-    // once: in a repeated command, `safe_source` would find the rule half removed, and reject it.
+    // Normally the container becomes a replica only once its queue is removed. With `Saved` (the queue's unsent changes
+    // were saved elsewhere), it becomes one at once, and a repeated command reuses its record. Otherwise that command
+    // would call `safe_source` again, which rejects a half-removed rule.
     if is_queue_removed || contents == Contents::Saved {
         become_replica(cx, id, container)?;
         kv::put(&mut cx.txn, replica::key(id), &record)?;
