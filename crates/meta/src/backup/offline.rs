@@ -116,7 +116,8 @@ pub struct DirectorySummary {
     pub generation: Generation,
     /// Whether the recovery after the generation's restore was still unfinished.
     pub is_recovering: bool,
-    /// Whether the metadata was once rolled back and then ran on, as volumes that were newer than the metadata showed.
+    /// Whether the cluster has run on metadata that was rolled back to an older copy. The evidence is the directory's
+    /// list of the volumes that were newer than the metadata.
     pub was_rolled_back: bool,
     pub layout: SetLayout,
     pub volumes: Vec<Volume>,

@@ -190,7 +190,8 @@ impl PartitionHandle {
             let rules = GoalRules::new(map, goals.clone());
             let view = partition.local_view();
             let page = read::chunk_maps(&*view, &after, PAGE_RECORDS)?;
-            // Packs are left out, because the job for a pack looks at the lock of each object.
+            // The blobs that a lock protects from losing redundancy. A pack never counts as locked here, because the
+            // job that rewrites it checks the lock of each object.
             let locks =
                 page.locks.iter().filter(|(blob, lock, _)| !blob.is_pack() && now.binds(*lock));
             let locked = BTreeSet::from_iter(locks.map(|(blob, ..)| *blob));
@@ -328,6 +329,7 @@ impl PartitionHandle {
         let effect = self.effect_of_renaming(at, policy)?;
         self.check_lock(at, &effect)?;
         loop {
+            // A command renames at most `MAX_EXTENTS` extents. The transition ends only when all are renamed.
             let batch = rename.split_off(rename.len().saturating_sub(state::MAX_EXTENTS));
             let finish = FinishTransition {
                 at: at.clone(),

@@ -79,7 +79,8 @@ pub struct CopySettings {
     /// The names of the server's small files beside the node's directory, which a takeover must bring back too.
     pub server_files: &'static [&'static str],
     /// Whether the node's directory is on one of the data disks, so that a start without that disk takes a copy over
-    /// and needs no operator. Buckets and objects are then read-only while the absent disks would allow a takeover.
+    /// and needs no operator. Buckets and objects are then read-only while the absent disks would be enough for a
+    /// takeover, because a later start from those disks would lose the changes made meanwhile.
     pub is_on_data_disk: bool,
 }
 

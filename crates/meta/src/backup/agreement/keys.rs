@@ -134,6 +134,7 @@ impl StateEditor {
     }
 
     /// Pads a key with empty versions until it has `versions`, and stores it. Does nothing if it has that many already.
+    /// A key that would need more than `KmsKey::MAX_VERSIONS` gets only that many, and is disabled.
     fn put_key(&mut self, mut key: KmsKey, versions: usize) -> Result<(), Failure> {
         if key.versions.len() >= versions {
             return Ok(());

@@ -282,8 +282,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.wal.put_later(self.group, COMMITTED, encoded).await.map_err(io::Error::other)
     }
 
-    /// Returns the last entry that was saved as committed. A starting replica applies the log up to that entry, a few
-    /// entries at a time. All later entries are read into memory together when a leader reports them committed.
+    /// Returns the last entry that was saved as committed, if the log still has it. This bounds the memory of a start:
+    /// openraft applies the log up to that entry a few entries at a time, but reads all later entries into memory
+    /// together when a leader reports them committed.
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let saved = self.wal.get(self.group, COMMITTED).map(|bytes| decode(&bytes)).transpose()?;
         match saved {
@@ -293,8 +294,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         }
     }
 
-    /// Does not wait for the sync, which `callback` reports. During this call the replica sends no heartbeat or entry,
-    /// and confirms no read.
+    /// Returns before the sync, which `callback` reports. Waiting here would stall the replica: during this call it
+    /// sends no heartbeat or entry, and confirms no read.
     async fn append<I>(
         &mut self,
         entries: I,

@@ -182,7 +182,8 @@ impl Services {
             small: true,
             ..Default::default()
         };
-        // For a caller that is no daemon, the node reads the object from its pack.
+        // `false` locates as for a caller that is no daemon. The node then reads the object from its pack itself, so
+        // success shows that the object is readable.
         Box::pin(self.locate(request, false)).await.is_ok()
     }
 }

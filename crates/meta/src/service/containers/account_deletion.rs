@@ -27,8 +27,8 @@ const BLOCKING_KINDS: [IdentityKind; 4] =
 
 impl Services {
     /// Whether an account that has no record exists all the same, through its identities. Only a bucket or an explicit
-    /// creation writes the record. A deletion leaves the grants to the account's name suspended, which shows that it
-    /// took place.
+    /// creation writes the record. Such an account counts as deleted if the grants to its name are suspended, which is
+    /// the last step of `prepare_account_deletion`.
     pub(super) async fn exists_without_record(
         &self,
         account: &AccountName,
@@ -43,6 +43,8 @@ impl Services {
         let was_deleted = read::are_grants_suspended(&*view, account)?;
         // The directory numbers an account when it gets its first identity or KMS key.
         let has_had_identities = numbered.as_ref() == Some(account);
+        // After a deletion, an active user or an IAM role shows that the name is in use again: a deletion leaves
+        // neither.
         Ok((has_had_identities && !was_deleted)
             || !self.active_users(account)?.is_empty()
             || self.first_identity(account, IdentityKind::Role)?.is_some())

@@ -94,6 +94,7 @@ impl GroupReports {
     /// Whether a node's replica is at most [`MAX_LAG`] entries behind.
     pub(super) fn keeps_up(&self, node: NodeId, id: PartitionId) -> bool {
         let newest = self.most_advanced(id).map_or(0, |replica| replica.applied);
+        // At least 1: a replica that has applied nothing reports 0, and must not pass just because the log is short.
         let needed = newest.saturating_sub(MAX_LAG).max(1);
         self.replica(node, id).is_some_and(|replica| replica.applied >= needed)
     }

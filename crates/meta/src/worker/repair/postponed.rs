@@ -105,8 +105,8 @@ impl PostponedRepairs {
         self.retries.insert(key, RetryState { positions: start.positions, delay, until });
     }
 
-    /// Forgets the repairs that are due, and then others until an eighth of the table is free. The next results then
-    /// need not visit all entries again.
+    /// Forgets the repairs that are due, and then others until an eighth of the table is free. This visits every entry,
+    /// so freeing only one place would repeat that cost at each call of `record`.
     fn make_room(&mut self) {
         let now = Instant::now();
         self.retries.retain(|_, retry| !retry.is_due(now));

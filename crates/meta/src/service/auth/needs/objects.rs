@@ -255,7 +255,8 @@ impl<'a> Needs<'a> {
 
     fn add_for_lock(&mut self, m: &'a v1::LockObjectRequest) {
         let scope = selected(&m.object, m.which);
-        // A request without any change also needs this action, so that no request is without one.
+        // A request that changes neither the hold nor the retention needs `PutObjectRetention` too. It would otherwise
+        // have no action to check.
         let changes_only_hold = m.hold.is_some() && m.retention.is_none();
         self.add_if(!changes_only_hold, &[Action::PutObjectRetention], scope);
         if let Some(hold) = m.hold {
