@@ -58,7 +58,8 @@ impl ApplyContext<'_> {
         self.add_irreversible(container, change)
     }
 
-    /// Removes the recorded changes of a deleted container, and records the date of the deletion instead.
+    /// Removes the recorded changes of a deleted container, and records the date of the deletion instead. All
+    /// containers of a slot share one such record, which keeps the latest date.
     pub(crate) fn record_container_deletion(
         &mut self,
         container: &ContainerId,

@@ -34,7 +34,8 @@ pub(crate) fn claim(
         if !may_replace {
             return Ok(CommandResponse::Claim(previous));
         }
-        // A renewed reservation must differ from the previous one, even within one microsecond.
+        // A renewed reservation must differ from the previous one, even within one microsecond. Otherwise a `release`
+        // or a `replacing` that names the previous one would match the renewed one too.
         time = time.max(claimed_at + LogTime::RESOLUTION);
     }
     let claim = Claim { account: command.account.clone(), time: time.as_micros() };

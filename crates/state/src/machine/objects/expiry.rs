@@ -76,7 +76,8 @@ fn clear_current_if_lapsed(
     Ok(has_lapsed)
 }
 
-/// The version, if it has expired both with and without the unconfirmed jumps of the clock.
+/// The version, if it has expired by the clock, and also by the time that it would be if the clock's unconfirmed jumps
+/// were mistakes. So a wrong jump forward removes nothing.
 fn find_expired(
     cx: &ApplyContext,
     revisions: &ObjectRevisions,
@@ -88,8 +89,9 @@ fn find_expired(
     if is_expired { Ok(Some((version, record))) } else { Ok(None) }
 }
 
-/// Postpones the expiry of a version whose `later_retention` has begun. That is a second, longer count of its default
-/// retention, in case the clock was behind at the write. Storing it in the lock moves the version's entry in the expiry
+/// Postpones the expiry of a version whose `later_retention` has begun. That is its default retention as counted from
+/// the log time of the write, which was ahead of the clock. Once the clock reaches that time, it may have been behind
+/// at the write, so the later end binds too. Storing that end in the lock moves the version's entry in the expiry
 /// index.
 fn postpone_if_retained(
     cx: &mut ApplyContext,

@@ -45,6 +45,7 @@ impl ObjectRevisions<'_> {
     /// The version that a read returns. From feature level 2 on, an expired version does not count.
     pub(crate) fn live(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         let Some((version, record)) = self.current(cx)? else { return Ok(None) };
+        // `has_revision_links` serves only as the test for feature level 2.
         let is_expired = cx.has_revision_links() && record.is_expired(cx.clock());
         if record.is_marker() || is_expired {
             return Ok(None);
@@ -179,6 +180,7 @@ pub(crate) fn stored(
         blob: record.blob,
         content: record.content,
         size: record.clear_size(),
+        // The tolerance is that of the command's weakest metachunk. `MAX_WIDTH` means that it had none.
         tolerance: MAX_WIDTH as u32,
         dropped: 0,
     }
