@@ -91,7 +91,8 @@ impl Config {
     /// The default and the bound of [`Self::pack_grace`].
     pub const MAX_PACK_GRACE: Duration = Duration::from_secs(2 * 24 * 3600);
 
-    /// The default and maximum of [`Self::upload_limit`]: deletions advance the GC watermark to this age.
+    /// The default and maximum of [`Self::upload_limit`]. No upload can be allowed longer: whenever a blob's tombstone
+    /// expires, the state machine advances the GC watermark to this age, and then rejects commits of older chunks.
     pub const MAX_UPLOAD_LIMIT: Duration = Duration::from_secs(2 * 24 * 3600);
 
     /// The defaults for a single node with this data directory and address.

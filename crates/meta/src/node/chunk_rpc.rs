@@ -129,7 +129,8 @@ impl Node {
         let response = self.call_volume(volume, |mut server| async move {
             match server.check_files(request).await {
                 // A chunk server of an older release lacks this call, and lists its index unchecked. Treat that as
-                // done, so that a rolling upgrade is not blocked.
+                // done, so that a rolling upgrade is not blocked. `PermissionDenied` counts too, because a server's
+                // authenticator denies the calls that it does not know.
                 Err(status)
                     if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) =>
                 {

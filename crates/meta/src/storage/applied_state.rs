@@ -19,6 +19,7 @@ pub struct AppliedState {
 impl AppliedState {
     /// Updates the log time and the feature level from the replica's status.
     pub fn update(&self, status: &PartitionSummary) {
+        // `assumed_date` only converts the log time's type here, so that the date can be subtracted from it.
         let log_time_ahead_of_date = status.log_time.assumed_date().since(status.date);
         self.time.set_lead(state::micros(log_time_ahead_of_date));
         self.time.advance_to(status.log_time.as_micros());

@@ -174,8 +174,8 @@ impl SpaceMonitor {
         Ok(measurement)
     }
 
-    /// Decides whether there is a shortage. A shortage ends only well above the reserve, because a rejected upload
-    /// frees its own space.
+    /// Derives the shortage and the usable bytes from `space`. A shortage ends only well above the reserve: a rejected
+    /// upload frees its own space, which would otherwise end the shortage at once.
     fn assess(
         &self,
         space: wal::LogSpace,
@@ -200,6 +200,7 @@ impl SpaceMonitor {
         let usable = if inodes < MIN_FREE_INODES {
             0
         } else if is_over_quota {
+            // Under a quota, the node can count only on the space that deleting the ballast frees.
             free.min(Ballast::bytes(self.reserve_bytes))
         } else {
             free

@@ -124,7 +124,8 @@ pub(crate) async fn snapshot_and_purge(node: &Node, partition: &Partition) {
     if partition.feature_level() >= model::level::INCREMENTAL_SNAPSHOTS {
         state_bytes = state_bytes.min(node.config.large_partition_bytes);
     }
-    // Under steady writes a snapshot is due every time. The log is still purged, up to the existing snapshots.
+    // The purge also runs after a snapshot was triggered: under steady writes one is due at every call, and the log
+    // would otherwise never be purged.
     if written > node.config.snapshot_log_bytes.max(state_bytes) {
         take_snapshot(node, partition).await;
     }

@@ -312,6 +312,7 @@ impl PartitionLeader {
         recovery: &Recovery,
         strays: &[StrayChunk],
     ) -> Result<Vec<(Remains, u64)>, Error> {
+        // An incomplete blob is no upload in progress if it predates the recovery, or is older than the upload window.
         let cutoff_millis = (recovery.began / 1000)
             .max(self.log_time().as_millis().saturating_sub(UPLOAD_WINDOW_MILLIS));
         let view = self.partition.local_view();

@@ -182,6 +182,7 @@ impl StateEditor {
                     );
                     self.notes.add(Topic::MissingBuckets, sentence);
                 }
+                // Refreshing a missing container reports it as deleted, which removes it from the account's list.
                 self.apply(partition, Command::RefreshContainer { account, container })?;
             }
         }

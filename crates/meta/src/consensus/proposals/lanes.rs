@@ -77,7 +77,8 @@ impl CommandLanes {
         self.lanes.iter().map(|lane| lane.front.len() + lane.channel.len()).sum()
     }
 
-    /// Whether the last batch had no room for a command.
+    /// Whether the last batch had no room for a command. Call it right after `take`, which leaves commands in a lane's
+    /// `front` only if they did not fit.
     pub fn has_left_commands(&self) -> bool {
         self.lanes.iter().any(|lane| !lane.front.is_empty())
     }

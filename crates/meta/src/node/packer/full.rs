@@ -5,7 +5,8 @@ use model::{Administrative, Liveness, Volume};
 /// A volume with more than 1/N of its capacity free is not short of space.
 const LOW_SPACE_DIVISOR: u64 = 16;
 
-/// Whether a volume rejects chunks and has little free space. `reserve` is the node's `reserve_bytes`, which `cairn
+/// Whether a volume rejects chunks for lack of space. `Volume::is_full` only infers that from a score of 0, so this
+/// also requires a reported shortage or little free space. `reserve` is the node's `reserve_bytes`, which `cairn
 /// server` also applies to its volumes.
 pub(crate) fn is_full(volume: &Volume, reserve: u64) -> bool {
     let is_short = volume.vitals.shortage.is_some() || is_low(volume, reserve);

@@ -292,7 +292,8 @@ fn changing_actions(old: &Identity, new: &Identity, is_new: bool) -> Vec<Action>
     actions
 }
 
-/// The actions for those changes of an existing identity that its creation would cover.
+/// The further actions that changing an existing identity needs. For a new identity, the action that creates it covers
+/// all these fields.
 fn updating_actions(old: &Identity, new: &Identity) -> Vec<Action> {
     let kind = new.name.kind;
     let changes_settings = old.base_role != new.base_role

@@ -135,7 +135,8 @@ impl Services {
             period_seconds: message.period_seconds.map(|period| period.value),
             run: message.run,
         };
-        // A request to run the backup has a record of its own, and is not stored in the worker's settings.
+        // A request to run the backup has a record of its own, so `of_settings` clears `run` for that worker.
+        // `released` only converts the id to the older enum `Worker`, which includes the backup.
         let stored_change = match worker.released() {
             Some(worker) => change.of_settings(worker),
             None => change,

@@ -268,7 +268,7 @@ impl Services {
             PropertyOwner::Container.narrow(&mut properties, present, highest_right);
         }
         archive::record_setter(&mut properties.set, setter.as_ref());
-        // A user must not remove the record of the setter in the request that makes it.
+        // A user who sets an archive was just recorded as its setter. Ignore a removal of that record in this request.
         if properties.set.contains_key(archive::SETTER_KEY) && setter.is_some() {
             properties.remove.retain(|key| key != archive::SETTER_KEY);
         }

@@ -196,7 +196,8 @@ fn replaced_in(command: &Command, writer: Writer) -> Option<&ContainerId> {
     };
     let replaces = match mode {
         CommitMode::Create | CommitMode::Version => true,
-        // Only a gateway moves the kept version into the archive afterwards.
+        // `Keep` leaves the old version in the bucket, and a gateway then moves it into the archive. A native writer
+        // does not, so its `Keep` counts as a replacement.
         CommitMode::Keep => writer == Writer::Native,
         CommitMode::Append => false,
     };

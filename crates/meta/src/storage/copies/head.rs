@@ -74,7 +74,8 @@ pub struct Head {
     pub log: Vec<StoredFile>,
     /// By partition.
     pub snapshots: BTreeMap<u32, StoredSnapshot>,
-    /// The files that later rounds may continue.
+    /// All stored files other than those in `log`, including snapshot files that are only partly copied. Later rounds
+    /// append to them instead of copying them again.
     pub kept: Vec<StoredFile>,
     /// When all files last matched their checksums, in microseconds since 1970.
     pub verified_at: u64,

@@ -98,6 +98,7 @@ impl Changes {
         let Ok(policy) = name.parse::<PolicyName>() else { return };
         let Ok((map, goals)) = node.registry.map_and_goals() else { return };
         let classes = StorageClasses { map, goals };
+        // `u64::MAX` is the time of creation: a former default policy is `STANDARD` only for older data.
         if classes.class_of(&policy, u64::MAX, None) != STANDARD {
             self.add(format!("storage policy {policy}"));
         }
