@@ -50,7 +50,8 @@ pub(crate) fn done(
         let Some(mut record) = remove_entry(cx, entry.key)? else { continue };
         let has_chunks_left = record.retain(&entry.volumes);
         if has_chunks_left {
-            // Workers rely on no entry ever being queued with a due time in the past.
+            // The deletion worker resumes its scan at a cursor, which may be as late as log time. It would miss an
+            // entry with an earlier due time.
             let due = entry.due.max(cx.log_time());
             insert_entry(cx, due, &record)?;
         }

@@ -125,6 +125,7 @@ pub(crate) fn import_object(
 fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason> {
     // A version's number is a log time.
     let numbered_at = LogTime::from_micros(version.0);
+    // With `has_dates` (feature level 13), log time is separate from the date, and the source's may be years ahead.
     let limit = if cx.has_dates() {
         cx.log_time() + MAX_LOG_TIME_LEAD
     } else {
@@ -133,8 +134,8 @@ fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason>
     if numbered_at > limit {
         return Err(Reason::VersionInFuture { version });
     }
-    // With `has_dates` (feature level 13), log time is separate from the date, and the source's may be years ahead.
-    // Such a number raises only the later numbers of its own object (see `next_version`), not those of the partition.
+    // A number that is far ahead raises only the later numbers of its own object (see `next_version`), not those of the
+    // partition.
     let is_far_ahead = cx.has_dates() && numbered_at > cx.log_time() + MAX_VERSION_LEAD;
     if !is_far_ahead {
         cx.partition.last_version = cx.partition.last_version.max(version.0);

@@ -129,8 +129,8 @@ fn detect_rollback(
     let received = LogTime::from_micros(at_replica.received);
     let required = LogTime::from_micros(at_replica.required);
 
-    // `discard` excuses a rollback only until the next connection records a target, because an old disk image of the
-    // source may still have the flag.
+    // `discard` excuses a rollback only until the next connection records a target. The flag itself stays set until a
+    // comparison ends, so an old disk image of the source may still have it, and would excuse its own rollback.
     let is_source_rolled_back = received > at_source.issued;
     let is_rollback_excused = record.discard && record.target.is_none();
     if is_source_rolled_back && !is_rollback_excused {
@@ -185,8 +185,9 @@ fn connect(
     })
 }
 
-/// Records that the replica has got data, and the last checkpoint after it. If the replica ever lacks that checkpoint,
-/// it was rolled back. The checkpoint has arrived, because a job that cannot deliver one ends its turn.
+/// Marks the last issued checkpoint as `settled`, now that the replica has data. A replica that later reports an
+/// earlier checkpoint was rolled back. It must have received this one, because a job that cannot deliver a checkpoint
+/// ends its turn before this step.
 fn require_checkpoint(
     cx: &mut ApplyContext,
     id: &ContainerId,
