@@ -47,8 +47,9 @@ impl Node {
     }
 
     /// This node's generation (`Era` on the wire), as it is sent to chunk servers. Each restore of the cluster begins a
-    /// new generation. The message lists the nodes of set 0, and those in no set. It omits the other sets, because a
-    /// generation cannot work without that set, and no other set can join a restored cluster during its recovery.
+    /// new generation. A chunk server takes a generation for replaced once a newer one responds at the listed
+    /// addresses. So the message lists only the nodes of set 0, and those in no set. The other sets cannot keep the old
+    /// generation working without set 0, and cannot join the new one during its recovery.
     pub(crate) fn generation(&self, map: &ClusterMap) -> Result<v1::Era, model::Error> {
         let layout = self.registry.layout()?;
         Ok(v1::Era {

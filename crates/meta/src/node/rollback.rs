@@ -44,9 +44,10 @@ impl Node {
             if !self.copies.is_copying() {
                 result.to_remember.extend(check.partition.entry_to_remember());
             } else if check.was_remembered {
-                // This single server keeps copies of its data directory on the volumes, so an entry of zeros makes them
-                // forget theirs. The copies undo a rollback by themselves. And a start from a copy may lose the last
-                // second of changes, which must not count as a rollback.
+                // This single server keeps copies of its data directory on the volumes, and needs no remembered
+                // entries: a start replaces rolled-back metadata with the newest copy. That copy may lack the last
+                // second of changes, which a remembered entry would report as a rollback. So an entry of zeros makes
+                // the volumes forget theirs.
                 let nothing =
                     CommittedEntry { partition: check.partition.id().0, term: 0, index: 0 };
                 result.to_remember.push(nothing);

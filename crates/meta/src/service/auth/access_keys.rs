@@ -67,6 +67,7 @@ impl Services {
         };
         match self.propose(self.node.directory(), &message.request_id, command).await? {
             CommandResponse::AccessKey { created } => {
+                // This mirrors the stored key, which records its creator only from this later feature level on.
                 let is_created_by_user =
                     is_own && self.node.directory().feature_level() >= level::KEY_EXPIRY;
                 Ok(v1::AccessKey {

@@ -15,8 +15,9 @@ use state::{Failure, read};
 
 /// Rejects new data that the bucket's settings rule out.
 ///
-/// An earlier attempt of the same write may have been committed before the bucket got the setting. So both errors have
-/// the subject *policy*, after which clients of every release keep the chunks that they have written.
+/// An earlier attempt of the same write may have been committed before the bucket got the setting, so the client must
+/// not delete its chunks. Both errors therefore have the subject *policy*: clients of every release take such an error
+/// to say nothing about earlier attempts, and keep the chunks.
 pub(super) fn check_settings(
     bucket: &str,
     settings: &BucketSettings,

@@ -80,7 +80,8 @@ impl Services {
         let Err(error) = TrustPolicy::check(text, role.name.account.as_ref()) else {
             return Ok(());
         };
-        // The write succeeds only with the revision that it names, so it replaces this record or none.
+        // The stored role may change after this read. That is safe, because the caller's write names the revision that
+        // it replaces, and is rejected if the role has another one by then.
         let view = self.node.directory().linearizable_view().await?;
         let stored = read::find_identity(&*view, &role.name)?;
         let is_unchanged = stored.is_some_and(|stored| {

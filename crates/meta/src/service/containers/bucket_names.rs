@@ -256,6 +256,7 @@ impl Services {
     /// The partition of a name's reservation; `None` below feature level 13, where only S3 reserves names.
     fn partition_of_name(&self, bucket: &ContainerName) -> Option<PartitionId> {
         let id = self.node.partition_id(Claim::slot(bucket)).ok()?;
+        // Without a local replica of that partition, the directory's feature level stands in for its level.
         let replica = self.node.readable(id).unwrap_or_else(|| self.node.directory());
         (replica.feature_level() >= level::BUCKET_NAMES).then_some(id)
     }

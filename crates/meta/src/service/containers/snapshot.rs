@@ -218,8 +218,9 @@ fn import_command(
     };
     description.set_flat_properties(properties);
     if matches!(body, ImportBody::Content { extents: Some(_), .. }) {
-        // An older caller copies the parts of a multipart object as plain extents. Drop the multipart ETag, which
-        // would otherwise survive an append.
+        // An older caller copies the parts of a multipart object as plain extents. Drop the multipart ETag (it has a
+        // `-`), which would otherwise survive an append. If `notes.bytes` is set, the object is a Swift manifest or
+        // symlink, and the ETag stays: it describes the data that the object refers to.
         let notes = &mut description.notes;
         let has_multipart_etag = notes.etag.as_ref().is_some_and(|etag| etag.contains('-'));
         if has_multipart_etag && notes.bytes.is_none() {

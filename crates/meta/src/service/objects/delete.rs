@@ -3,7 +3,8 @@
 //!
 //! A bucket may have a Swift *archive*: another bucket into which gateways copy a version before they delete it. A
 //! deletion that names no version would bypass that archive, so `Writer::check_discard` rejects it, unless the caller
-//! is a gateway. `has_archived` recognizes the calls of older gateways.
+//! is a gateway. A gateway of release 0.3 or older looks like an application, so its deletions skip that check if a
+//! condition names the version (`has_archived`).
 
 use super::archive::Writer;
 use crate::{

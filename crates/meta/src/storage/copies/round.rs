@@ -156,6 +156,7 @@ impl VolumeCopy {
     /// After an error this value must be dropped.
     pub fn round(&mut self, cut: &Cut) -> io::Result<RoundResult> {
         self.check_disk()?;
+        // Until this value has written a head, the directory may be missing, or unsynced from an earlier process.
         if self.written_head.is_none() && !self.is_dir_synced {
             self.prepare_dir()?;
             // A round that ran out of space has left files that no head lists.

@@ -118,7 +118,8 @@ impl Copier {
     }
 }
 
-/// Adds a volume's disk to `used_disks`. Returns false if the disk is known to hold the metadata or a copy already.
+/// Adds a volume's disk to `used_disks`. Returns false if the disk is known to hold the metadata or a copy already. A
+/// volume that the operator has declared to be a disk of its own passes, whatever its device.
 fn claim_disk(slot: &Slot, used_disks: &mut BTreeSet<String>) -> bool {
     if slot.target.is_declared_disk {
         return true;
