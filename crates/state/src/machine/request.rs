@@ -43,7 +43,8 @@ pub(super) fn record(
         Err(reason) if cx.partition.feature_level >= level::REASON_CODES => {
             RecordedOutcome::Rejected(reason)
         }
-        // Older releases record the text of a rejection, and all replicas must write the same bytes.
+        // Older releases record the text of a rejection, and all replicas must write the same bytes. A reason without
+        // such a text cannot occur at this feature level.
         Err(reason) => match messages::error(&reason) {
             Some(error) => RecordedOutcome::RejectedWithMessage(error),
             None => RecordedOutcome::Rejected(reason),

@@ -120,7 +120,8 @@ pub(crate) fn count_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
 }
 
 /// Records in the directory which accounts of a partition have a quota. Each such *mark* has the log index at which
-/// that partition was read. Marks may arrive out of order: the higher index wins, and a removed quota keeps its mark.
+/// that partition was read. Marks may arrive out of order, so the higher index wins. A removed quota leaves a mark
+/// without `has_quota`, whose index keeps a delayed older mark from bringing the quota back.
 pub(crate) fn mark(
     cx: &mut ApplyContext,
     command: &MarkQuotas,

@@ -1,5 +1,6 @@
-//! Empties a container in bounded steps. Names are visited in reverse order and revisions oldest first, so no
-//! overwritten or deleted version becomes visible between steps. Open uploads are aborted last.
+//! Empties a container in bounded steps. An object's revisions are removed oldest first, so no overwritten or deleted
+//! version becomes visible between steps. That takes a backward scan of the keys, which also visits the names in
+//! reverse order. Open uploads are aborted last.
 //!
 //! A *revision* is a version or a delete marker. *Flush* is the command that empties a container.
 

@@ -24,9 +24,9 @@ enum ExpiryChange {
 }
 
 impl ExpiryChange {
-    /// Interprets a command's `delete_at` for the revision that `which` addresses. The time only ends the version's
-    /// being current if Swift's rules keep the version, or if the current version is addressed and has such a limit
-    /// already.
+    /// Interprets a command's `delete_at` for the revision that `which` addresses. The result is `DeleteAt`, except in
+    /// two cases that give `CurrentUntil`. Under Swift's rules, a container with version ids keeps every expired
+    /// version but the null one. And if `which` is `Current`, a `current_until` that is already set is replaced.
     fn of(
         delete_at: Option<Option<u64>>,
         revisions: &ObjectRevisions,

@@ -60,7 +60,7 @@ impl ObjectRevisions<'_> {
         version: Version,
     ) -> Result<(), Fatal> {
         let is_replicated = self.container.role.rule.is_some();
-        // A queue entry stands for its version and all later ones.
+        // `queued` is the lowest version that this command has queued. Its entry covers all later versions too.
         let is_already_queued = self.queued.is_some_and(|lowest| lowest <= version);
         if !is_replicated || is_already_queued {
             return Ok(());
