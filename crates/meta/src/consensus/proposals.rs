@@ -160,7 +160,8 @@ fn slow_batch_permits(batch: &[PendingCommand], peers: &PeerConnections) -> usiz
 }
 
 /// Submits a batch to Raft. A task delivers the results, and holds `permit` until then. It holds `extra_permit` for at
-/// most [`SLOW_BATCH`]. `lag` is that of this node and its peers together.
+/// most [`SLOW_BATCH`]. `lag` is the delay that busy processors add to a message, on this node and its slowest peer
+/// together.
 async fn write_batch(
     raft: &Raft,
     batch: Vec<PendingCommand>,

@@ -4,6 +4,9 @@
 //! Tables, snapshots and log segments are immutable once another process has opened their directory, so the
 //! copy hard-links them and copies the rest. This happens before any store is open, and only on real disks.
 //! Clusters are upgraded without a copy.
+//!
+//! The modification time of the copy's directory doubles as a record: it is an upper bound of the log times in the
+//! copy. The packer does not compact the packs created up to that time, because a rollback would need them.
 
 use super::{free_space::Ballast, identity::NodeIdentity};
 use crate::{Config, Error};
@@ -35,8 +38,9 @@ pub(crate) fn copy_time(dir: &Path) -> Option<u64> {
     Some(modified.duration_since(UNIX_EPOCH).ok()?.as_micros() as u64)
 }
 
-/// Raises [`copy_time`] to a partition's `log_time`, the timestamp of its last command. Log time never goes back, so it
-/// is later than the copy's modification time if the clock was once ahead. Does nothing without a copy.
+/// Raises [`copy_time`] to a partition's `log_time`, before that partition is upgraded. Log time never goes back, so if
+/// the clock was once ahead, the copy may have log times later than the moment it was made. Does nothing without a
+/// copy.
 pub(crate) fn raise_copy_time(dir: &Path, log_time: u64) -> io::Result<()> {
     static ONE_AT_A_TIME: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
     let _guard = ONE_AT_A_TIME.lock();

@@ -75,8 +75,8 @@ pub(crate) async fn next_batch(node: &Node, partition: &Partition) -> Result<Del
 
     // Nothing is due, so only a lack of space can lead to a batch.
     if node.volumes_are_full() {
-        // Only packs whose objects were moved out are due this late. They are kept for backups, but full volumes need
-        // their space now.
+        // The scan begins beyond the ordinary grace periods and a retry, to find the packs whose objects were moved
+        // out. Those are kept longer, for backups, but full volumes need their space now.
         let config = &node.config;
         let from = now + config.delete_grace.max(ABANDON_GRACE) + RETRY_DELAY + LogTime::RESOLUTION;
         let upto = now + config.bounded_pack_grace().saturating_sub(SHORT_GRACE);

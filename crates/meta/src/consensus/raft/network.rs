@@ -175,7 +175,8 @@ fn unreachable<E: From<Unreachable<TypeConfig>>>(status: Status) -> E {
     Unreachable::new(&status).into()
 }
 
-/// Whether a node has rejected a call because its release does not know the method.
+/// Whether a node has rejected a pre-vote because its release does not know the method. Such a node may also deny the
+/// call, so it is recognized by the feature level in its error: none, or one below `HANDOVERS`.
 fn is_unknown_method(status: &Status) -> bool {
     matches!(status.code(), Code::PermissionDenied | Code::Unimplemented)
         && proto::level_of(status).is_none_or(|level| level < model::level::HANDOVERS)

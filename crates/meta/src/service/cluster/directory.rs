@@ -195,7 +195,8 @@ impl Services {
                 None => replies.unknown.push(report.id),
             }
         }
-        // Volumes that reject one large upload are full for only two heartbeats, so record the rejection now.
+        // Volumes that reject a large upload show as full for only two heartbeats. Recording the rejection keeps
+        // `Node::is_full` true for longer, so that deletions free space early.
         if has_shortage && self.node.registry.map().is_ok_and(|map| map.is_full()) {
             self.node.space.note_rejection();
         }
@@ -372,8 +373,9 @@ impl Services {
             partition.check_is_leader()?;
             self.suspend_grants_of_former_accounts().await?;
         }
-        // A single server keeps a copy of its metadata from before the upgrade, for a rollback. That copy's
-        // modification time must be no earlier than any log time in it, and log time can be ahead of the clock.
+        // A single server keeps a copy of its metadata from before the upgrade, for a rollback, and spares the packs
+        // created up to that copy's modification time. Log time can be ahead of the clock, so the modification time is
+        // raised to it. Otherwise a pack that the copy needs could be compacted.
         let data_dir = &self.node.config.data_dir;
         if partition.feature_level() < level && pre_upgrade_copy::copy_time(data_dir).is_some() {
             drop(partition.linearizable_view().await?);

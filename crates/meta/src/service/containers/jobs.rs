@@ -34,7 +34,8 @@ fn is_recovering(partition: &PartitionView) -> bool {
     last.is_some_and(|recovery| recovery.finished.is_none())
 }
 
-/// Whether a job became due or was running when the clock jumped ahead, to a time that may be wrong.
+/// Whether a job's due time is before `jump`, the possibly wrong time to which the clock has jumped ahead. That
+/// includes a job that was running, because its due time is the end of its lease.
 fn is_due_by_jump(job: &Job, jump: Option<u64>) -> bool {
     job.due.zip(jump).is_some_and(|(due, jump)| due < jump)
 }

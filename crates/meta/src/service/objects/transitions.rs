@@ -175,6 +175,7 @@ impl Services {
         Ok(Some(v1::PolicyChange {
             version: at.version.0,
             policy: policy.to_string(),
+            // The field means "queued by this call", which only `change_policies` can report.
             queued: false,
             done,
             stuck,
@@ -230,8 +231,9 @@ fn weakens(
         stored_method = Some(extent.method);
     }
     let mut present = vec![policy_encoding];
-    // If the policy is at a provider, the stored code is ignored. It may be a code for disks, because an unfinished
-    // transition may already have brought the first extent back.
+    // The stored code is rated as if it were on the policy's class of volumes, so it is ignored if that class is at a
+    // provider. An unfinished transition may already have brought the first extent back to disks. Its code would then
+    // be credited with the provider's parity on top of its own, and `target` could wrongly seem weaker.
     if !map.is_at_provider(policy_encoding)
         && let Some(method) = stored_method
     {
