@@ -152,8 +152,8 @@ fn actor(key: &AccessKeyRef) -> KeyActor {
     if key.acting_user.is_some() { KeyActor::User } else { KeyActor::Operator }
 }
 
-/// Whether a change of restrictions counts as the user's. Below feature level 12, keys do not record who restricted
-/// them, and every change counts as an operator's.
+/// Whether a change of restrictions counts as the user's. Below feature level 12, which `has_quotas` tests, keys do not
+/// record who restricted them, and every change counts as an operator's.
 fn counts_as_user(cx: &ApplyContext, key: &AccessKeyRef) -> bool {
     actor(key) == KeyActor::User && cx.has_quotas()
 }

@@ -275,7 +275,8 @@ fn add_version(
     if let Expiry::Deleted(at) = expiry {
         record.delete_at = Some(UnixSeconds::from_secs(at));
     }
-    // Until the record is added, it does not say whether it is the null revision.
+    // `revisions.stored` takes the id from the record's links, which only `revisions.add` sets below. It would miss
+    // that this is the null revision, so the id is computed here.
     let is_null = !numbered;
     let id = revisions.container.id_of(version, is_null);
     let stored = StoredVersion { id, ..revisions.stored(version, &record) };
@@ -432,8 +433,10 @@ fn append_metadata(command: &StoreObject, description: &mut Description) -> Resu
     validate::description(description)
 }
 
-/// The reason why a small object, or a version whose data was discarded, cannot be appended to or truncated. The writer
-/// saw extents or no version, so a small object must have been written since.
+/// The reason why a small object, or a version whose data was discarded, cannot be appended to or truncated.
+///
+/// A small object is reported as a concurrent overwrite: the leader gives a small object extents before it proposes an
+/// append (`unpack_for_append`), and the sender of a truncation has seen extents too.
 pub(crate) fn without_extents(name: &ObjectName, record: &VersionRecord) -> Reason {
     let object = name.clone();
     match record.small_location() {

@@ -320,7 +320,8 @@ impl<'a> ObjectRevisions<'a> {
     ) -> Result<(), Fatal> {
         let (version, mut record) = revision;
         if cx.has_revision_links() {
-            // A record without links would be encoded in format 1.
+            // The links select the encoding. Without them, the record would be written in the old format 1, and lose
+            // the fields that were added since.
             record.links.get_or_insert_default();
         }
         if let Some(description) = description {
