@@ -50,7 +50,8 @@ impl Node {
 
     /// As [`Self::log_time_ahead`], for this node's replicas.
     pub(crate) fn local_log_time_ahead(&self) -> u64 {
-        // Log time follows the clock that it is given, so this node's own clock must not count if it is ahead.
+        // `partition.time` gives the log time of a command proposed at `clock`, and so rises with `clock`. Cap that at
+        // the cluster's time, or a fast clock on this node would be reported as log time that is ahead.
         let clock = self.now().min(self.time());
         let log_times = self.partitions.values().map(|partition| partition.time(clock));
         log_times.max().map_or(0, LogTime::as_micros).saturating_sub(self.time())

@@ -14,8 +14,8 @@ use tonic::{Request, Status};
 /// By how many microseconds a client's estimate of this node's clock may be ahead.
 const MAX_CLOCK_ERROR: u64 = 1_000_000;
 
-/// The longest lifetime of a forwarded call, in microseconds. With this lifetime, the receiving node accepts the call
-/// even if its clock is 5 s ahead or behind.
+/// The longest lifetime of a forwarded call, in microseconds. The receiving node accepts an expiry that is 0 to 11 s
+/// away by its own clock (`remaining_lifetime`). With 6 s, that clock may be 5 s ahead or behind.
 const MAX_FORWARDED_LIFETIME: u64 = 6_000_000;
 
 impl Services {

@@ -43,7 +43,8 @@ pub struct NodeIdentity {
     /// Whether the node is joining a cluster, and has not caught up with it yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub joining: bool,
-    /// Whether the node has peers. Only the metadata of a node without peers may be rolled back to a pre-upgrade copy.
+    /// Set for good once the node has joined a cluster, or others have joined it. It stays false on a node that was
+    /// bootstrapped with others. Only the metadata of a node without peers may be rolled back to a pre-upgrade copy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_peers: bool,
     /// The replica set to which the node belongs for life.
@@ -117,7 +118,8 @@ impl NodeIdentity {
             .is_ok_and(|bytes| serde_json::from_slice::<serde_json::Value>(&bytes).is_err())
     }
 
-    /// The identity of a new node. It is saved only together with a boot, or a node could begin its first boot twice.
+    /// The identity of a new node, not saved yet. A start saves it in one write with the first boot, or the node could
+    /// begin that boot twice. Only a restore saves it without a boot.
     pub fn new(id: NodeId, partitions: u32) -> Self {
         Self {
             format: FORMAT,

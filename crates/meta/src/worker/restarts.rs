@@ -140,7 +140,8 @@ impl PartitionLeader {
         Ok(volumes)
     }
 
-    /// The volumes whose check `cairn cluster health` waits for. There are none while the worker is inactive.
+    /// The volumes whose check `cairn cluster health` waits for. There are none while this worker is inactive. It has
+    /// no `Worker` of its own: it pauses with `Scrub`, and waits for a recovery as `Comparison` does.
     pub(super) fn awaited_starts(&self) -> Result<Vec<VolumeId>, Error> {
         let pause = self.node.registry.settings().pause(Worker::Scrub, self.node.time());
         if pause.is_some() || waits_for_recovery(Worker::Comparison, &self.partition) {

@@ -37,6 +37,7 @@ impl Node {
     /// leave tombstones at the head of the queue, so counting can take long.
     pub(crate) async fn status_with_queued_chunks(&self) -> Result<NodeStatus, Error> {
         let status = self.status()?;
+        // `status` reads no entry of the queues, so `more` is set for every search whose queue is not empty.
         let has_uncounted_chunks =
             status.replicas.iter().flat_map(|replica| &replica.searches).any(|search| search.more);
         if !has_uncounted_chunks {

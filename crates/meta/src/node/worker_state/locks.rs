@@ -50,7 +50,8 @@ impl RepairLocks {
         }
     }
 
-    /// The chunks that this node is rebuilding. Any other announced chunk must be abandoned.
+    /// The chunks that this node is rebuilding. The repair worker abandons any other chunk that the log has announced:
+    /// it is left from another leader, or from an attempt with an unknown outcome.
     pub fn announced(&self) -> BTreeSet<ChunkName> {
         self.held.lock().values().flatten().copied().collect()
     }

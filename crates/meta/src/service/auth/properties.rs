@@ -85,7 +85,8 @@ impl PropertyOwner {
         self.check_set(&changes.set, highest_right)
     }
 
-    /// Whether a request to clear all properties could remove one that the caller may not change.
+    /// Whether a request to clear all properties could remove one that the caller may not change. No property of an
+    /// existing account or container needs a higher right than its quota, so only that right is tested.
     pub(crate) fn needs_narrowing(self, changes: &PropertyChanges, highest_right: Right) -> bool {
         changes.clear && highest_right < self.right_to_set_quota()
     }

@@ -19,7 +19,8 @@ use state::PropertyChanges;
 use std::any::Any;
 
 impl BucketDecider<'_> {
-    /// Demands that right if the request changes the properties that point a manifest or symlink at other objects.
+    /// Demands the right to delete versions, if the request changes the properties that point a manifest or symlink at
+    /// other objects.
     pub(super) fn check_redirects(&self, request: &dyn Any) -> Result<(), Error> {
         // Only a policy can withhold that right from a user who may write.
         if !has_policies(&self.user.context(), &self.bucket.settings) {
