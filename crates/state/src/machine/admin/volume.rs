@@ -48,6 +48,7 @@ pub(crate) fn register(
             let status = Standing { drive: drive.cloned(), ..Standing::default() };
             let history = VolumeHistory { last_start: starts.last().copied(), status };
             let id = register_new(cx, command, history)?;
+            // The cluster has no record of this volume, so it lacks every registration that the volume counts.
             let has_registered_before =
                 starts.iter().any(|earlier| registered_since(*earlier, starts) > 0);
             if has_registered_before {
@@ -107,7 +108,8 @@ fn register_again(
     if is_rolled_back(&record.history, starts) {
         record.history.status.reverted = epoch;
     }
-    // The recorded start itself accounts for one registration. The cluster lacks any further one.
+    // The count includes the recorded start, whose registration the cluster has. So, unlike for an unknown volume, only
+    // a count above 1 shows a registration that the cluster lacks.
     if record.history.last_start.is_some_and(|recorded| registered_since(recorded, starts) > 1) {
         mark_newer(cx, id)?;
     }
@@ -129,7 +131,7 @@ fn is_rolled_back(history: &VolumeHistory, starts: &[u64]) -> bool {
     !starts.is_empty() && !starts.contains(&last_start)
 }
 
-/// The acknowledged starts of a volume from `earlier` on, before its present start.
+/// The number of a volume's acknowledged starts, from `earlier` inclusive to its present start exclusive.
 fn registered_since(earlier: u64, starts: &[u64]) -> u64 {
     starts.last().map_or(0, |present| registered_between(earlier, *present))
 }

@@ -296,7 +296,8 @@ fn save(
     kv::put(&mut cx.txn, job::key(id, record.job.kind), record)
 }
 
-/// Moves a job's entry in the index of due times. Readers rely on new entries never being earlier than log time.
+/// Moves a job's entry in the index of due times. A changed `due` must not be earlier than log time: `read::due_jobs`
+/// resumes its scan as late as the log time that it last saw, and would miss the job.
 fn schedule(
     cx: &mut ApplyContext,
     id: &ContainerId,

@@ -130,8 +130,8 @@ fn is_written_by_session(cx: &ApplyContext, id: &ContainerId) -> Result<bool, Ap
         return Ok(false);
     }
     let Some(container) = containers::read(&cx.txn, id)? else { return Ok(false) };
-    // A container that is neither a replica nor a snapshot may be a replica that was promoted, and so made writable. It
-    // counts too, so that its session learns of the promotion.
+    // A container that is neither a replica nor a snapshot may be a replica that was promoted while its session ran.
+    // The job then counts as a session too, so that it is rejected as one, and learns of the promotion.
     Ok(container.role.replica || container.snapshot.is_none())
 }
 

@@ -1,8 +1,10 @@
 //! Comparisons of a whole source container with its replication target, which queue the names that differ.
 //!
 //! A gateway compares one range of names after another. In the source's record, `comparison` is the running comparison
-//! and `compared` the last finished one. `reset` is when the target's contents last became unknown. For a name that was
-//! queued at `unproven` or earlier, the target may also lack changes from before the name was queued.
+//! and `compared` the last finished one. `reset` is when the target's contents last became unknown.
+//!
+//! Normally the target lacks only the changes made since a name was queued. That does not hold for a name queued at
+//! `unproven` or earlier. While such a name waits, no time is reported up to which the target has every change.
 
 use crate::{
     Fatal, LogTime,

@@ -257,8 +257,8 @@ impl ObjectRevisions<'_> {
         if let Some(current) = links.current {
             // That the newest revision is permanently current needs no link.
             let is_implied = current.version == Some(*version) && current.until.is_none();
-            // A hidden container is an unfinished snapshot. Newer revisions may still arrive there, and need the link's
-            // date.
+            // A hidden container is an unfinished snapshot, where `import` may still add a newer revision that takes
+            // over this link. Without the link, `explicit_current` would replace its `since` with `created`.
             let needs_date = self.container.is_hidden() && current.since != record.created;
             if is_implied && !needs_date {
                 links.current = None;
