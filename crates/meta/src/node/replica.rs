@@ -23,8 +23,9 @@ use std::{sync::Arc, time::Duration};
 use tokio::sync::watch;
 use wal::Wal;
 
-/// The silence that a follower must observe before openraft may start an election. It is more than one sample below
-/// openraft's shortest timeout, 2.9 s, so it delays no election on a node that keeps running.
+/// How long a follower must observe its leader's silence before openraft may start an election. The node samples that
+/// silence periodically, so the limit is more than one such period below openraft's shortest timeout, 2.9 s. It thus
+/// delays an election only if this process was suspended, which does not count as silence.
 pub(super) const MIN_OBSERVED_SILENCE: Duration = Duration::from_millis(2200);
 
 pub(super) struct ReplicaOpener<'a> {

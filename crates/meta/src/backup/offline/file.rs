@@ -95,8 +95,10 @@ fn decode_record<T: DeserializeOwned>(records: &[Change], wanted: &[u8]) -> io::
 
 /// The times of a partition for which the backup records none.
 ///
-/// Such a backup is either a live one, or an offline backup of an earlier release, whose header has the time at which
-/// the file was written. Only the date of the partition's last entry shows whether the nodes had stopped long before.
+/// Such a backup is either a live one, which is complete up to its header's time, or an offline backup of an earlier
+/// release, whose header has the time at which the file was written, perhaps long after the nodes stopped. Even an idle
+/// partition logs an entry within `MAX_IDLE_TIME`. So one whose last entry is older had stopped, and counts as complete
+/// only up to that entry.
 fn times_by_header(header_time: u64, last_entry_date: u64) -> StateTimes {
     let was_running = header_time <= last_entry_date.saturating_add(MAX_IDLE_TIME);
     let complete_until = if was_running { header_time } else { last_entry_date };

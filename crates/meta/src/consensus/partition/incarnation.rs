@@ -48,8 +48,9 @@ impl Partition {
         is_voter && names_replica(&membership, node, self.incarnation()) && !self.is_closed()
     }
 
-    /// Whether this replica may start an election. While a later incarnation catches up, it replays memberships that
-    /// name its predecessor on this node. Openraft compares only node ids, and would take it for that voter.
+    /// Whether this replica may start an election. Incarnation 0 has no predecessor on this node, and always may. A
+    /// later one must wait until the membership names it: while it catches up, it replays memberships that name its
+    /// predecessor. Openraft compares only node ids, and would take it for that voter.
     pub fn may_campaign(&self) -> bool {
         self.incarnation() == 0 || self.is_member()
     }

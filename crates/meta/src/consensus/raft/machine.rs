@@ -112,7 +112,8 @@ impl StateMachine {
             state_machine.rebuild(purged)?;
         }
         // Entries are synced to the log before they are applied, so the state cannot be ahead of the log. The exception
-        // is a snapshot received from another member, which the log does not reflect yet.
+        // is a snapshot received from another member, which the log does not reflect yet. That is presumed if another
+        // replica can have sent one, and the newest snapshot reaches the applied index.
         let applied = state_machine.applied_index();
         let log_end = state_machine.log.last_index();
         let is_from_snapshot =

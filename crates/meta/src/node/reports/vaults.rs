@@ -26,6 +26,7 @@ impl VaultReports {
             failure.truncate(failure.floor_char_boundary(MAX_TEXT_BYTES));
         }
         let key = (status.vault.clone(), status.gateway.clone());
+        // A gateway sends `token_seconds` only if its token expires soon.
         let needs_attention = status.failure.is_some() || status.token_seconds.is_some();
         self.0.replace(key, needs_attention.then_some(status), MAX_REPORTS);
         Ok(())

@@ -234,6 +234,8 @@ fn set_of_nodes(layout: &SetLayout, names: &[String]) -> Result<SetId, Error> {
     if !layout.has_sets() {
         return Ok(SetId::FIRST);
     }
+    // `directory_members` has the nodes of all sets, but only the voters of set 0. The lookup needs all voters, because
+    // it prefers the voter if two nodes share an address.
     let mut all_members = layout.directory_members();
     all_members.voters.extend(layout.sets.values().flat_map(|set| &set.members.voters));
     let mut sets = BTreeSet::new();

@@ -48,7 +48,7 @@ impl Services {
         let mut record = state::read::show_account(&*view, &account)?;
         properties::hide_private(&mut record.properties, highest_right);
         drop(view);
-        // A gateway of an earlier release would serve a suspended account.
+        // The caller is a gateway of a release without suspensions. It would serve the account unless this call fails.
         if ignores_suspensions {
             self.reject_suspended(&account)?;
         }

@@ -151,7 +151,8 @@ impl Services {
         let action = message.action.ok_or_else(|| Error::invalid("the action is missing"))?;
         let (account, _, id) = parse_container(&message.account, &message.container)?;
         self.check_may_change_rule(&id, &action, highest_right).await?;
-        // Only a user's remote is checked. A gateway has checked the remote itself, and an operator can add it later.
+        // Callers with `Right::Cluster` skip this check: a gateway has checked the remote itself, and an operator can
+        // add the remote later.
         if let v1::set_replication_request::Action::Start(rule) = &action
             && highest_right < model::Right::Cluster
         {

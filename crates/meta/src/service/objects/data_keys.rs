@@ -2,8 +2,8 @@
 //!
 //! Each encrypted object stores its data key *sealed*: encrypted under a KMS key or its account's key. A call opens
 //! only a sealed key from the store, never one from the request, so a reader gets only the keys of objects that it may
-//! read. A writer, however, can store a sealed key with an object of its own: any key of its account, or any legacy
-//! key.
+//! read. A user who may also write can get around this, by storing another object's sealed key with an object that it
+//! may read. Such a write accepts any key of the user's account, and any legacy key.
 //!
 //! A *stream key* is derived from the data key, and encrypts one object or one part. The *legacy* format is the
 //! encryption of earlier releases, which is not authenticated.

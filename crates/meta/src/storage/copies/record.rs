@@ -13,8 +13,9 @@ const MAX_BYTES: u64 = 1 << 20;
 pub struct CopyRecord {
     /// The boots that led to the directory's state.
     pub(super) history: History,
-    /// Where the log ended when the node last stopped serving. A start that fails writes to the log too, and must not
-    /// make a rolled-back directory look newer than its copies.
+    /// Where the log ended when the node last stopped serving. A start saves it before writing to the log, and the
+    /// copier clears it when it records the boot. Until then it replaces the log's real end in comparisons with the
+    /// copies: otherwise the writes of a failed start could make a rolled-back directory look newer than them.
     pub(super) ended_at: Option<u64>,
     /// The volumes whose copies count for a quorum.
     pub(super) members: MemberLists,

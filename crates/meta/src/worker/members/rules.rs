@@ -15,7 +15,7 @@ pub(crate) const MIN_VOTERS: usize = 3;
 /// Checks the members of a set after a join.
 pub(crate) fn check_join(map: &ClusterMap, set: SetId, members: &Members) -> Result<(), Error> {
     let staying = addresses(members, |member| !member.leaving);
-    // More nodes than a set needs may let it grow to the largest number of voters.
+    // The number of voters to check against: a set with more than `MIN_VOTERS` nodes may grow to `MAX_VOTERS`.
     let size = if staying.len() > MIN_VOTERS { MAX_VOTERS } else { MIN_VOTERS };
     // A node's host may be unknown until its volumes register, after the join. `check_new_voters` checks it then.
     check_hosts(map, set, members, &with_known_host(map, &staying), size)

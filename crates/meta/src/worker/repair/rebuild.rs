@@ -158,8 +158,9 @@ impl RebuildTask<'_> {
         self.leader.node.rebuild_chunk(find_volume(self.map, target)?, request).await
     }
 
-    /// If this blob is a link, and the same chunk of its origin is on `target`: the write id of that chunk. The target
-    /// can then clone its file instead of storing a second copy. A stale result only costs space.
+    /// The write id of the origin's chunk at the same position, if that chunk is on `target`. The *origin* is the blob
+    /// under which the bytes were first written: for a link, another blob than this one. The target can then clone that
+    /// chunk's file instead of storing a second copy. A stale result only costs space.
     async fn origin_write(&self, chunk: ChunkName, target: VolumeId) -> Option<WriteId> {
         let origin = &self.metachunk.origin;
         let node = &self.leader.node;

@@ -51,7 +51,8 @@ pub(super) struct BucketDecider<'a> {
 }
 
 impl BucketDecider<'_> {
-    /// Rejects a denied action. If no policy applies, the base role alone decides.
+    /// Rejects a denied action. If no policy applies, the base role alone decides. It must then have both the RPC's
+    /// right, which authentication leaves unchecked if a policy could allow the call, and the action's right.
     pub(super) fn check(&self, need: &Need<'_>) -> Result<(), Error> {
         if has_policies(&self.user.context(), &self.bucket.settings) {
             self.evaluate_policies(need).map_err(|failure| RequestError::from(failure).into())
@@ -187,6 +188,7 @@ impl BucketDecider<'_> {
             read::find_container(&*self.bucket.view, id)?.and_then(|bucket| bucket.policy);
         let (map, goals) = self.node.registry.map_and_goals()?;
         let classes = StorageClasses { map, goals };
+        // A former default policy counts as standard only for older data, so new data passes the latest creation time.
         Ok(match classes.class_of(&policy, u64::MAX, standard_policy.as_ref()) {
             STANDARD => None,
             class => HeaderValue::from_str(class).ok(),
