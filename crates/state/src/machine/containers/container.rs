@@ -240,7 +240,8 @@ fn remove_dependents(
     id: &ContainerId,
     container: &mut ContainerRecord,
 ) -> Result<bool, ApplyError> {
-    // The markers are removed without queueing their names, so the rule must go first.
+    // The replication rule must go first: the markers are removed below without entering its queue of changes, so a
+    // rule that still ran would not pass their removal on to the replica.
     let is_rule_removed = source::remove(&mut cx.txn, id, container)?;
     if !is_rule_removed {
         return Ok(false);

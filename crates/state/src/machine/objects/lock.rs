@@ -56,7 +56,8 @@ pub(crate) fn permit_retention(
     }
     let object = name.clone();
     let seconds_left = |date: Date| until.saturating_sub(date.second().as_secs());
-    // The retention binds, so only the reason is left to choose. `undoubted` is the time without unconfirmed jumps.
+    // The retention binds, so only the reason is left to choose. It may have ended by the clock, but not by
+    // `undoubted`, which is the time without the clock's unconfirmed jumps.
     let ended_in_unconfirmed_jump = seconds_left(now.clock()) == 0 && now.undoubted() < now.clock();
     if ended_in_unconfirmed_jump {
         let seconds = seconds_left(now.undoubted());

@@ -165,7 +165,8 @@ fn check(
 fn check_not_in_future(cx: &ApplyContext, attributes: &VersionAttributes) -> Result<(), Reason> {
     let VersionAttributes { version, created, modified, .. } = *attributes;
     let mut latest = created.max(modified);
-    // A version's number is a log time of the source, which counts as a date only below feature level 13.
+    // A version's number is a log time of the source. Below feature level 13, dates are log times too, so the number is
+    // checked like a date. From that level on, log time may be ahead of the dates.
     if !cx.has_dates() {
         latest = latest.max(version.0);
     }
