@@ -102,7 +102,8 @@ impl PartitionHandle {
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<Vec<StoredPack>, Error> {
-        // After a restore, an object may be in a different pack than its version record says.
+        // Nothing is compacted during a recovery: an object may have moved to another pack since the backup, and its
+        // restored version record names the old pack until the recovery has found it.
         if self.partition.recovery().is_some() {
             return Ok(Vec::new());
         }

@@ -21,8 +21,8 @@ impl StateEditor {
     ) -> Result<(), Failure> {
         // The policies that containers, uploads, transitions, inline data and packs refer to.
         let mut needed = BTreeSet::<&PolicyName>::new();
-        // The policy names on stored data. A native client can label its data with a name that no policy ever had, so
-        // these are defined last.
+        // The policy names on stored data. A native client can label its data with a name that no policy ever had. So
+        // these are defined last, and cannot use up `MAX_NEW_POLICIES` before the needed ones.
         let mut labels = BTreeSet::<&PolicyName>::new();
         for (id, found) in references {
             needed.extend(&found.policies);

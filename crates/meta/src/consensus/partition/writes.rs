@@ -147,7 +147,8 @@ fn is_startup_command(command: &state::Command) -> bool {
 }
 
 /// Queues a command and waits for its result, both within one [`DEADLINE`]. A command that is still queued at the
-/// deadline never enters the log; the age limit for inline data relies on that.
+/// deadline never enters the log. Otherwise a retry with inline data could arrive there after the result of its first
+/// attempt was forgotten, and be applied twice (see `service::objects::inline::age`).
 async fn submit(
     sender: &LaneSender,
     pending: PendingCommand,
@@ -162,7 +163,8 @@ async fn submit(
     }
     match timeout_at(deadline, receiver).await {
         Ok(Ok(reply)) => Ok(reply??),
-        // A batch drops its commands at its own deadline, which can be noticed first.
+        // The command was dropped without a reply. Before the deadline, that is reported as a stop of the partition.
+        // Afterwards it counts as a timeout, because a batch that times out also drops its commands.
         Ok(Err(_)) if Instant::now() < deadline => {
             Err(unknown_outcome("the partition stopped before it responded"))
         }

@@ -79,8 +79,9 @@ impl Node {
         }
     }
 
-    /// Sends marks to the directory's leader. `index` is the log index at which the partition was read, and `completes`
-    /// says that every quota of the partition is marked afterwards.
+    /// Sends marks to the directory's leader. `index` is the applied sequence number at which the partition was read:
+    /// marks may arrive out of order, and the directory keeps the one with the higher `index`. `completes` says that
+    /// every quota of the partition is marked afterwards.
     async fn send_marks(
         &self,
         partition: PartitionId,

@@ -40,8 +40,8 @@ impl Services {
         Ok(())
     }
 
-    /// Rejects a change of one bucket's role if the bucket takes its role from its account's mirror. A replica whose
-    /// source bucket is gone is left over from the mirror, and may be changed.
+    /// Rejects a change of one bucket's role if the bucket takes its role from its account's mirror. A fenced replica
+    /// may be changed: the mirror fences a replica when its source bucket is deleted, so it is only left over.
     pub(crate) async fn check_has_own_role(
         &self,
         account: &AccountName,

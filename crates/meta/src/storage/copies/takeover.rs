@@ -141,7 +141,8 @@ impl FoundCopy {
         dirs.iter().try_for_each(|dir| disk.sync_dir(dir)).map_err(failed)?;
         let label = &self.head.label;
         let mut history = label.position.history.clone();
-        // The history records this takeover, so that the replaced directory counts as older if it turns up again.
+        // The history records this takeover, as the checksum of the members from which it chose. If the replaced
+        // directory turns up again and was being copied to those members, it counts as older instead of forked.
         let current_members = label.members.checksums().pop().unwrap_or(0);
         history.takeovers.push(current_members);
         let ended_at = Some(label.position.sequence);
@@ -336,8 +337,9 @@ impl OwnDirectory {
         };
         // What a failed start wrote to the log after `ended_at` must not make the directory look newer.
         let sequence = record.ended_at.map_or(sequence, |ended_at| ended_at.min(sequence));
-        // This presumes that replies waited for the copies. If not, nothing is destroyed: a takeover only sets the
-        // directory aside.
+        // `copied_to` lets a takeover from these members count as newer than this directory, instead of forked. That
+        // presumes that replies waited for the copies, so that the copies lack only the last changes. If replies did
+        // not wait, still nothing is destroyed: a takeover only sets the directory aside.
         let copied_to = record.members.checksums();
         let position =
             Position { node: identity.id, history: record.history.clone(), sequence, copied_to };

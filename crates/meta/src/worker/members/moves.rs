@@ -137,7 +137,8 @@ impl PartitionMover {
             let assignment = layout.assignment(partition);
             let sets = [assignment.home.set, planned.to];
             let is_next = !sets.iter().any(|set| busy.contains(set));
-            // A move improves the balance only after the earlier moves of both its sets.
+            // A move improves the balance only after the earlier planned moves of both its sets. So even a move that
+            // cannot begin now makes its sets busy for the later ones.
             busy.extend(sets);
             if !is_next {
                 continue;

@@ -4,7 +4,8 @@
 //! A pass first reviews and purges the trash of earlier passes, and then scans the partition's blobs.
 //! [`state::read::reconcile_chunks`] decides about each chunk; this worker only acts on the verdicts.
 //!
-//! Requests are dated by the epoch of the cluster map. A pass satisfies those up to the epoch in which it began.
+//! An operator's request for a pass is dated by the epoch of the cluster map. A pass satisfies the requests up to the
+//! epoch in which it began.
 //!
 //! A *stray* is a listed chunk that no chunk map references, and an *orphan* is a stray for which no chunk map has a
 //! position. Garbage first goes to its volume's trash, and a later pass purges it. Too many orphans trip the volume's

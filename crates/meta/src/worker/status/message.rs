@@ -6,6 +6,8 @@ use diagnosis::{
 };
 use proto::v1::{self, node_status};
 
+/// Leaves the fields that the arguments do not supply empty, such as `host` and each replica's `stalled`. The handler
+/// of `GetStatus` fills them in.
 pub(crate) fn status_to_proto(
     status: NodeStatus,
     audit_trouble: Option<String>,
