@@ -87,7 +87,8 @@ fn replace(cx: &mut ApplyContext, mut identity: Identity) -> Result<CommandRespo
     let limit = if is_guaranteed { StorageLimit::Waived } else { StorageLimit::Enforced };
     iam_usage::resize(cx, name.account.as_ref(), bytes_before, bytes, limit)?;
     if let Some(account) = &name.account {
-        // The count is not limited here: an existing user can always be restricted, even if that takes a new record.
+        // `remove_record` has subtracted the old record, if there was one. `MAX_IDENTITIES` is not checked: it must
+        // always be possible to restrict an existing user, even if that takes the user's first record.
         account_number::update_counts(cx, account, |_, counts| counts.identities += 1)?;
     }
     add_links(cx, &identity)?;
@@ -135,7 +136,7 @@ pub(crate) fn delete(
 ) -> Result<CommandResponse, ApplyError> {
     existing(cx, name, revision)?;
     if let Some(user) = name.user_name() {
-        // Tenants reach this command through IAM, and could create the user again.
+        // Otherwise a tenant could end a suspension through IAM, by deleting the user and creating it again.
         if user::is_suspended(cx, &user)? {
             return Err(Reason::SuspendedUserDeleted { user }.into());
         }

@@ -1,5 +1,6 @@
-//! The scans of a whole container that a command will run, so that the node that proposes it can run them first. The
-//! store then knows the ranges that hold only tombstones, and skips them when the command is applied.
+//! The scans of a whole container that a command will run, so that the replicas can run them before it is proposed. A
+//! store then knows the ranges that hold only tombstones, and skips them when the command is applied, where a long scan
+//! would pause the whole partition.
 //!
 //! A command reads a bounded number of records, but passes any number of tombstones between them. The tests' harness
 //! checks that each such scan of each command is listed here.

@@ -21,6 +21,7 @@ pub(crate) fn record_object(
     which: Which,
 ) -> Result<(), ApplyError> {
     let Some(recovery) = blob::recording_recovery(cx)? else { return Ok(()) };
+    // Version numbers are taken from log time, so they can be compared with the time of the restore.
     let is_restored_version = which.number().is_some_and(|version| version.0 < recovery.began);
     if !is_restored_version {
         blob::renew_tombstone(cx, &BlobId::of_deletion(container, Some(object)))?;

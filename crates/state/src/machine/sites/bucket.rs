@@ -48,8 +48,9 @@ pub(crate) fn set(
             }
         }
         BucketChange::Unfence => {
-            // An order lifts only a fence that an earlier order has set, so the first order lifts none. It is not
-            // recorded either, or a repetition of this command would no longer be the first, and would lift the fence.
+            // An order may lift only a fence that an earlier order has set. If no order has reached the container, any
+            // fence comes from the container's own replication, and stays. The order is not recorded either, or a
+            // repetition of this command would find `last_order` set, and would lift the fence.
             let is_first_order = command.order.is_some() && last_order == 0;
             if is_first_order {
                 return Ok(CommandResponse::Progress { complete: true });
