@@ -205,6 +205,7 @@ fn replace_in_version(
             }
             return Ok(());
         }
+        // Only a multipart version has parts. `replace_in_extents` rejects any other record that lacks the old extent.
     }
     replace_in_extents(cx, target, record, added, command)
 }

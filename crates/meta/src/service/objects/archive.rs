@@ -23,9 +23,9 @@ use tonic::Request;
 pub(crate) enum Writer {
     /// A gateway, which fills archives.
     Gateway,
-    /// A gateway or an application of release 0.3 or older, with the cluster secret. Their calls look alike. So during
-    /// an upgrade both may discard a version if a condition of the call names it. That is all that such a gateway needs
-    /// in a bucket without versioning.
+    /// A gateway or an application of release 0.3 or older, with the cluster secret. Their calls look alike. Such a
+    /// gateway copies a version to the archive, and then replaces it with a call whose condition names that version. So
+    /// during an upgrade, a call with such a condition may discard the version.
     OlderDaemon,
     /// The command line, or an application.
     Native,
@@ -148,6 +148,7 @@ pub(crate) fn check_setter_stays(
     let stays = |key: &str| present.contains_key(key) && !changes.remove.iter().any(|it| it == key);
     let is_allowed = match changes.set.get(SETTER_KEY) {
         Some(user) => present.get(SETTER_KEY) == Some(user) && stays(SETTER_KEY),
+        // The change removes the setter, so it must remove every archive too.
         None => changes.clear || !LOCATION_KEYS.into_iter().any(stays),
     };
     if is_allowed {

@@ -13,9 +13,10 @@ const MAX_BYTES: u64 = 1 << 20;
 pub struct CopyRecord {
     /// The boots that led to the directory's state.
     pub(super) history: History,
-    /// Where the log ended when the node last stopped serving. A start saves it before writing to the log, and the
-    /// copier clears it when it records the boot. Until then it replaces the log's real end in comparisons with the
-    /// copies: otherwise the writes of a failed start could make a rolled-back directory look newer than them.
+    /// Where the log ended when the node last stopped serving. While this is set, comparisons with the copies use it
+    /// instead of the log's real end, so that the writes of a failed start cannot make outdated files look newer.
+    ///
+    /// A start saves the value before writing to the log. The copier clears the value once the start has succeeded.
     pub(super) ended_at: Option<u64>,
     /// The volumes whose copies count for a quorum.
     pub(super) members: MemberLists,

@@ -5,7 +5,7 @@
 //! again; a *drill* is a promotion for a test.
 //!
 //! A *checkpoint* is a log time that the source sends after its writes. The replica keeps the last one as `received`.
-//! A former source keeps as `required` the checkpoint that its new source must have received from it.
+//! When site A hands its role of source to site B, A keeps as `required` the checkpoint that B must have received.
 
 use crate::{
     CommandResponse, LogTime, SetReplica,
