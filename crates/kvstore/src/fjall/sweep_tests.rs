@@ -172,11 +172,13 @@ fn few_tombstones_are_swept_only_as_the_remainder_of_a_large_deletion() {
     partition.sweep(PLENTY);
     assert_eq!(partition.keyspace.tree.next_table_id(), next_file);
 
-    for numbers in [1200..10_000, 10_000..15_000] {
+    // The first sweep runs in steps, which may leave two tables of tombstones above 3,300 values. The tree is then
+    // small enough to be merged whole.
+    for (numbers, max_records) in [(1200..13_000, 7000), (13_000..15_000, 1500)] {
         partition.write(numbers.map(removal));
         wait_until(|| {
             partition.sweep(PLENTY);
-            partition.store.size() < 7000 * 450
+            partition.store.size() < max_records * 450
         });
     }
     // Removals of keys that never existed, which stay below a tenth of the entries.
