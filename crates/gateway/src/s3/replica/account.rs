@@ -30,20 +30,25 @@ use crate::{
 use audit::{Event, Kind};
 use client::{AccountName, Client, Which};
 use http::Response;
-use identities::is_on_partial_change;
 use model::{
     Action, level,
     sites::{AccountMirror, MirrorRole, SharedState},
 };
-use properties::UNCOMPARED_PROPERTIES;
 use replication::{
     ErrorKind,
-    account::{AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, SiteState, UNSENT},
+    account::{
+        AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, NOT_ARRIVED, PARTLY_CHANGED, SiteState,
+        UNSENT,
+    },
     wire::{self, Reply, Request},
 };
 
 /// How often the contact is recorded, in microseconds. It is longer than a gateway's lease, which each write seems to renew.
 const CONTACT_INTERVAL: u64 = 30_000_000;
+
+/// The note of a replica from its new source's first call until the end of that source's first pass.
+const UNCOMPARED_PROPERTIES: &str =
+    "the account's properties have not been compared with the source's yet";
 
 /// Answers a request whose signature is that of the mirror of `account`.
 pub async fn serve(call: &mut S3Call, account: &AccountName) -> S3Result {
@@ -346,4 +351,8 @@ fn check_count(count: usize, max: usize) -> Result<()> {
         return Err(ReplicaError::rejected(format!("a call can have {max} items")));
     }
     Ok(())
+}
+
+fn is_on_partial_change(note: &str) -> bool {
+    note.ends_with(PARTLY_CHANGED) || note.ends_with(NOT_ARRIVED)
 }

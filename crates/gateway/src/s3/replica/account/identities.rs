@@ -1,6 +1,6 @@
 //! Compares and imports the identities and access keys that the other site of a mirror shares.
 
-use super::{SiteCall, check_count};
+use super::{SiteCall, check_count, is_on_partial_change};
 use crate::s3::replica::error::Result;
 use client::Hash;
 use model::sites::{AccountMirror, SharedChange, SharedMark, SharedName, SharedOutcome};
@@ -68,8 +68,4 @@ impl SiteCall<'_> {
         let notes = AccountMirror::bounded(notes);
         self.update(|mirror| mirror.notes.clone_from(&notes)).await
     }
-}
-
-pub(super) fn is_on_partial_change(note: &str) -> bool {
-    note.ends_with(PARTLY_CHANGED) || note.ends_with(NOT_ARRIVED)
 }

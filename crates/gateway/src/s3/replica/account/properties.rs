@@ -1,15 +1,11 @@
 //! Applies the account properties that the other site of a mirror sends. Properties of this site that may be newer are
 //! saved first.
 
-use super::SiteCall;
+use super::{SiteCall, UNCOMPARED_PROPERTIES};
 use crate::{s3::replica::error::Result, sites::replica::unsent};
 use client::Properties;
 use model::{Quota, TEMP_URL_KEYS, sites::AccountMirror};
 use replication::account::UNSENT;
-
-/// The note of a replica from its new source's first call until the end of that source's first pass.
-pub(super) const UNCOMPARED_PROPERTIES: &str =
-    "the account's properties have not been compared with the source's yet";
 
 /// The properties through which an account grants reads.
 const ACCOUNT_GRANTS: [&str; 3] =
