@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what 200 clients cost one server on six model hard disks: the rate of cold reads, and dropped chunks.
 
-The floor of the reads is 16 clients in the same run. Use a release build. Needs root, and 4 GB of memory for the disks.
+The floor of the reads is 16 clients in the same run. Use a release build. Needs root, and 9 GB of memory for the disks.
 """
 
 import argparse
@@ -23,16 +23,17 @@ from support.waiting import expect
 
 T = TypeVar("T")
 
-# The requests of each row.
-OBJECTS = 300
+# The requests of a row. Reads are faster, and a short row would mostly measure its first and last second.
+READS = 1200
+WRITES = 300
 
 # MiB of an upload, and MB/s of a disk. The second pair stands for 30 MiB at 150 MB/s, which the processor would limit.
 UPLOADS = [(1, 150), (2, 10)]
 
 
-def new_objects(mib: int) -> list[tuple[str, Body]]:
+def new_objects(count: int, mib: int) -> list[tuple[str, Body]]:
     rng = random.Random(mib)
-    return [(f"/bench/{rng.randbytes(8).hex()}", Body.choose(rng, mib * MIB)) for _ in range(OBJECTS)]
+    return [(f"/bench/{rng.randbytes(8).hex()}", Body.choose(rng, mib * MIB)) for _ in range(count)]
 
 
 def measure(store: HardDiskStore, record: Record, label: str, clients: int, action: Callable[[Client, T], None],
@@ -60,7 +61,7 @@ def main() -> None:
         record = Record()
         with store.disks.instant(), contextlib.closing(Client(store.url, record)) as client:
             client.ask("PUT", "/bench").read()
-            burst(store.url, record, 4, Client.put, new_objects(4))
+            burst(store.url, record, 4, Client.put, new_objects(READS, 4))
         expect(not record.tally.errors, f"the first uploads failed: {dict(record.tally.errors)}")
         # Each upload that lacks a chunk then stays in the queue of repairs.
         store.cli("worker", "set", "repair", "--pause", "1h")
@@ -71,7 +72,8 @@ def main() -> None:
         few, many = (measure(store, record, "cold GET 4 MiB", clients, Client.get, paths) for clients in (16, 200))
         for mib, rate in UPLOADS:
             with store.disks.at_rate(rate):
-                measure(store, record, f"PUT {mib} MiB, disks of {rate} MB/s", 200, Client.put, new_objects(mib))
+                measure(store, record, f"PUT {mib} MiB, disks of {rate} MB/s", 200, Client.put,
+                        new_objects(WRITES, mib))
         print(f"\n200 readers get {100 * many / few:.0f} % of the rate of 16.")
 
 
