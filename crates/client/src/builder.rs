@@ -125,6 +125,7 @@ macro_rules! of_a_request {
     ($name:ident $(: $($field:ident).+)?) => {
         impl $name {
             /// Sets the request that caused the change, for its event notification. For gateways and operators.
+            #[doc(hidden)]
             pub fn cause(mut self, cause: model::Cause) -> Self {
                 self$($(.$field)+)?.cause = Some(cause);
                 self

@@ -90,6 +90,7 @@ impl Client {
 
     /// Returns a client that shares these connections and acts as the token's user. For daemons, which can issue
     /// tokens. Calls are denied once the token has expired.
+    #[doc(hidden)]
     pub fn with_token(&self, token: &str) -> Client {
         self.with_connections(
             self.inner.metadata.with_session(AuthSession::from_token(token)),
@@ -196,6 +197,7 @@ impl Client {
     }
 
     /// The threads that compute the MD5 of this client's uploads.
+    #[doc(hidden)]
     pub fn hashers(&self) -> Hashers {
         self.inner.hashers()
     }
@@ -240,6 +242,7 @@ impl ClientBuilder {
 
     /// Authenticates as a cluster daemon, with full access. This is not an S3 access key: it derives from the
     /// cluster secret. Applications should log in as a user.
+    #[doc(hidden)]
     pub fn access_key(mut self, key: AccessKey) -> Self {
         self.identity = Some(ClientIdentity::Daemon(key));
         self
@@ -260,6 +263,7 @@ impl ClientBuilder {
     /// Sets the source of random bytes. Defaults to the system's.
     ///
     /// The source also supplies data keys and salts, so outside tests it must be cryptographically secure.
+    #[doc(hidden)]
     pub fn random(mut self, fill: Arc<FillRandom>) -> Self {
         self.random = RandomSource(fill);
         self
@@ -279,6 +283,7 @@ impl ClientBuilder {
     }
 
     /// Sets the threads that compute the MD5 of uploads. By default all clients in a process share one pool.
+    #[doc(hidden)]
     pub fn hashers(mut self, hashers: Hashers) -> Self {
         self.hashers = Some(hashers);
         self

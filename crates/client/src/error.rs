@@ -1,5 +1,7 @@
 //! Errors, grouped by what the caller can do about them.
 
+mod to_io;
+
 use model::{
     ErrorCondition, ErrorKind, ReplicaRefusal, Subject, TraceId, VolumeId,
     error_condition::TRACE_PREFIX,

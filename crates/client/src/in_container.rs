@@ -1,14 +1,15 @@
 //! A handle that binds the client's calls to one container.
 
 use crate::{
-    ChangePolicy, Client, CreateContainer, DeleteObject, Deleted, DescribeObject, DrainObject,
-    Error, GetObject, HeadObject, Link, ListObjects, LocateObject, LockObject, MakeCurrent,
-    PlaceOfObject, PutObject, RemoveObject, RemoveObjects, RepairObject, Replication, ShowObject,
-    Source, TouchObject, TruncateObject, UpdateContainer, UpdateObject,
+    ChangePolicy, Client, CompleteUpload, CreateContainer, CreateUpload, DeleteObject, Deleted,
+    DescribeObject, DrainObject, Error, GetObject, HeadObject, Link, ListObjects, LocateObject,
+    LockObject, MakeCurrent, PlaceOfObject, PutObject, PutPart, RemoveObject, RemoveObjects,
+    RepairObject, Replication, ShowObject, Source, TouchObject, TruncateObject, UpdateContainer,
+    UpdateObject, api::put::WriteObject,
 };
 use model::{
-    AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName,
-    PolicyName, Version, Which,
+    AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName, Part,
+    PartsPage, PolicyName, Upload, UploadId, UploadsPage, UploadsQuery, Version, Which,
 };
 
 /// A handle for one container, from [`Client::container`]. It offers the calls of [`Client`] without their account and
@@ -29,10 +30,11 @@ impl Client {
 }
 
 macro_rules! calls {
-    ($($name:ident($($argument:ident: $type:ty),*) -> $output:ty;)*) => {
+    ($($(#[$note:meta])* $name:ident($($argument:ident: $type:ty),*) -> $output:ty;)*) => {
         impl InContainer {
             $(
                 #[doc = concat!("[`Client::", stringify!($name), "`] for this container.")]
+                $(#[$note])*
                 pub fn $name(&self, $($argument: $type),*) -> $output {
                     self.client.$name(&self.account, &self.container, $($argument),*)
                 }
@@ -50,10 +52,13 @@ calls! {
     replication() -> Replication;
     list_objects() -> ListObjects;
     put_object(object: &ObjectName, source: impl Into<Source>) -> PutObject;
+    write_object(object: &ObjectName) -> WriteObject;
     append_object(object: &ObjectName, source: impl Into<Source>) -> PutObject;
     get_object(object: &ObjectName) -> GetObject;
+    /// Returns only whether the object exists; [`Self::show_object`] returns its metadata.
     head_object(object: &ObjectName) -> HeadObject;
     show_object(object: &ObjectName) -> ShowObject;
+    /// Prefer [`Self::set_object_metadata`].
     update_object(object: &ObjectName) -> UpdateObject;
     touch_object(object: &ObjectName) -> TouchObject;
     truncate_object(object: &ObjectName, bytes: u64) -> TruncateObject;
@@ -62,18 +67,28 @@ calls! {
     place_of_object(object: &ObjectName) -> PlaceOfObject;
     repair_object(object: &ObjectName) -> RepairObject;
     link_object(object: &ObjectName) -> Link;
+    /// Prefer [`Self::remove_object`].
     delete_object(object: &ObjectName) -> DeleteObject;
     remove_object(object: &ObjectName) -> RemoveObject;
     remove_objects(objects: impl IntoIterator<Item = (ObjectName, Which)>) -> RemoveObjects;
     make_current(object: &ObjectName, version: Version) -> MakeCurrent;
     set_object_metadata(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
+    /// Prefer [`Self::set_object_metadata`].
     describe_object(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
     lock_object(object: &ObjectName) -> LockObject;
     change_policy(object: &ObjectName, policy: PolicyName) -> ChangePolicy;
+    create_upload(object: &ObjectName) -> CreateUpload;
+    show_upload(object: &ObjectName, upload: UploadId) -> impl Future<Output = Result<Upload, Error>> + Send;
+    put_part(upload: &Upload, number: u32, source: impl Into<Source>) -> PutPart;
+    complete_upload(object: &ObjectName, upload: UploadId, parts: &[Part]) -> CompleteUpload;
+    abort_upload(object: &ObjectName, upload: UploadId) -> impl Future<Output = Result<(), Error>> + Send;
+    list_parts(object: &ObjectName, upload: UploadId, after: u32, limit: u32)
+        -> impl Future<Output = Result<PartsPage, Error>> + Send;
+    list_uploads(query: UploadsQuery) -> impl Future<Output = Result<UploadsPage, Error>> + Send;
 }
 
 impl InContainer {
-    /// [`Client::delete_objects`] for this container.
+    /// [`Client::delete_objects`] for this container. Prefer [`Self::remove_objects`].
     pub async fn delete_objects(
         &self,
         objects: impl IntoIterator<Item = ObjectName>,

@@ -1,9 +1,12 @@
 //! Byte ranges of an object.
 
 use crate::Error;
-use std::ops::Range;
+use std::ops::{Range, RangeTo, RangeToInclusive};
 
 /// A byte range of an object, as in HTTP's `Range` header.
+///
+/// Rust's ranges convert to it: `a..b`, `a..=b`, `a..`, `..b` and `..=b`. An end beyond the object is clipped. As in HTTP,
+/// a range has at least one byte: reading an empty one, such as `5..5`, fails with [`Error::Invalid`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ByteRange {
     /// From `first` to `last`, inclusive. An end beyond the object is clipped.
@@ -38,14 +41,39 @@ impl From<std::ops::RangeFrom<u64>> for ByteRange {
     }
 }
 
+impl From<Range<u64>> for ByteRange {
+    fn from(range: Range<u64>) -> Self {
+        match range.end.checked_sub(1) {
+            Some(last) => Self::Span { first: range.start, last },
+            // No byte comes before byte 0, so another empty span stands for `0..0`.
+            None => Self::Span { first: range.start.max(1), last: 0 },
+        }
+    }
+}
+
+impl From<RangeTo<u64>> for ByteRange {
+    fn from(range: RangeTo<u64>) -> Self {
+        (0..range.end).into()
+    }
+}
+
+impl From<RangeToInclusive<u64>> for ByteRange {
+    fn from(range: RangeToInclusive<u64>) -> Self {
+        Self::Span { first: 0, last: range.end }
+    }
+}
+
 impl ByteRange {
     /// Resolves the range for an object of `size` bytes.
     ///
     /// # Errors
     /// [`Error::RangeNotSatisfiable`] if the range starts at or beyond the end, or is `Last(0)`; [`Error::Invalid`] if
-    /// it ends before it starts.
+    /// it is empty, or ends before it starts.
     pub fn resolve(self, size: u64) -> Result<Range<u64>, Error> {
         let (start, end) = match self {
+            Self::Span { first, last } if first.checked_sub(1) == Some(last) => {
+                return Err(Error::invalid("the range is empty: request at least one byte"));
+            }
             Self::Span { first, last } if last < first => {
                 return Err(Error::Invalid(model::Error::invalid(format!(
                     "the range {first}-{last} ends before it starts"
@@ -87,5 +115,22 @@ mod tests {
         }
         let beyond = ByteRange::From(10).resolve(10).unwrap_err();
         assert!(matches!(beyond, Error::RangeNotSatisfiable { start: 10, size: 10 }));
+    }
+
+    #[test]
+    fn rust_ranges_keep_their_meaning_and_empty_ones_are_rejected() {
+        let resolve = |range: ByteRange| range.resolve(10);
+        assert_eq!(resolve((3..7).into()).unwrap(), 3..7);
+        assert_eq!(resolve((3..=7).into()).unwrap(), 3..8);
+        assert_eq!(resolve((..1).into()).unwrap(), 0..1);
+        assert_eq!(resolve((..=0).into()).unwrap(), 0..1);
+        assert_eq!(resolve((9..u64::MAX).into()).unwrap(), 9..10);
+        for empty in [(0..0).into(), (..0).into(), (5..5).into(), (u64::MAX..u64::MAX).into()] {
+            let error = resolve(empty).unwrap_err();
+            assert_eq!(error.to_string(), "the range is empty: request at least one byte");
+        }
+        for (start, end) in [(7, 3), (7, 0), (1, 0)] {
+            assert!(matches!(resolve((start..end).into()), Err(Error::Invalid(_))));
+        }
     }
 }

@@ -1,6 +1,9 @@
 //! Reading an object: locate, then stream.
 
 mod decrypt;
+mod reader;
+
+pub use reader::ObjectReader;
 
 use crate::{
     ByteRange, Damages, Download, Error,
@@ -46,8 +49,8 @@ awaitable!(GetObject => Download);
 names_revision!(GetObject);
 
 impl GetObject {
-    /// Adds a byte range. Several ranges are concatenated in the order in which they were added, and may overlap.
-    /// Without ranges, the whole object is read.
+    /// Adds a [byte range](ByteRange), such as `0..100`. Several ranges are concatenated in the order in which they were
+    /// added, and may overlap. Without ranges, the whole object is read.
     pub fn range(mut self, range: impl Into<ByteRange>) -> Self {
         self.ranges.push(range.into());
         self
@@ -73,7 +76,9 @@ impl GetObject {
     }
 
     /// Locates the object without reading it, for callers that need its metadata, such as the size, to choose
-    /// ranges. Ranges that were already added do not limit the reads; `cairn top` counts them as the download.
+    /// ranges, or that want a [seekable reader](OpenObject::reader).
+    ///
+    /// Ranges that were already added do not limit the reads; `cairn top` counts them as the download.
     ///
     /// # Errors
     /// The same as when awaiting the builder, except that an unavailable data key fails only the reads.

@@ -44,6 +44,8 @@ impl Client {
     /// Returns whether an object exists, or an error if that cannot be determined. Returns false for a missing account
     /// or container, and for a delete marker. If chunks are checked, also returns false for an object whose data was
     /// discarded ([`Client::drain_object`]).
+    ///
+    /// Unlike S3's `HeadObject`, it returns no metadata: use [`Client::show_object`] for that.
     pub fn head_object(
         &self,
         account: &AccountName,

@@ -178,7 +178,7 @@ impl LinkObject {
         self
     }
 
-    /// Sets a precondition on the destination object.
+    /// Sets a precondition on the destination object. Prefer [`Self::condition`], except at feature level 1.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.options.precondition = precondition;
         self

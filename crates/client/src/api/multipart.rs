@@ -20,11 +20,28 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    AccountName, ContainerName, ObjectName, PartsPage, UploadId, UploadsPage, UploadsQuery, level,
+    AccountName, ContainerName, ObjectName, PartsPage, Upload, UploadId, UploadsPage, UploadsQuery,
+    level,
 };
 use proto::v1::{self, uploads_client::UploadsClient};
 
 impl Client {
+    /// Returns a multipart upload, which [`Client::put_part`] needs. It takes the same permission as
+    /// [`Client::list_parts`].
+    ///
+    /// # Errors
+    /// [`Error::NoSuchUpload`] if the object has no such upload.
+    #[boxed]
+    pub async fn show_upload(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        object: &ObjectName,
+        upload: UploadId,
+    ) -> Result<Upload, Error> {
+        Ok(self.list_parts(account, container, object, upload, 0, 0).await?.upload)
+    }
+
     /// Returns a multipart upload, and at most `limit` of its parts with numbers above `after`. A completed upload can
     /// be listed while its version exists.
     ///

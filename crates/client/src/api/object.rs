@@ -2,7 +2,10 @@
 
 use crate::{
     ByteRange, Client, Error, Source,
-    api::{get::GetObject, put::PutObject},
+    api::{
+        get::GetObject,
+        put::{PutObject, WriteObject},
+    },
     builder::{awaitable, names_revision},
     read::locate::fetch_metadata,
     rpc::container_handle::ContainerHandle,
@@ -21,6 +24,17 @@ impl Client {
         source: impl Into<Source>,
     ) -> PutObject {
         PutObject::new(self.inner.clone(), self.handle(account, container), object, source.into())
+    }
+
+    /// Stores an object atomically, with data that the caller writes to an [`ObjectWriter`](crate::ObjectWriter). For
+    /// data that already is in a buffer, a file or a stream, use [`Client::put_object`].
+    pub fn write_object(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        object: &ObjectName,
+    ) -> WriteObject {
+        WriteObject::new(|source| self.put_object(account, container, object, source))
     }
 
     /// Appends to an object, or creates it. The version and content ID stay the same, and properties are merged. The

@@ -1,6 +1,9 @@
 //! The options and the result of storing an object.
 
 mod upload;
+mod writer;
+
+pub use writer::{ObjectWriter, WriteObject};
 
 use crate::{
     Error, VolumeFailure,
@@ -229,7 +232,8 @@ impl PutObject {
         self
     }
 
-    /// Sets a precondition on the existing object, which is checked atomically with the commit.
+    /// Sets a precondition on the existing object, which is checked atomically with the commit. Prefer
+    /// [`Self::condition`], except for an append or at feature level 1.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.upload.options.precondition = precondition;
         self

@@ -157,6 +157,7 @@ impl RemoveObjects {
     }
 
     /// Sets the request that event notifications name as the cause, like [`RemoveObject::cause`].
+    #[doc(hidden)]
     pub fn cause(mut self, cause: Cause) -> Self {
         self.cause = Some(cause);
         self

@@ -8,7 +8,7 @@ pub use sync::{SyncData, SyncObject};
 
 use crate::{
     Client, CreateUpload, Error, PutPart, Replication, Source,
-    admin::replication::replication_call,
+    operator::replication::replication_call,
     rpc::{
         container_handle::ContainerHandle, context::ClientContext, metadata::call,
         upload_handle::upload_error,

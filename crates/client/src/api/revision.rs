@@ -54,7 +54,7 @@ impl Client {
         }
     }
 
-    /// The older name of [`Client::set_object_metadata`]. Despite the name, it writes.
+    /// Prefer [`Client::set_object_metadata`]: this is its older name. Despite the name, it writes.
     pub fn describe_object(
         &self,
         account: &AccountName,

@@ -10,8 +10,10 @@ use proto::v1::{self, delete_objects_response::outcome::Outcome, metadata_client
 use serde::Serialize;
 
 impl Client {
+    /// Prefer [`Client::remove_object`], which has more options. This call also works at feature level 1.
+    ///
     /// Deletes an object's latest version, or writes a delete marker if the container is versioned. An explicitly
-    /// selected version is deleted permanently. [`Client::remove_object`] has more options, and needs feature level 2.
+    /// selected version is deleted permanently.
     pub fn delete_object(
         &self,
         account: &AccountName,
@@ -28,6 +30,8 @@ impl Client {
         }
     }
 
+    /// Prefer [`Client::remove_objects`], which has more options. This call also works at feature level 1.
+    ///
     /// Deletes several objects like [`Client::delete_object`], and returns the results in input order. Requests
     /// carry 1,000 objects each. The operation is not atomic: if a request fails, earlier ones remain applied.
     ///

@@ -17,8 +17,9 @@ use std::{
 };
 
 impl Client {
-    /// Changes an object's properties, media type or expiry. [`Client::set_object_metadata`] has more options, and needs
-    /// feature level 2.
+    /// Prefer [`Client::set_object_metadata`], which has conditions, tags and headers, but replaces all properties at once.
+    ///
+    /// Changes single properties of an object, its media type or its expiry. This call also works at feature level 1.
     pub fn update_object(
         &self,
         account: &AccountName,

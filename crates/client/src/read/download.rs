@@ -176,7 +176,8 @@ impl Download {
         Ok(written)
     }
 
-    /// Converts the stream into an `AsyncRead`. Read errors are wrapped in `io::Error`.
+    /// Converts the stream into an `AsyncRead`. Read errors are wrapped in an `io::Error` of the kind `Other`.
+    /// [`OpenObject::reader`](crate::OpenObject::reader) can also seek.
     pub fn into_reader(self) -> impl AsyncRead + Send {
         tokio_util::io::StreamReader::new(self.map(|item| item.map_err(io::Error::other)))
     }

@@ -9,7 +9,7 @@ use crate::{
     write::{
         metachunk::{MetachunkPlacement, Relocation, WriteContext},
         orphans::OrphanGuard,
-        writer::{MetachunkPlacer, ObjectWriter, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
+        writer::{DataWriter, MetachunkPlacer, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
     },
 };
 use bytes::Bytes;
@@ -315,7 +315,7 @@ impl ChunkFixture {
         let placer = FixedPlacer { volumes, width: policy.method.width() };
         let first = placer.placements(1);
         let memory = TransferMemory::new(64 << 20);
-        let writer = ObjectWriter::new(spec, Arc::new(context), Arc::new(placer), memory, first)?;
+        let writer = DataWriter::new(spec, Arc::new(context), Arc::new(placer), memory, first)?;
         let written = writer.write(source).await?;
         orphans.disarm();
         orphans.rearm_unreferenced();

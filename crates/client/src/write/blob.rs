@@ -8,7 +8,7 @@ use crate::{
         orphans::OrphanGuard,
         prepare::{MetadataPlacer, PreparedBlob},
         source::Source,
-        writer::{MetachunkPlacer, ObjectWriter, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
+        writer::{DataWriter, MetachunkPlacer, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
     },
 };
 use model::{Administrative, BlobId, ObjectName};
@@ -66,7 +66,7 @@ impl BlobWrite<'_> {
         md5: bool,
         quorum: usize,
         relocation: Option<Relocation>,
-    ) -> Result<ObjectWriter, Error> {
+    ) -> Result<DataWriter, Error> {
         let prepared = self.prepared;
         let spec = WriteSpec {
             account: self.handle.account.clone(),
@@ -91,7 +91,7 @@ impl BlobWrite<'_> {
         };
         let memory = self.client.memory.clone();
         let placed = prepared.placements.clone();
-        ObjectWriter::new(spec, Arc::new(context), placer, memory, placed)
+        DataWriter::new(spec, Arc::new(context), placer, memory, placed)
     }
 }
 

@@ -111,7 +111,7 @@ impl OpenMetachunk {
 }
 
 /// Writes the data of one object or part.
-pub(crate) struct ObjectWriter {
+pub(crate) struct DataWriter {
     spec: WriteSpec,
     context: Arc<WriteContext>,
     placer: Arc<dyn MetachunkPlacer>,
@@ -141,7 +141,7 @@ pub(crate) struct ObjectWriter {
     written: WrittenData,
 }
 
-impl ObjectWriter {
+impl DataWriter {
     /// Creates a writer with the placements of the first metachunks.
     pub(crate) fn new(
         spec: WriteSpec,

@@ -31,7 +31,7 @@ impl UploadFixture {
         let (account, container, name) = (account("acme"), container("stones"), object(name));
         stones(client).create_container().await.unwrap();
         let id = options(client.create_upload(&account, &container, &name)).await.unwrap();
-        let upload = client.list_parts(&account, &container, &name, id, 0, 0).await.unwrap().upload;
+        let upload = client.show_upload(&account, &container, &name, id).await.unwrap();
         Self { client: client.clone(), account, container, upload }
     }
 
@@ -159,5 +159,24 @@ async fn a_flush_of_either_kind_aborts_open_uploads() {
             .unwrap();
         assert!(matches!(fixture.list(0, 1).await, Err(Error::NoSuchUpload(_))));
     }
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_container_handle_has_the_calls_of_an_upload() {
+    let cluster = StoreFixture::start().await;
+    let (stones, o) = (stones(&cluster.client), object("o"));
+    stones.create_container().await.unwrap();
+    let (id, aborted) = (stones.create_upload(&o).await.unwrap(), stones.create_upload(&o).await);
+    let aborted = aborted.unwrap();
+    stones.abort_upload(&o, aborted).await.unwrap();
+    assert!(matches!(stones.show_upload(&o, aborted).await, Err(Error::NoSuchUpload(_))));
+
+    let upload = stones.show_upload(&o, id).await.unwrap();
+    let parts = [stones.put_part(&upload, 1, "stones").await.unwrap()];
+    assert_eq!(stones.list_parts(&o, id, 0, 9).await.unwrap().parts, parts);
+    stones.complete_upload(&o, id, &parts).await.unwrap();
+    let completed = stones.show_upload(&o, id).await.unwrap();
+    assert_eq!((completed.completed, completed.bytes), (true, 6));
     cluster.stop().await;
 }

@@ -32,7 +32,7 @@ use proto::{
 use std::sync::Arc;
 
 impl Client {
-    /// Uploads a part of `upload`, which [`Client::list_parts`] returns. It replaces any part with the same number.
+    /// Uploads a part of `upload`, which [`Client::show_upload`] returns. It replaces any part with the same number.
     /// Numbers range from 1 to [`MAX_PARTS`](model::MAX_PARTS), and parts may have any size. If the upload is
     /// [encrypted](crate::CreateUpload::encrypt), so is the part.
     pub fn put_part(

@@ -2,7 +2,7 @@
 
 use crate::{
     Error, Replication, Source,
-    admin::replication::replication_call,
+    operator::replication::replication_call,
     read::locate::fetch_shown,
     rpc::{container_handle::ContainerHandle, metadata::call},
     write::{

@@ -3,7 +3,7 @@
 //! An upload keeps only a few stripes in memory, so the data is read back from the chunks that were stored. The new
 //! chunks get a placement and a write ID of their own, as those of a new upload would.
 
-use super::{ObjectWriter, OpenMetachunk};
+use super::{DataWriter, OpenMetachunk};
 use crate::{
     Error,
     memory::TransferWindow,
@@ -39,7 +39,7 @@ struct StoredChunks {
     losses: Vec<String>,
 }
 
-impl ObjectWriter {
+impl DataWriter {
     /// Returns the new metachunk, which has a quorum. The chunks of `stored` are deleted after the commit, or by the garbage
     /// collection if this client may not delete them.
     pub(super) async fn rewrite(

@@ -31,7 +31,7 @@ fn container_route(account: &AccountName, container: &ContainerName) -> CallRout
 
 impl Jobs {
     /// Returns up to 1,000 jobs, the longest overdue first. The call is cheap, but its result may be slightly
-    /// stale; [`Jobs::record`] is authoritative.
+    /// stale.
     #[boxed]
     pub async fn due(&self, limit: u32) -> Result<Vec<Job>, Error> {
         self.list_due(v1::DocumentKind::Unspecified, limit).await
@@ -97,6 +97,7 @@ impl Jobs {
     ///
     /// # Errors
     /// [`Error::Conflict`] if the job is not due, another step was recorded first, or its bucket configuration changed.
+    #[doc(hidden)]
     #[boxed]
     pub async fn record(&self, job: &Job, holder: JobId, step: JobStep) -> Result<Job, Error> {
         let request = v1::RecordJobRequest {
@@ -112,6 +113,7 @@ impl Jobs {
     }
 
     /// Returns a container's oldest undelivered events, at most 1,000.
+    #[doc(hidden)]
     #[boxed]
     pub async fn events(
         &self,
@@ -148,6 +150,7 @@ impl Jobs {
     }
 
     /// Removes the events up to and including `through`, an ID from [`Jobs::events`]. Idempotent.
+    #[doc(hidden)]
     #[boxed]
     pub async fn events_done(
         &self,

@@ -2,7 +2,7 @@
 
 use crate::{
     Cluster, Error,
-    admin::cluster::MAX_CONCURRENT_NODES,
+    operator::cluster::MAX_CONCURRENT_NODES,
     rpc::metadata::{MAX_MESSAGE_BYTES, explain_older_release, with_level},
 };
 use boxed::boxed;

@@ -2,7 +2,7 @@
 
 use crate::{
     Cluster, Error,
-    admin::survey::CENSUS_TIMEOUT,
+    operator::survey::CENSUS_TIMEOUT,
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;

@@ -2,7 +2,7 @@
 
 use crate::{
     Client, Error, Replications,
-    admin::gateway_workers::GatewayReports,
+    operator::gateway_workers::GatewayReports,
     rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, NodeChannel, call},
 };
 use boxed::boxed;

@@ -4,7 +4,7 @@
 
 use crate::{
     Cluster, Error,
-    admin::cluster::MAX_CONCURRENT_NODES,
+    operator::cluster::MAX_CONCURRENT_NODES,
     rpc::metadata::{AttemptError, MAX_MESSAGE_BYTES, explain_older_release, with_level},
 };
 use boxed::boxed;

@@ -279,6 +279,7 @@ impl AccessKeys {
     /// Returns a key, enabled or not, with its decrypted secret. For daemons. Returns `None` if the key does not exist,
     /// or was created before [`reset_master_key`](Self::reset_master_key), so that its secret cannot be decrypted.
     /// An expired key counts as disabled.
+    #[doc(hidden)]
     #[boxed]
     pub async fn open(
         &self,
@@ -289,6 +290,7 @@ impl AccessKeys {
     }
 
     /// Like [`Self::open`], with the key's expiry.
+    #[doc(hidden)]
     #[boxed]
     pub async fn open_details(
         &self,

@@ -2,7 +2,7 @@
 
 use crate::{
     Client, Error, Replication,
-    admin::replication::replication_call,
+    operator::replication::replication_call,
     rpc::metadata::{DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;

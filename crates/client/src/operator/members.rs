@@ -180,6 +180,7 @@ fn login_secret(user: &User, code: &[u8; 16]) -> [u8; 16] {
 
 impl OneTimeToken {
     /// Redeems a join token. The token is sent only to a daemon that presents the cluster's public key.
+    #[doc(hidden)]
     #[boxed]
     pub async fn redeem(&self, addresses: &[String], deadline: Duration) -> Result<Welcome, Error> {
         // The call needs no authentication, but a client must have an identity.

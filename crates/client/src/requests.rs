@@ -1,0 +1,29 @@
+//! The builders that the calls of [`Client`](crate::Client) return, and their results.
+//!
+//! A builder's methods are the call's options, and awaiting the builder runs the call. Programs rarely name these types.
+
+pub use crate::{
+    api::{
+        account::{CreateAccount, ListContainers, UpdateAccount},
+        container::{CreateContainer, CreateContainers, UpdateContainer},
+        drain::DrainObject,
+        head::{HeadObject, TrustLevel},
+        link::{Link, LinkObject, Linked},
+        lock::LockObject,
+        multipart::{CompleteUpload, CreateUpload, PutPart},
+        object::ShowObject,
+        policy::{ChangePolicy, PolicyChange},
+        purge::{FlushContainer, Flushed, PurgeContainer, Removed},
+        put::WriteObject,
+        remove::{RemoveObject, RemoveObjects},
+        revision::{DescribeObject, MakeCurrent},
+        snapshot::{Snapshot, SnapshotContainer},
+        truncate::{TruncateObject, Truncated},
+        usage::{FolderSize, FolderSizes},
+    },
+    compat::{
+        delete::{DeleteObject, Deleted},
+        update::{TouchObject, UpdateObject},
+    },
+    write::finalize::{Ending, Uploaded},
+};

@@ -1,0 +1,25 @@
+//! The data types and limits that appear in results, errors and less common options.
+
+pub use crate::{
+    counters::Counters,
+    error::VolumeFailure,
+    read::{
+        damage::{Damage, DamageKind, Damages},
+        file::UnfinishedFile,
+        sparse::SparseFile,
+    },
+    timings::{Stages, Timings},
+};
+pub use cipher::DataKey;
+pub use model::{
+    AccountDetails, AccountUsage, Assembly, AuthoredEntry, Authorship, BlobId, Body, BucketUsage,
+    ChunkName, ContainerId, ContentId, DocumentKind, Documents, Encryption, Extent, Frozen, Grant,
+    Grantee, Hash, KeyHolder, KmsKeyRef, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS,
+    Metachunk, Method, Notes, PartsPage, Permission, Protection, Revision, Rules, Sealed, Sizes,
+    Subject, UploadsPage, VersionEdit, VersionId, WriteId, Writer, WriterKind,
+};
+pub use transport::{BoxIo, Connect, PublicKey, SecretError, TcpConnector};
+
+/// Prefer [`Condition`](crate::Condition), except where a call takes only this type, such as an append.
+///
+pub use model::Precondition;
