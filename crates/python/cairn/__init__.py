@@ -41,6 +41,7 @@ from .errors import (
     NoSuchContainer,
     NoSuchObject,
     NotFound,
+    ObjectExists,
     PreconditionFailed,
     RangeNotSatisfiable,
     TimedOut,
@@ -53,7 +54,7 @@ __all__ = [
     "Account", "AccountInfo", "AlreadyExists", "BadCredentials", "BelowQuorum", "Bounds", "Chunk", "Client", "Conflict",
     "Container", "ContainerEntry", "ContainerInfo", "Corrupt", "DeadlineReached", "Denied", "Drained", "Error",
     "EtagMismatch", "Exhausted", "Frozen", "Indeterminate", "Invalid", "LengthMismatch", "Locked", "Newest",
-    "NoSuchAccount", "NoSuchContainer", "NoSuchObject", "NotFound", "ObjectEntry", "ObjectInfo", "Page", "Place",
-    "PolicyChange", "PreconditionFailed", "PutOptions", "RangeNotSatisfiable", "Reader", "Removed", "Source", "Stored",
-    "TextWriter", "TimedOut", "Unavailable", "Versioning", "Writer", "container_id",
+    "NoSuchAccount", "NoSuchContainer", "NoSuchObject", "NotFound", "ObjectEntry", "ObjectExists", "ObjectInfo", "Page",
+    "Place", "PolicyChange", "PreconditionFailed", "PutOptions", "RangeNotSatisfiable", "Reader", "Removed", "Source",
+    "Stored", "TextWriter", "TimedOut", "Unavailable", "Versioning", "Writer", "container_id",
 ]

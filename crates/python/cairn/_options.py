@@ -59,6 +59,7 @@ def put_arguments(options: PutOptions) -> dict[str, object]:
     elif version is not None:
         arguments["precondition"] = {"Version": version}
     return arguments | {
+        "if_absent": bool(options.get("if_absent")),
         "mime_type": options.get("media_type"),
         "expect_etag": options.get("etag"),
         "content": options.get("content_id"),

@@ -1,4 +1,9 @@
-"""Exceptions, grouped by what the caller can do about them. All can be pickled."""
+"""Exceptions, grouped by what the caller can do about them. All can be pickled.
+
+Some are also the built-in exception of the same meaning. They have only a message and no `errno`, which would change
+their `str` and `args`. `Unavailable` and `Corrupt` are no `OSError`, because `zipfile` and others take that for a
+malformed file. `Indeterminate` is no `TimeoutError`, because callers retry after that.
+"""
 
 
 class Error(Exception):
@@ -29,7 +34,7 @@ class LengthMismatch(Invalid):
     """The source's length differs from the expected size. Nothing was stored."""
 
 
-class Denied(Error):
+class Denied(Error, PermissionError):
     """The user or the password is wrong, or the user's role does not allow the call."""
 
     kind = "denied"
@@ -45,11 +50,11 @@ class NotFound(Error):
     kind = "not_found"
 
 
-class NoSuchAccount(NotFound):
+class NoSuchAccount(NotFound, FileNotFoundError):
     """The account does not exist."""
 
 
-class NoSuchContainer(NotFound):
+class NoSuchContainer(NotFound, FileNotFoundError):
     """The container does not exist."""
 
 
@@ -57,7 +62,7 @@ class NoSuchObject(NotFound, FileNotFoundError):
     """The object, or the requested version, does not exist."""
 
 
-class AlreadyExists(Error):
+class AlreadyExists(Error, FileExistsError):
     """The resource to be created already exists."""
 
     kind = "already_exists"
@@ -67,6 +72,10 @@ class PreconditionFailed(Error):
     """The condition `if_absent` or `if_version` does not hold. Nothing was stored."""
 
     kind = "precondition"
+
+
+class ObjectExists(PreconditionFailed, FileExistsError):
+    """The object exists, and `if_absent` or the mode `x` forbids replacing it. Nothing was stored."""
 
 
 class Conflict(Error):
@@ -95,11 +104,11 @@ class BelowQuorum(Unavailable):
     """Too few chunks were written for the write quorum. Nothing was stored."""
 
 
-class DeadlineReached(Unavailable):
+class DeadlineReached(Unavailable, TimeoutError):
     """The deadline passed before the upload was committed. Nothing was stored."""
 
 
-class TimedOut(Unavailable):
+class TimedOut(Unavailable, TimeoutError):
     """A timeout for connecting, reading or writing expired. Nothing was changed."""
 
 

@@ -11,6 +11,8 @@ pub enum BindingError {
     Python(PyErr),
     /// One of the caller's timeouts expired, and the call had no effect.
     TimedOut(String),
+    /// The condition of an upload with `if_absent` does not hold.
+    ObjectExists(Error),
 }
 
 impl BindingError {
@@ -51,9 +53,8 @@ impl From<BindingError> for PyErr {
                 Python::attach(|py| timed_out(py, message).unwrap_or_else(|other| other))
             }
             BindingError::Client(Error::Source(error) | Error::Destination(error)) => error.into(),
-            BindingError::Client(error) => {
-                Python::attach(|py| exception(py, &error).unwrap_or_else(|other| other))
-            }
+            BindingError::Client(error) => raised_as(exception_class_name(&error), &error),
+            BindingError::ObjectExists(error) => raised_as("ObjectExists", &error),
         }
     }
 }
@@ -62,13 +63,16 @@ fn timed_out(py: Python<'_>, message: String) -> PyResult<PyErr> {
     Ok(PyErr::from_value(py.import("cairn.errors")?.getattr("TimedOut")?.call1((message,))?))
 }
 
-fn exception(py: Python<'_>, error: &Error) -> PyResult<PyErr> {
+fn raised_as(class: &str, error: &Error) -> PyErr {
+    Python::attach(|py| exception(py, class, error).unwrap_or_else(|other| other))
+}
+
+fn exception(py: Python<'_>, class: &str, error: &Error) -> PyResult<PyErr> {
     let mut message = error.to_string();
     if let Some(cause) = std::error::Error::source(error) {
         message = format!("{message}: {cause}");
     }
-    let exception =
-        py.import("cairn.errors")?.getattr(exception_class_name(error))?.call1((message,))?;
+    let exception = py.import("cairn.errors")?.getattr(class)?.call1((message,))?;
     exception.setattr("kind", error.kind().to_string())?;
     Ok(PyErr::from_value(exception))
 }

@@ -5,8 +5,8 @@ use crate::{
     error::{BindingError, Result},
 };
 use client::{
-    AccountName, Client, ContainerName, Description, GetObject, Object, ObjectName, PutObject,
-    Source, Timings, TrustLevel,
+    AccountName, Client, ContainerName, Description, Error, GetObject, Object, ObjectName,
+    PutObject, Source, Timings, TrustLevel,
 };
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -89,7 +89,10 @@ pub async fn call_with_file(
     path: PathBuf,
 ) -> Result<Value> {
     match call {
-        "put" => run_upload(put(client, arguments, Source::file(path).await?)?).await,
+        "put" => {
+            let put = put(client, arguments, Source::file(path).await?)?;
+            run_upload(put, arguments.get("if_absent")?).await
+        }
         "get" => {
             let download = get(client, arguments)?.await?;
             let object = object_json(download.object());
@@ -131,9 +134,13 @@ pub fn put(client: &Client, arguments: &Arguments, source: Source) -> Result<Put
 }
 
 /// Runs an upload, and adds the duration of each stage to its result.
-pub async fn run_upload(put: PutObject) -> Result<Value> {
+pub async fn run_upload(put: PutObject, if_absent: bool) -> Result<Value> {
     let timings = Timings::default();
-    let mut stored = json!(put.timings(&timings).await?);
+    let stored = put.timings(&timings).await.map_err(|error| match error {
+        Error::Precondition(_) if if_absent => BindingError::ObjectExists(error),
+        _ => error.into(),
+    })?;
+    let mut stored = json!(stored);
     let stages = timings.stages();
     let seconds = |stage: Option<std::time::Duration>| stage.unwrap_or_default().as_secs_f64();
     stored["seconds"] = json!({

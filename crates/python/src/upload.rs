@@ -48,9 +48,8 @@ impl Upload {
             source = source.sized(size);
         }
         let put = objects::put(&client, &arguments, source)?;
-        let task = process
-            .runtime
-            .spawn(Box::pin(with_connection_timeout(connector, objects::run_upload(put))));
+        let upload = objects::run_upload(put, arguments.get("if_absent")?);
+        let task = process.runtime.spawn(Box::pin(with_connection_timeout(connector, upload)));
         Ok(Self(process.bind(UploadState { pieces, task, timeout })))
     }
 
