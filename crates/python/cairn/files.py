@@ -16,9 +16,18 @@ if TYPE_CHECKING:
 
 PIECE_BYTES = 1 << 20
 
+# A reader's buffer, and its shortest range: one block, the unit that chunk servers verify and send.
+BLOCK_BYTES = 64 << 10
+
+# Each range that continues the previous one is this many times longer: 1 GiB takes eight requests.
+RANGE_GROWTH = 4
+
 
 class _RawReader(io.RawIOBase):
-    """Starts a new range request at the first read after each seek, and after each failure."""
+    """Requests little after a seek or a failure, and ever longer ranges while the reads are sequential.
+
+    A first read at the start requests the whole object, because only then is the object's hash verified.
+    """
 
     def __init__(self, download: _native.Download) -> None:
         self._download = download
@@ -26,6 +35,8 @@ class _RawReader(io.RawIOBase):
         self.name, self.mode = self.info.name, "rb"
         self._position = 0
         self._ahead: memoryview | None = None  # the rest of the last piece; None without a range
+        self._is_unread = True
+        self._range_bytes = BLOCK_BYTES  # the least length of the next range
 
     def readable(self) -> bool:
         return True
@@ -42,18 +53,29 @@ class _RawReader(io.RawIOBase):
         return position
 
     def readinto(self, buffer: "WriteableBuffer", /) -> int:
+        target = memoryview(buffer).cast("B")
         ahead, self._ahead = self._ahead, None
         if ahead is None:
-            self._download.start(self._position, self.info.size)
-        ahead = ahead or memoryview(self._download.piece())
-        target = memoryview(buffer).cast("B")
+            is_whole = self._is_unread and self._position == 0
+            self._range_bytes = self.info.size if is_whole else BLOCK_BYTES
+        elif not ahead:
+            ahead = memoryview(self._download.piece())
+        if not ahead:
+            self._start_range(len(target))
+            ahead = memoryview(self._download.piece())
         count = min(len(target), len(ahead))
         target[:count] = ahead[:count]
         self._position, self._ahead = self._position + count, ahead[count:]
         return count
 
+    def _start_range(self, wanted_bytes: int) -> None:
+        end = self._position + max(wanted_bytes, self._range_bytes)
+        self._download.start(self._position, min(end, self.info.size))
+        self._range_bytes = min(self._range_bytes * RANGE_GROWTH, self.info.size)
+        self._is_unread = False
+
     def readall(self) -> bytes:
-        self._ahead = None
+        self._ahead, self._is_unread = None, False
         self._download.start(self._position, self.info.size)
         data = self._download.all()
         self._position += len(data)
@@ -69,7 +91,7 @@ class Reader(io.BufferedReader):
 
     def __init__(self, download: _native.Download) -> None:
         raw = _RawReader(download)
-        super().__init__(raw, 64 << 10)
+        super().__init__(raw, BLOCK_BYTES)
         self.info = raw.info
 
 
