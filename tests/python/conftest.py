@@ -3,9 +3,12 @@
 import os
 import subprocess
 import sys
+import tomllib
 import uuid
+from pathlib import Path
 
 import cairn
+import fsspec
 import pytest
 from oio import ObjectStorageApi
 
@@ -45,6 +48,24 @@ def box(client):
     container = client.container("box")
     container.create()
     return container
+
+
+@pytest.fixture
+def login(credentials):
+    file = tomllib.loads(Path(credentials).read_text())
+    return {key: file[key] for key in ("address", "user", "key")}
+
+
+@pytest.fixture
+def options(credentials, box):
+    """fsspec's storage options for the account of `box`."""
+    return {"credentials": credentials, "account": box.account}
+
+
+@pytest.fixture
+def fs(options):
+    yield (system := fsspec.filesystem("cairn", **options))
+    system.clear_instance_cache()
 
 
 @pytest.fixture

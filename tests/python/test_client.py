@@ -3,18 +3,11 @@
 import os
 import pickle
 import socket
-import tomllib
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import cairn
 import pytest
-
-
-@pytest.fixture
-def login(credentials):
-    file = tomllib.loads(Path(credentials).read_text())
-    return {key: file[key] for key in ("address", "user", "key")}
 
 
 def test_the_key_is_absent_from_repr_and_cannot_be_pickled(login, box):

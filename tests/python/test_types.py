@@ -15,5 +15,8 @@ def test_the_examples_run_and_pass_mypy(python, tmp_path):
     assert "Success" in python("-m", "mypy", "--strict", "examples.py")
 
 
-def test_the_stub_matches_the_native_module(python):
-    assert "Success" in python("-m", "mypy.stubtest", "cairn")
+def test_the_stub_matches_the_native_module(python, tmp_path):
+    # fsspec has no types, so mypy does not see the metaclasses of these. Their members are still compared.
+    subclasses = "cairn._paths.Paths", "cairn._spec_files.FileReader", "cairn.filesystem.CairnFileSystem"
+    (tmp_path / "allowed").write_text("\n".join(subclasses))
+    assert "Success" in python("-m", "mypy.stubtest", "--allowlist", "allowed", "cairn")

@@ -71,6 +71,14 @@ impl Download {
         Ok(objects::object_json(self.0.get()?.object.object()).to_string())
     }
 
+    /// Returns a second download of the same version, which can read another range at the same time.
+    fn duplicate(&mut self) -> PyResult<Self> {
+        let process = self.0.process;
+        let state = self.0.get()?;
+        let (object, timeout) = (state.object.clone(), state.timeout);
+        Ok(Self(process.bind(DownloadState { object, stream: None, timeout })))
+    }
+
     /// Starts reading the range `start..end`, replacing the previous range.
     fn start(&mut self, start: u64, end: u64) -> Result<()> {
         let process = self.0.process;

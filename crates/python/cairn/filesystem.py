@@ -1,0 +1,217 @@
+"""`cairn://BUCKET/NAME` for fsspec, and so for pandas and pyarrow. Only this part of the package needs fsspec."""
+
+import os
+import shutil
+import uuid
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import IO, Any, Unpack
+
+from fsspec.callbacks import DEFAULT_CALLBACK  # type: ignore[import-not-found, import-untyped, unused-ignore]
+from fsspec.core import get_compression  # type: ignore[import-not-found, import-untyped, unused-ignore]
+
+from ._options import PutOptions, checked
+from ._paths import Paths, advised
+from ._ranges import OpenVersion, concurrently
+from ._spec_files import FileReader, FileWriter
+from .client import Client
+from .errors import Invalid, NoSuchObject, ObjectExists
+from .files import PIECE_BYTES
+
+__all__ = ["CairnFileSystem"]
+
+MAX_CONCURRENCY = 64
+
+
+class CairnFileSystem(Paths):
+    """The buckets of one account. It never creates or deletes a bucket.
+
+    `credentials`, `account` and the other keywords are those of `cairn.Client`; `connection_timeout` is its
+    `connecting_within`. One call reads at most `max_concurrency` ranges at a time.
+    """
+
+    def __init__(
+        self, credentials: str | os.PathLike[str] | None = None, *, max_concurrency: int = 8,
+        connection_timeout: float | None = None, **login: Any,
+    ) -> None:
+        if not isinstance(max_concurrency, int) or not 1 <= max_concurrency <= MAX_CONCURRENCY:
+            raise Invalid(f"max_concurrency must be from 1 to {MAX_CONCURRENCY}, not {max_concurrency!r}")
+        super().__init__()
+        self.max_concurrency = max_concurrency
+        self._credentials = None if credentials is None else os.path.abspath(credentials)
+        self._client = Client(credentials, **login)
+        if connection_timeout is not None:
+            self._client = self._client.connecting_within(connection_timeout)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        options = self.storage_options | {"credentials": self._credentials}
+        return _restore, (self._client, type(self), options)
+
+    def to_dict(self, *, include_password: bool = True) -> dict[str, Any]:
+        described: dict[str, Any] = super().to_dict(include_password=include_password)
+        if not include_password:
+            described.pop("key", None)
+        return described
+
+    def open(
+        self, path: str, mode: str = "rb", block_size: int | None = None, cache_options: dict[str, Any] | None = None,
+        compression: str | None = None, **options: Any,
+    ) -> Any:
+        """Reading takes `version` and fsspec's caches. Writing takes the keywords of `cairn.PutOptions`."""
+        # fsspec's compressors do not close the file beneath them, and leave it to be stored by garbage collection.
+        if "r" not in mode and get_compression(self._strip_protocol(path), compression):
+            raise Invalid("to write with compression, use fsspec.open(url, mode, compression=...)")
+        return super().open(path, mode, block_size, cache_options, compression, **options)
+
+    def _open(
+        self, path: str, mode: str = "rb", block_size: int | None = None, autocommit: bool = True,
+        cache_options: dict[str, Any] | None = None, **options: Any,
+    ) -> FileReader | FileWriter:
+        if mode == "rb":
+            checked(("version", "cache_type", "size"), options)
+            version = self._locate(path, options.get("version"), [slice(None)])
+            if options.get("size") not in (None, version.info.size):
+                raise Invalid(f"{path} has {version.info.size} bytes, not {options['size']}: omit size=")
+            return FileReader(self, path, version, block_size, options.get("cache_type"), cache_options)
+        if mode not in ("wb", "ab", "xb"):
+            raise Invalid(f"the mode must be r, w, a or x, followed by b for bytes, not {mode!r}")
+        if block_size is not None or cache_options is not None or "autocreate" in options:
+            raise TypeError("block_size, cache_options and autocreate are not valid keywords for writing")
+        bucket, name = self._object(path)
+        # fsspec's callers expect this error from `open`. The commit checks again, atomically.
+        if mode == "xb" and self.isfile(path):
+            raise ObjectExists(f"{path} exists: choose another name, or replace it with the mode w")
+        options |= {"autocreate": False} | {"ab": {"append": True}, "xb": {"if_absent": True}}.get(mode, {})
+        return FileWriter(path, mode, bucket.open(name, "wb", **options), autocommit)
+
+    def _locate(self, path: str, version: int | None, ranges: list[slice]) -> OpenVersion:
+        with advised(path):
+            return OpenVersion(*self._object(path), version, ranges)
+
+    def cat_file(
+        self, path: str, start: int | None = None, end: int | None = None, version: int | None = None
+    ) -> bytes:
+        with advised(path), closing(self._locate(path, version, [slice(start, end)])) as located:
+            return located.read_concurrently(slice(start, end), self.max_concurrency)
+
+    def head(self, path: str, size: int = 1024) -> bytes:
+        return self.cat_file(path, 0, None if size < 0 else size)
+
+    def cat_ranges(
+        self, paths: list[str], starts: list[int | None] | int | None, ends: list[int | None] | int | None,
+        max_gap: None = None, on_error: str = "return",
+    ) -> list[bytes | Exception]:
+        """Reads the ranges concurrently. All ranges of one path come from one version."""
+        if max_gap is not None:
+            raise NotImplementedError("max_gap is not supported: merge ranges with fsspec.utils.merge_offset_ranges")
+        if on_error not in ("return", "raise"):
+            raise Invalid(f"on_error must be 'return' or 'raise', not {on_error!r}")
+        if not isinstance(paths, list):
+            raise TypeError(f"paths must be a list: write [{paths!r}]")
+        starts = starts if isinstance(starts, list) else [starts] * len(paths)
+        ends = ends if isinstance(ends, list) else [ends] * len(paths)
+        if not len(paths) == len(starts) == len(ends):
+            raise Invalid("paths, starts and ends must have the same length")
+        wanted = list(zip(self._strip_protocol(paths), map(slice, starts, ends), strict=True))
+        ranges: dict[str, list[slice]] = {}
+        for path, part in wanted:
+            ranges.setdefault(path, []).append(part)
+
+        def returned(error: Exception) -> Exception:
+            if on_error == "raise":
+                raise error
+            return error
+
+        def locate(path: str) -> OpenVersion | Exception:
+            try:
+                return self._locate(path, None, ranges[path])
+            except Exception as error:
+                return returned(error)
+
+        def read(item: tuple[str, slice]) -> bytes | Exception:
+            path, part = item
+            version = versions[path]
+            try:
+                with advised(path):
+                    return version if isinstance(version, Exception) else version.read(part)
+            except Exception as error:
+                return returned(error)
+
+        versions = dict(zip(ranges, concurrently(locate, ranges, self.max_concurrency), strict=True))
+        return list(concurrently(read, wanted, self.max_concurrency))
+
+    def get_file(
+        self, rpath: str, lpath: Any = None, callback: Any = DEFAULT_CALLBACK, outfile: IO[bytes] | None = None,
+        version: int | None = None,
+    ) -> None:
+        """Downloads to an open file, or to a path, which gets the data only once that is complete and synced."""
+        target = lpath if outfile is None else outfile
+        try:
+            located = self._locate(rpath, version, [slice(None)])
+        except (NoSuchObject, IsADirectoryError):
+            if not isinstance(target, str | os.PathLike) or not self.isdir(rpath):
+                raise
+            os.makedirs(target, exist_ok=True)
+            return
+        callback.set_size(located.info.size)
+        pieces = located.pieces(slice(None), self.max_concurrency)
+        with advised(rpath), closing(located), closing(pieces), _local_file(target) as file:
+            for piece in pieces:
+                file.write(piece)
+                callback.relative_update(len(piece))
+
+    def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **options: Unpack[PutOptions]) -> None:
+        options.setdefault("size", memoryview(value).nbytes)
+        with self.open(path, _file_mode(mode), **options) as file:
+            file.write(value)
+
+    def put_file(
+        self, lpath: str, rpath: str, callback: Any = DEFAULT_CALLBACK, mode: str = "overwrite",
+        **options: Unpack[PutOptions],
+    ) -> None:
+        if os.path.isdir(lpath):
+            self.makedirs(rpath, exist_ok=True)
+            return
+        with open(lpath, "rb") as source:
+            # Pipes and the files of /proc have the size 0.
+            size = options.setdefault("size", os.fstat(source.fileno()).st_size or None)
+            callback.set_size(size)
+            with self.open(rpath, _file_mode(mode), **options) as file:
+                while piece := source.read(PIECE_BYTES):
+                    callback.relative_update(file.write(piece))
+
+
+def _restore(_client: Client, kind: type[CairnFileSystem], options: dict[str, Any]) -> CairnFileSystem:
+    """The client is in the pickle for its checks: it refuses to pickle a password, and to become another user."""
+    return kind(**options)
+
+
+def _file_mode(mode: str) -> str:
+    if mode not in ("overwrite", "create"):
+        raise Invalid(f"the mode must be 'overwrite' or 'create', not {mode!r}")
+    return "xb" if mode == "create" else "wb"
+
+
+@contextmanager
+def _local_file(target: str | os.PathLike[str] | IO[bytes]) -> Iterator[IO[bytes]]:
+    if not isinstance(target, str | os.PathLike):
+        yield target
+    elif os.path.exists(target) and not os.path.isfile(target):
+        # A pipe or a device must not be replaced.
+        with open(target, "wb") as file:
+            yield file
+    else:
+        path = Path(target).resolve()
+        path.parent.mkdir(parents=True, exist_ok=True)
+        partial = path.with_name(f".cairn-{uuid.uuid4().hex}")
+        try:
+            with partial.open("xb") as file:
+                if path.exists():
+                    shutil.copymode(path, partial)
+                yield file
+                file.flush()
+                os.fsync(file.fileno())
+            partial.replace(path)
+        finally:
+            partial.unlink(missing_ok=True)
