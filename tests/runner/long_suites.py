@@ -134,6 +134,8 @@ SUITES = {
     "import": [pytest("import", "--timeout=1800", "python-import minio mc openssl", in_memory=True)],
     "browser": [pytest("console/browser", "--timeout=900", "python chromium fonts")],
     "python": [Step("python/run")],
+    "object-store": [Step("cargo test --locked --manifest-path ../crates/object-store/Cargo.toml", "curl",
+                          variables={"CARGO_TARGET_DIR": str(TARGET / "object-store")})],
     "buckets": [Step("python buckets/main.py", "python-buckets minio")],
     "containers": [pytest("packaging/containers", "--timeout=0 -o tmp_path_retention_policy=none",
                           f"python {IMAGE_TOOLS} compose minio mc haproxy mmdebstrap strace systemd", static_binary,

@@ -25,7 +25,9 @@ from runner.report import Report, longest_first, say
 from runner.schedule import Scheduler
 from runner.tools import Toolbox
 
-CRATES = sorted(path.parent.name for path in TREE.glob("crates/*/Cargo.toml") if path.parent.name != "python")
+# These crates have workspaces of their own, and long suites test them.
+SEPARATE_CRATES = {"object-store", "python"}
+CRATES = sorted({path.parent.name for path in TREE.glob("crates/*/Cargo.toml")} - SEPARATE_CRATES)
 
 # The folders that CI gives to pytest. A suite that shares its name with a crate is written with a slash.
 PYTEST_SUITES = ["manual", "swift", "sites", "rights", "s3/", "operating", "clients", "console", "released"]

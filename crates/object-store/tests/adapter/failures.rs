@@ -1,0 +1,99 @@
+//! Lost volumes, wrong credentials and missing buckets.
+
+use crate::server::{ACCOUNT, Server, large_data};
+use cairn_client::{Client, UserKey};
+use cairn_object_store::CairnStore;
+use futures::TryStreamExt;
+use object_store::{Error, ObjectStore, ObjectStoreExt, path::Path};
+use std::{error::Error as _, fs};
+
+/// The error of each kind of call.
+async fn errors_of_all_calls(store: &CairnStore) -> Vec<Error> {
+    let (path, other) = (Path::from("a"), Path::from("b"));
+    vec![
+        store.put(&path, "small".into()).await.unwrap_err(),
+        store.put(&path, large_data().into()).await.unwrap_err(),
+        store.put_multipart(&path).await.unwrap_err(),
+        store.get(&path).await.unwrap_err(),
+        store.head(&path).await.unwrap_err(),
+        store.list(None).try_next().await.unwrap_err(),
+        store.list_with_delimiter(None).await.unwrap_err(),
+        store.copy(&path, &other).await.unwrap_err(),
+        store.delete(&path).await.unwrap_err(),
+    ]
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ranges_are_read_with_two_volumes_gone() {
+    let server = Server::start();
+    let store = server.bucket("tables").await;
+    let data = large_data();
+    store.put(&"whole".into(), data.clone().into()).await.unwrap();
+    let mut upload = store.put_multipart(&"parts".into()).await.unwrap();
+    upload.put_part(data.slice(..1_000_000).into()).await.unwrap();
+    upload.put_part(data.slice(1_000_000..).into()).await.unwrap();
+    upload.complete().await.unwrap();
+
+    let server = server.without_two_volumes();
+    let store = CairnStore::new(&server.client(), ACCOUNT, "tables").unwrap();
+    let ranges = [2_999_992..3_000_000, 4..100, 900_000..1_100_000, 50..60];
+    for path in [Path::from("whole"), Path::from("parts")] {
+        let pieces = store.get_ranges(&path, &ranges).await.unwrap();
+        assert_eq!(pieces.len(), ranges.len());
+        for (range, piece) in ranges.iter().zip(pieces) {
+            assert!(piece == data[range.start as usize..range.end as usize], "{path}: {range:?}");
+        }
+        assert!(store.get_range(&path, 1..2_999_999).await.unwrap() == data[1..2_999_999]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_object_that_lacks_two_chunks_is_copied() {
+    let server = Server::start();
+    let store = server.bucket("tables").await;
+    let (from, to) = (Path::from("from"), Path::from("to"));
+    store.put(&from, large_data().into()).await.unwrap();
+    for volume in [2, 5] {
+        for folder in fs::read_dir(server.volume(volume).join("chunks")).unwrap() {
+            for chunk in fs::read_dir(folder.unwrap().path()).unwrap() {
+                fs::remove_file(chunk.unwrap().path()).unwrap();
+            }
+        }
+    }
+    store.rename_if_not_exists(&from, &to).await.unwrap();
+    assert!(store.get(&to).await.unwrap().bytes().await.unwrap() == large_data());
+    assert!(matches!(store.head(&from).await, Err(Error::NotFound { .. })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_password_is_named() {
+    let server = Server::start();
+    server.bucket("tables").await;
+    let credentials = server.credentials();
+    let client = Client::builder()
+        .credentials(&credentials)
+        .user(credentials.user().clone(), UserKey::generate([7; 32]))
+        .build()
+        .unwrap();
+    let store = CairnStore::new(&client, ACCOUNT, "tables").unwrap();
+    let error = store.get(&"a".into()).await.unwrap_err();
+    assert!(matches!(error, Error::Unauthenticated { .. }), "{error}");
+    let text = error.to_string();
+    assert!(text.contains("password is wrong") && text.contains("check the credentials"), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_misspelt_bucket_is_named_and_not_created() {
+    let server = Server::start();
+    server.bucket("tables").await;
+    for (account, bucket) in [(ACCOUNT, "tabels"), ("defualt", "tables")] {
+        let store = CairnStore::new(&server.client(), account, bucket).unwrap();
+        for error in errors_of_all_calls(&store).await {
+            assert!(matches!(error, Error::NotFound { .. }), "{error}");
+            let text = error.to_string();
+            assert!(text.contains(bucket) && text.contains(account), "{text}");
+            assert!(text.contains("cairn bucket create"), "{text}");
+            assert!(error.source().unwrap().is::<cairn_client::Error>());
+        }
+    }
+}

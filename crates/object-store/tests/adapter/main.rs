@@ -1,0 +1,8 @@
+//! The adapter against real servers. `tests/run --long object-store` builds the binary and runs these.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod behaviour;
+mod conformance;
+mod failures;
+mod s3;
+mod server;
