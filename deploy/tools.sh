@@ -29,10 +29,10 @@ use_cross_rust() {
     export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
 }
 
-# cargo_deny CHECK...: checks the dependencies of both shipped workspaces.
+# cargo_deny CHECK...: checks the dependencies of the shipped workspaces.
 cargo_deny() {
     local manifest
-    for manifest in Cargo.toml crates/python/Cargo.toml; do
+    for manifest in Cargo.toml crates/{object-store,python}/Cargo.toml; do
         run_conda cargo-deny=0.19.0 cargo-deny --locked --manifest-path "$manifest" \
             check --config "$PWD/.deny.toml" "$@" || return
     done
