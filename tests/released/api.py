@@ -28,7 +28,7 @@ TREE = Path(__file__).resolve().parents[2]
 LAST_RELEASE = "2f7a978"
 
 # JSON is an unstable output of rustdoc. Only rustdoc gets the switch, so cargo's other results stay valid.
-RUSTDOC = '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@" -Z unstable-options --output-format json\n'
+RUSTDOC = '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@" -Z unstable-options --output-format json {}\n'
 
 # The compiler's own marker traits, which no program can name.
 UNNAMEABLE = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
@@ -39,7 +39,8 @@ Json = dict[str, Any]
 def documented(tree: Path, scratch: Path) -> dict[str, Json]:
     """Rustdoc's JSON of the library, and of the crates of the workspace that it depends on."""
     rustdoc = scratch / "rustdoc"
-    rustdoc.write_text(RUSTDOC)
+    # A release promises what its documentation shows. A path that this tree hides still compiles, and so is kept.
+    rustdoc.write_text(RUSTDOC.format("--document-hidden-items" if tree == TREE else ""))
     rustdoc.chmod(0o755)
     target = TREE / os.environ.get("CARGO_TARGET_DIR", "target") / "api"
     manifest = tomllib.loads((tree / "crates/client/Cargo.toml").read_text())
