@@ -168,6 +168,12 @@ async fn snapshots_are_verified_before_a_purge_and_not_at_the_start() {
         let node = cluster.open(0).await;
         assert_eq!(damaged_snapshots(&cluster), 0);
         let partition = data_partition(&node);
+        // A snapshot without a newer entry would only replace the intact one, which has the same index.
+        let has_newer_entry = || {
+            let metrics = partition.metrics();
+            metrics.snapshot.is_some() && metrics.last_applied > metrics.snapshot
+        };
+        wait_for("the first entry of the new term", has_newer_entry).await;
         crate::worker::maintenance::purge_log(&node, &partition).await;
         assert_eq!(damaged_snapshots(&cluster), 1);
         assert!(node.wal.purged(1).is_none());
