@@ -57,7 +57,7 @@ impl CairnStore {
                 let Self { account, bucket, .. } = self;
                 let advice = format!(
                     "check the names of the account {account} and the bucket {bucket}, or run \
-                     `cairn bucket create` first"
+                     `cairn bucket create {bucket} -a {account}` first"
                 );
                 (inner, advice)
             }
