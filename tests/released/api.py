@@ -33,6 +33,9 @@ RUSTDOC = '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@" -Z unstable-options --
 # The compiler's own marker traits, which no program can name.
 UNNAMEABLE = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
 
+# A server's side of `LocalConnector::add`. The library neither exports nor returns it, so no program can get one.
+UNOBTAINABLE = {("transport", "App")}
+
 Json = dict[str, Any]
 
 
@@ -117,6 +120,8 @@ class RustApi:
             return
         self.seen.add((crate, number))
         item = self.item(crate, number)
+        if (crate, item["name"]) in UNOBTAINABLE:
+            return
         [(kind, inner)] = item["inner"].items()
         name, is_open = f"{owner}{item['name']}", "non_exhaustive" in str(item["attrs"])
         if kind in ("struct", "variant"):
@@ -141,7 +146,8 @@ class RustApi:
 
     def members(self, crate: str, name: str, form: str, numbers: list[int | None], is_open: bool) -> None:
         public = [number for number in numbers if number is not None]
-        if not is_open:
+        # Hidden calls lead to gRPC messages, which are never exported but have the names of exported types.
+        if not is_open and crate != "proto":
             self.if_exported[name] = f" is exactly {form} {sorted(self.item(crate, it)['name'] for it in public)}"
         for number in public:
             self.describe(crate, number, f"{name}::")
