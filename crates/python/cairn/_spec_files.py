@@ -18,6 +18,10 @@ from .files import BLOCK_BYTES, Reader, Writer
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
 
+# Without this opcode, `_is_leaving_failed_block` would miss every failure, and incomplete files would be stored.
+if "WITH_EXCEPT_START" not in dis.opmap:
+    raise ImportError("cairn:// does not support this Python: upgrade cairn-store, or use CPython 3.11 to 3.14")
+
 
 class FileReader(AbstractBufferedFile):  # type: ignore[misc]
     """One version of an object. Unless the caller asks for one of fsspec's caches, it reads ahead as `Reader` does."""
