@@ -59,7 +59,7 @@ impl AuthorizedUser {
     }
 }
 
-/// The error for a denied action. It tells the reason, because the caller is in the resource's account, or has a role
+/// The error for a denied action. It gives the reason, because the caller is in the resource's account, or has a role
 /// that reaches all accounts.
 pub(super) fn denial(action: Action, reason: impl Display) -> Error {
     let message = format!("the user may not do this: {action}: {reason}");

@@ -51,7 +51,7 @@ impl ObjectRevisions<'_> {
         let authorship = record.authorship.get_or_insert_with(Authorship::unknown);
         let completer = authorship.writer.clone();
         let creator = upload.writer;
-        // The completer is the version's `writer` already, so an edit that tells of nobody else is dropped.
+        // The completer is the version's `writer` already, so an edit that names nobody else is dropped.
         authorship.edit = upload.edit.filter(|edit| {
             let has_earlier_writer = edit.other_writer_date > 0;
             !edit.writer.is_same(&completer) || has_earlier_writer
