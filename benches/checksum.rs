@@ -1,6 +1,6 @@
 //! Compares the speed of `multimd5` with the `md-5` crate, for one stream and for many.
 //!
-//! `cargo bench -p multimd5 --bench checksum`
+//! `cargo bench -p cairn-multimd5 --bench checksum`
 //!
 //! Rates drift with the CPU's clock and the machine's load, so only ratios matter. Each round runs every candidate once
 //! for a fraction of a millisecond. A cell is the median of the rounds' ratios. Rates are totals over all streams.

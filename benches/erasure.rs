@@ -1,6 +1,6 @@
 //! Compares the speed of the erasure kernels with `reed-solomon-erasure` (SIMD enabled) and with memcpy.
 //!
-//! `cargo bench -p erasure --bench erasure`
+//! `cargo bench -p cairn-erasure --bench erasure`
 //!
 //! Rates drift with the CPU's clock and the machine's load, so only ratios matter. Each round runs every candidate once
 //! for a fraction of a millisecond. A cell is the median of the rounds' ratios. The data is in cache, as it is when a

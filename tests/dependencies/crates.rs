@@ -4,17 +4,17 @@ use serde_json::Value;
 use std::{collections::BTreeMap, path::Path, process::Command};
 
 const PURE: [&str; 9] = [
-    "model",
-    "multimd5",
+    "cairn-model",
+    "cairn-multimd5",
     "cairn-cipher",
-    "erasure",
-    "stripe",
-    "placement",
-    "diagnosis",
+    "cairn-erasure",
+    "cairn-stripe",
+    "cairn-placement",
+    "cairn-diagnosis",
     "s3",
     "state",
 ];
-const RUNTIMES: [&str; 6] = ["tokio", "hyper", "tonic", "openraft", "disk", "transport"];
+const RUNTIMES: [&str; 6] = ["tokio", "hyper", "tonic", "openraft", "disk", "cairn-transport"];
 
 /// The packages of the product, as `cargo metadata` describes them.
 fn packages() -> Vec<Value> {
@@ -113,7 +113,17 @@ fn only_meta_depends_on_openraft() {
 #[test]
 fn the_gateway_reaches_the_cluster_only_through_the_client_library() {
     let uses = &dependencies()["gateway"];
-    let below = ["proto", "tonic", "prost", "meta", "chunk", "state", "stripe", "wal", "kvstore"];
+    let below = [
+        "cairn-proto",
+        "tonic",
+        "prost",
+        "meta",
+        "chunk",
+        "state",
+        "cairn-stripe",
+        "wal",
+        "kvstore",
+    ];
     assert_eq!(uses.iter().find(|d| below.contains(&d.as_str())), None);
     assert!(uses.iter().any(|d| d == "cairn-client"), "the test found no dependencies");
 }
