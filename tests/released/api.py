@@ -46,9 +46,10 @@ def documented(tree: Path, scratch: Path) -> dict[str, Json]:
     rustdoc.write_text(RUSTDOC.format("--document-hidden-items" if tree == TREE else ""))
     rustdoc.chmod(0o755)
     target = TREE / os.environ.get("CARGO_TARGET_DIR", "target") / "api"
-    manifest = tomllib.loads((tree / "crates/client/Cargo.toml").read_text())
-    own = [name for name in manifest["dependencies"] if (tree / "crates" / name).is_dir() and name != "boxed"]
-    packages = [f"--package={name}" for name in ("cairn-client", *own)]
+    manifests = {file.parent.name: tomllib.loads(file.read_text()) for file in tree.glob("crates/*/Cargo.toml")}
+    own = [name for name in manifests["client"]["dependencies"] if name in manifests and name != "boxed"]
+    # A crate's folder has the same name in every release, but its package has not.
+    packages = [f"--package={manifests[name]['package']['name']}" for name in ("client", *own)]
     # Cargo goes by the times of files, and would take the other tree's results for this tree's.
     subprocess.run(["cargo", "clean", "--quiet", "--workspace", f"--target-dir={target}"], cwd=tree, check=True)
     shutil.rmtree(target / "doc", ignore_errors=True)
