@@ -9,6 +9,10 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
+// This crate is portable, but every crate that is not depends on it. So a build fails once, and early.
+#[cfg(not(unix))]
+compile_error!("Cairn and its client library run only on Unix; on this target, use an S3 client");
+
 pub mod action;
 pub mod activity;
 mod auth;

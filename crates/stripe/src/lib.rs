@@ -26,7 +26,7 @@
 //! let block = [b"rn\0".as_slice(), &tail].concat();
 //! assert_eq!(seed.check(0, &block).unwrap().stripe_crc, stripe_crc);
 //! ```
-#![doc = include_str!("../../chunk/FORMAT.md")]
+#![doc = include_str!("../FORMAT.md")]
 #![forbid(unsafe_code)]
 
 mod block;

@@ -4,7 +4,7 @@ use crate::common::{ORIGIN, chunk, name};
 use model::Method;
 use stripe::ChunkVerifier;
 
-const FORMAT: &str = include_str!("../../../chunk/FORMAT.md");
+const FORMAT: &str = include_str!("../../FORMAT.md");
 
 #[test]
 fn the_worked_example_matches_the_code() {
