@@ -92,9 +92,9 @@ def python_tool(prepare: Callable[[], Environment]) -> Tool:
     return Tool("python3.11 python3.11-venv python3.11-dev python3-lib2to3", is_present, prepare)
 
 
-def other_python(suite: str, *options: str) -> Tool:
+def other_python(suite: str, *options: str, parent: Path = TESTS) -> Tool:
     """The environment of a suite whose versions conflict with tests/requirements.txt."""
-    requirements = TESTS / suite / "requirements.txt"
+    requirements = parent / suite / "requirements.txt"
     return python_tool(lambda: {"PATH": str(virtual_environment(suite, base_python(), requirements, *options))})
 
 
@@ -199,6 +199,7 @@ TOOLS = {
     "python": python_tool(lambda: {"PATH": str(clients_python().parent)}),
     "python-buckets": other_python("buckets", "--no-compile", "--no-deps"),
     "python-import": other_python("import", "--require-hashes"),
+    "python-s3fs": other_python("libraries", "--require-hashes", parent=installing.TREE / "benches"),
     "swift-sources": python_tool(swift_sources),
 
     "root": Tool(prepare=root),

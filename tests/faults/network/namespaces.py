@@ -49,10 +49,11 @@ class Network(Bridge):
             self.filter(host, "flush chain ip faults arriving")
 
     @contextlib.contextmanager
-    def throttled(self, host: int, rate: str) -> Iterator[None]:
+    def throttled(self, host: int, rate: str, queue: str = "burst 3000 latency 100ms") -> Iterator[None]:
+        """Limits a host's link in each direction. `rate` and `queue` are in the words of tc-tbf(8)."""
         devices = [("tc", f"to{host}"), (f"tc -n node{host}", "wire")]
         for tc, device in devices:
-            run(f"{tc} qdisc add dev {device} root tbf rate {rate} burst 3000 latency 100ms")
+            run(f"{tc} qdisc add dev {device} root tbf rate {rate} {queue}")
         try:
             yield
         finally:
