@@ -127,3 +127,26 @@ fn the_gateway_reaches_the_cluster_only_through_the_client_library() {
     assert_eq!(uses.iter().find(|d| below.contains(&d.as_str())), None);
     assert!(uses.iter().any(|d| d == "cairn-client"), "the test found no dependencies");
 }
+
+#[test]
+fn the_library_has_no_dependency_of_servers_and_chooses_no_provider_for_rustls() {
+    let output = Command::new(env!("CARGO"))
+        .args(["tree", "--offline", "--package", "cairn-client", "--edges", "normal"])
+        .args(["--prefix", "none", "--format", "{p}|{f}|", "--manifest-path"])
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"))
+        .output()
+        .expect("cargo runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let tree = String::from_utf8_lossy(&output.stdout);
+    let features_of = |krate: &str| {
+        let line = tree.lines().find(|line| line.starts_with(&format!("{krate} v")))?;
+        line.split('|').nth(1)
+    };
+    for krate in ["axum", "metrics-exporter-prometheus", "metrics-util", "signal-hook-registry"] {
+        assert_eq!(features_of(krate), None, "the library depends on {krate}");
+    }
+    assert_eq!(features_of("cairn-transport"), Some(""));
+    assert_eq!(features_of("tonic"), Some("codegen"));
+    assert_eq!(features_of("hyper"), Some("client,default,http1,http2"));
+    assert_eq!(features_of("rustls"), Some("std"));
+}

@@ -1,10 +1,16 @@
 //! The server of a process (`App`): all its services, behind one listener.
 
-use crate::{Gate, Io, Secret, VolumeQueue, preface::PrefaceTimeout, tls::MaybeTlsStream, trace};
+pub(crate) mod listen;
+mod preface;
+
+use crate::{
+    Body, Gate, HttpHandler, Io, Secret, VolumeQueue,
+    exchange::{HEADER_TIMEOUT, LAG, PADDING, boxed, text},
+    tls::accept::MaybeTlsStream,
+    trace,
+};
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header};
-use http_body_util::{BodyExt, Full, combinators::UnsyncBoxBody};
 use hyper::body::Incoming;
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
@@ -12,6 +18,7 @@ use hyper_util::{
 };
 use metrics_exporter_prometheus::PrometheusHandle;
 use model::{Error, ErrorKind, Subject};
+use preface::PrefaceTimeout;
 use std::{
     convert::Infallible,
     net::IpAddr,
@@ -24,38 +31,6 @@ use std::{
 use tokio_rustls::TlsAcceptor;
 use tower_service::Service;
 use tracing::Instrument;
-
-/// The type-erased error of a [`Body`].
-pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
-
-/// The body of an HTTP response.
-pub type Body = UnsyncBoxBody<Bytes, BoxError>;
-
-/// Creates a body from bytes in memory.
-pub fn full_body(bytes: impl Into<Bytes>) -> Body {
-    Full::new(bytes.into()).map_err(|never: Infallible| match never {}).boxed_unsync()
-}
-
-/// Converts any body to a [`Body`].
-pub(crate) fn boxed<B>(body: B) -> Body
-where
-    B: hyper::body::Body<Data = Bytes> + Send + 'static,
-    B::Error: std::error::Error + Send + Sync + 'static,
-{
-    body.map_err(Into::into).boxed_unsync()
-}
-
-/// Serves HTTP requests other than gRPC. The request's extensions contain the authenticated [`Caller`](crate::Caller);
-/// the handler authorizes it.
-pub trait HttpHandler: Send + Sync + 'static {
-    /// Handles a request.
-    fn handle(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>>;
-
-    /// The queues at the handler's volumes.
-    fn queues(&self) -> Vec<VolumeQueue> {
-        Vec::new()
-    }
-}
 
 /// A daemon's readiness check; `Err` has the reason.
 pub type Health = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
@@ -90,12 +65,6 @@ pub struct PlaintextMarker;
 #[derive(Debug, Clone, Copy)]
 pub struct PeerAddress(pub IpAddr);
 
-/// The header of a liveness check that the server returns, so that packets of full size travel both ways.
-pub(crate) const PADDING: header::HeaderName = header::HeaderName::from_static("x-cairn-padding");
-
-/// The header of a probe's response with the server's [lag](crate::load::lag), in milliseconds.
-pub(crate) const LAG: header::HeaderName = header::HeaderName::from_static("x-cairn-lag");
-
 const TLS_REQUIRED: &str = "this cluster requires TLS: pass `--cluster-tls used` to daemons and commands that use \
  the cluster secret, and add the public key line from `cairn secret status FILE` to credentials \
  files";
@@ -103,10 +72,6 @@ const TLS_REQUIRED: &str = "this cluster requires TLS: pass `--cluster-tls used`
 /// The size of a connection's read buffer. A `Bytes` slice keeps its whole buffer in memory, so with larger buffers
 /// small slices would cost several times their size.
 const BUFFER_BYTES: usize = 64 * 1024;
-
-/// The timeout for a request's headers, counted from the end of the previous request. It also closes idle
-/// connections.
-pub(crate) const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl App {
     /// Creates an app whose services require authentication. The health and metrics endpoints do not.
@@ -334,12 +299,4 @@ impl App {
 fn reject_call(error: &Error) -> Response<Body> {
     let response: Response<tonic::body::Body> = proto::to_status(error).into_http();
     response.map(boxed)
-}
-
-pub(crate) fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Body> {
-    let mut response = Response::new(full_body(body));
-    *response.status_mut() = status;
-    let plain = header::HeaderValue::from_static("text/plain; charset=utf-8");
-    response.headers_mut().insert(header::CONTENT_TYPE, plain);
-    response
 }

@@ -1,14 +1,16 @@
 //! Networking for all daemons and clients: listening, connecting, authenticating callers, and health endpoints.
 //!
 //! One listener serves all of a process's traffic: gRPC over HTTP/2, chunk data over HTTP/1.1, `/health/live`,
-//! `/health/ready` and `/metrics`. Servers accept any [`Listener`] and a shutdown future, and clients any [`Connect`].
+//! `/health/ready` and `/metrics`. Servers accept any `Listener` and a shutdown future, and clients any [`Connect`].
 //! In production these use TCP, within one process direct calls and pipes ([`LocalConnector`]), and in a simulation a
 //! simulated network.
 //!
-//! The crate implements no service itself; daemons pass theirs in as an [`App`].
+//! The crate implements no service itself; daemons pass theirs in as an [`App`]. Listening and serving need the
+//! feature `server`, which the client library leaves off.
 #![forbid(unsafe_code)]
 
 pub mod activity;
+#[cfg(feature = "server")]
 mod app;
 mod authenticator;
 mod budget;
@@ -17,16 +19,17 @@ mod cache;
 mod capability;
 mod channel;
 mod connect;
+mod exchange;
 mod forwarded;
 mod guarded_body;
 mod interceptor;
 mod io;
 mod keys;
-mod listen;
 pub mod load;
 mod local;
+#[cfg(not(feature = "server"))]
+mod no_app;
 mod pool;
-mod preface;
 mod relay;
 mod renewable;
 mod seal;
@@ -38,11 +41,14 @@ mod token;
 mod trace;
 mod volume_queue;
 
+#[cfg(feature = "server")]
 pub use app::{
-    App, Body, BoxError, Health, HttpHandler, PeerAddress, PlaintextMarker, Warnings, full_body,
+    App, Health, PeerAddress, PlaintextMarker, Warnings,
+    listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp},
 };
 pub use authenticator::{
-    AdmittedCall, Bearer, Caller, Gate, Seconds, SupervisedCall, UserSupervisor, denied, revoked,
+    AdmittedCall, Bearer, Caller, Gate, Seconds, SupervisedCall, UserSupervisor, denied,
+    denied_to_access_key, revoked,
 };
 pub use budget::{ACCOUNT_HEADER, AccountTag, Budget, Permit, Tenant, network};
 pub use buffers::{BUFFERS, Buffer, BufferPool};
@@ -52,13 +58,15 @@ pub use capability::{
 };
 pub use channel::Channel;
 pub use connect::{Connect, LocalConnector, TcpConnector};
+pub use exchange::{Body, BoxError, HttpHandler, full_body};
 pub use forwarded::is_forwarded;
 pub use guarded_body::guarded_body;
 pub use interceptor::{AuthInterceptor, channel};
 pub use io::{BoxIo, Io};
 pub use keys::{AccessKey, Keys, SecretError, read_private, write_private};
-pub use listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp};
 pub use local::InProcessMarker;
+#[cfg(not(feature = "server"))]
+pub use no_app::App;
 pub use pool::{
     ERROR_KIND, HttpPool, PoolError, ProbeResponse, ProbeSize, SHORT_READ, SHORT_READ_BYTES,
 };
@@ -69,5 +77,5 @@ pub use secret::Secret;
 pub use task::in_own_task;
 pub use time::ClusterTime;
 pub use tls::{PublicKey, TlsConnector, connection_problem};
-pub use token::{Claims, Delegation, TokenKey};
+pub use token::{Claims, Delegation, KeyClaim, TokenKey, login_proof};
 pub use volume_queue::VolumeQueue;

@@ -2,7 +2,7 @@
 
 use crate::{
     App, Bearer, BoxIo, Connect, VolumeQueue,
-    app::{self, HEADER_TIMEOUT, LAG, PADDING},
+    exchange::{self, HEADER_TIMEOUT, LAG, PADDING},
     local,
 };
 use boxed::boxed;
@@ -103,6 +103,11 @@ struct PoolState {
 }
 
 impl HttpPool {
+    /// Whether requests carry a key or a token.
+    pub fn has_bearer(&self) -> bool {
+        self.shared.bearer.header().is_some()
+    }
+
     /// Creates a pool over a connector. Every request sends `bearer`.
     pub fn new(connector: Arc<dyn Connect>, bearer: impl Into<Bearer>) -> Self {
         let client = Client::builder(TokioExecutor::new())
@@ -150,7 +155,7 @@ impl HttpPool {
         };
         let padding = HeaderValue::from_maybe_shared(Bytes::from_static(padding)).ok()?;
         let request = Request::get("/health/live").header(PADDING, padding);
-        let request = request.body(app::full_body("")).ok()?;
+        let request = request.body(exchange::full_body("")).ok()?;
         let (head, body) = self.send(address, request).await.ok()?.into_parts();
         // The connection is reused only after its body was read.
         drop(Limited::new(body, FULL_PADDING.len()).collect().await);
@@ -170,8 +175,8 @@ impl HttpPool {
         request: Request<()>,
     ) -> Result<Response<crate::Body>, PoolError> {
         let Some(app) = self.shared.connector.local(address) else {
-            let sent = self.send(address, request.map(|()| app::full_body(""))).boxed();
-            return Ok(sent.await?.map(app::boxed));
+            let sent = self.send(address, request.map(|()| exchange::full_body(""))).boxed();
+            return Ok(sent.await?.map(exchange::boxed));
         };
         Ok(self.call(app, request.map(|()| tonic::body::Body::empty())).await)
     }
@@ -195,7 +200,7 @@ impl HttpPool {
                 on_continue();
             }
         });
-        Ok(self.send(address, request).await?.map(app::boxed))
+        Ok(self.send(address, request).await?.map(exchange::boxed))
     }
 
     async fn call(
@@ -205,7 +210,7 @@ impl HttpPool {
     ) -> Response<crate::Body> {
         self.add_credentials(request.headers_mut());
         let cancelled_response =
-            || app::text(StatusCode::INTERNAL_SERVER_ERROR, "the request was cancelled\n");
+            || exchange::text(StatusCode::INTERNAL_SERVER_ERROR, "the request was cancelled\n");
         local::call_in_process(app, request).await.unwrap_or_else(cancelled_response)
     }
 

@@ -4,7 +4,7 @@
 
 use crate::{
     Body, Caller, HttpHandler, HttpPool, VolumeQueue,
-    app::{boxed, full_body, text},
+    exchange::{boxed, full_body, text},
 };
 use futures::future::BoxFuture;
 use http::{Method, Request, Response, StatusCode};

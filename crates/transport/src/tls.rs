@@ -3,37 +3,32 @@
 //! A cluster has one Ed25519 key, derived from its secret file. Daemons present it as a raw public key (RFC
 //! 7250), and callers pin its 32 bytes, so nothing expires.
 
-mod accept;
+#[cfg(feature = "server")]
+pub(crate) mod accept;
+mod provider;
 mod wording;
 
-pub(crate) use accept::MaybeTlsStream;
 pub use wording::connection_problem;
 
 use crate::{App, BoxIo, Connect, Secret};
 use futures::{FutureExt, future::BoxFuture};
 use model::error_condition::OTHER_PUBLIC_KEY;
-use ring::signature::{Ed25519KeyPair, KeyPair};
+use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use std::{fmt, io, net::Ipv4Addr, str::FromStr, sync::Arc, time::Duration};
 use tokio::io::BufReader;
-use tokio_rustls::{
-    TlsAcceptor,
-    rustls::{
-        self, ClientConfig, DigitallySignedStruct, ServerConfig, SignatureScheme,
-        client::{
-            Resumption,
-            danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-        },
-        crypto::{self, CryptoProvider, ring::cipher_suite},
-        pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName, UnixTime},
-        server::AlwaysResolvesServerRawPublicKeys,
-        sign::CertifiedKey,
-        version::TLS13,
+use tokio_rustls::rustls::{
+    self, CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme,
+    client::{
+        Resumption,
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
+    crypto::CryptoProvider,
+    pki_types::{CertificateDer, ServerName, UnixTime},
+    version::TLS13,
 };
 
-/// The DER prefixes of a public and a private Ed25519 key (RFC 8410). The key's 32 bytes follow.
+/// The DER prefix of a public Ed25519 key (RFC 8410). The key's 32 bytes follow.
 const PUBLIC_DER: &[u8] = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
-const PRIVATE_DER: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 
 /// The size of the read buffer. Without one, rustls would make a system call for every 4 KiB.
 const READ_BYTES: usize = 64 * 1024;
@@ -86,34 +81,6 @@ impl Secret {
     pub fn trusted_keys(&self) -> Vec<PublicKey> {
         self.identities().iter().map(PublicKey::of).collect()
     }
-
-    pub(crate) fn acceptor(&self) -> Result<TlsAcceptor, rustls::Error> {
-        let private = PrivatePkcs8KeyDer::from([PRIVATE_DER, &self.identities()[0]].concat());
-        let key = CertifiedKey::new(
-            vec![self.public_key().der().into()],
-            crypto::ring::sign::any_eddsa_type(&private)?,
-        );
-        let mut config = ServerConfig::builder_with_provider(provider())
-            .with_protocol_versions(&[&TLS13])?
-            .with_no_client_auth()
-            .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(Arc::new(key))));
-        config.send_tls13_tickets = 0;
-        Ok(Arc::new(config).into())
-    }
-}
-
-/// The crypto provider, with the cheapest cipher first.
-#[expect(
-    deprecated,
-    reason = "this provider has no post-quantum key exchange, but it builds without cmake"
-)]
-fn provider() -> Arc<CryptoProvider> {
-    let cipher_suites =
-        vec![cipher_suite::TLS13_AES_128_GCM_SHA256, cipher_suite::TLS13_CHACHA20_POLY1305_SHA256];
-    // Every release has X25519. Rustls prefers P-384 whenever both sides have it, in whatever order, and those handshakes
-    // took half of the processor time in a burst of new connections.
-    let kx_groups = vec![crypto::ring::kx_group::X25519];
-    Arc::new(CryptoProvider { cipher_suites, kx_groups, ..crypto::ring::default_provider() })
 }
 
 /// Adds TLS to another connector's connections, and accepts only daemons with a trusted key.
@@ -125,16 +92,19 @@ pub struct TlsConnector {
 impl TlsConnector {
     /// Creates a connector that trusts `keys`.
     pub fn new(inner: Arc<dyn Connect>, keys: Vec<PublicKey>) -> Self {
-        let provider = provider();
-        let mut config = ClientConfig::builder_with_provider(provider.clone())
-            .with_protocol_versions(&[&TLS13])
-            .expect("the provider has ciphers of TLS 1.3")
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(PinnedKeyVerifier { keys, provider }))
-            .with_no_client_auth();
-        config.resumption = Resumption::disabled();
-        Self { inner, tls: Arc::new(config).into() }
+        Self { inner, tls: client_config(provider::for_clients(), keys).into() }
     }
+}
+
+fn client_config(provider: CryptoProvider, keys: Vec<PublicKey>) -> Arc<ClientConfig> {
+    let mut config = ClientConfig::builder_with_provider(Arc::new(provider))
+        .with_protocol_versions(&[&TLS13])
+        .expect("the provider has ciphers of TLS 1.3")
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(PinnedKeyVerifier { keys }))
+        .with_no_client_auth();
+    config.resumption = Resumption::disabled();
+    Arc::new(config)
 }
 
 impl Connect for TlsConnector {
@@ -166,7 +136,6 @@ impl Connect for TlsConnector {
 #[derive(Debug)]
 struct PinnedKeyVerifier {
     keys: Vec<PublicKey>,
-    provider: Arc<CryptoProvider>,
 }
 
 impl ServerCertVerifier for PinnedKeyVerifier {
@@ -203,13 +172,14 @@ impl ServerCertVerifier for PinnedKeyVerifier {
         key: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        crypto::verify_tls13_signature_with_raw_key(
-            message,
-            &key.as_ref().into(),
-            signature,
-            algorithms,
-        )
+        let key = key.strip_prefix(PUBLIC_DER).ok_or(CertificateError::BadEncoding)?;
+        if signature.scheme != SignatureScheme::ED25519 {
+            return Err(rustls::PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme.into());
+        }
+        UnparsedPublicKey::new(&ED25519, key)
+            .verify(message, signature.signature())
+            .map_err(|_| CertificateError::BadSignature)?;
+        Ok(HandshakeSignatureValid::assertion())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -221,23 +191,18 @@ impl ServerCertVerifier for PinnedKeyVerifier {
 mod tests {
     use super::*;
     use crate::{HttpPool, TcpConnector, full_body};
+    use accept::MaybeTlsStream;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     #[tokio::test]
     async fn a_client_of_an_earlier_release_gets_the_cheap_key_exchange() {
         let secret = Secret::new([1; 32]);
-        let kx_groups = crypto::ring::ALL_KX_GROUPS.to_vec();
-        let earlier = Arc::new(CryptoProvider { kx_groups, ..CryptoProvider::clone(&provider()) });
-        let verifier = PinnedKeyVerifier { keys: secret.trusted_keys(), provider: earlier.clone() };
-        let config = ClientConfig::builder_with_provider(earlier)
-            .with_protocol_versions(&[&TLS13])
-            .unwrap()
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier))
-            .with_no_client_auth();
+        let kx_groups = rustls::crypto::ring::ALL_KX_GROUPS.to_vec();
+        let earlier = CryptoProvider { kx_groups, ..accept::provider() };
+        let config = client_config(earlier, secret.trusted_keys());
         let (near, far) = tokio::io::duplex(READ_BYTES);
         let name = ServerName::from(Ipv4Addr::UNSPECIFIED);
-        let client = tokio_rustls::TlsConnector::from(Arc::new(config)).connect(name, near);
+        let client = tokio_rustls::TlsConnector::from(config).connect(name, near);
         let (client, server) = tokio::join!(client, secret.acceptor().unwrap().accept(far));
         server.unwrap();
         let group = client.unwrap().get_ref().1.negotiated_key_exchange_group().unwrap();

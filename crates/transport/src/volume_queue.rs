@@ -23,7 +23,8 @@ pub struct VolumeQueue {
 }
 
 impl VolumeQueue {
-    pub(crate) fn write_all(queues: &[Self], headers: &mut HeaderMap) {
+    /// Reports the queues that are not empty in the headers of a response.
+    pub fn write_all(queues: &[Self], headers: &mut HeaderMap) {
         let busy = queues.iter().filter(|queue| queue.length > 0).take(MAX_VOLUMES);
         let texts = busy.map(|it| format!("{}:{}:{}", it.volume.0, it.length, it.stored_chunks));
         if let Ok(value) = HeaderValue::try_from(Vec::from_iter(texts).join(" ")) {
