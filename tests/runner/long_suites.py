@@ -136,6 +136,7 @@ SUITES = {
     "python": [Step("python/run")],
     "object-store": [Step("cargo test --locked --manifest-path ../crates/object-store/Cargo.toml", "curl",
                           variables={"CARGO_TARGET_DIR": str(TARGET / "object-store")})],
+    "publishing": [Step(f"{PYTHON} packaging/publishing.py", "git")],
     "buckets": [Step("python buckets/main.py", "python-buckets minio")],
     "containers": [pytest("packaging/containers", "--timeout=0 -o tmp_path_retention_policy=none",
                           f"python {IMAGE_TOOLS} compose minio mc haproxy mmdebstrap strace systemd", static_binary,
