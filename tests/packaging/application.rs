@@ -11,6 +11,7 @@ use cairn_object_store::{
 use std::{env, error::Error, fs};
 
 /// Panics if Cairn has enabled a second provider of rustls.
+#[allow(deprecated, reason = "applications still call it")]
 fn configure_own_tls() {
     let roots = rustls::RootCertStore::empty();
     rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
