@@ -170,7 +170,9 @@ fn in_bucket_terms(cause: &(dyn std::error::Error + 'static)) -> String {
     let condition = match cause.downcast_ref::<client::Error>() {
         Some(client::Error::NoSuchContainer(_)) if !says_bucket() => return message,
         Some(client::Error::NoSuchContainer(_)) => {
-            return message.replacen("there is no container", "there is no bucket with the ID", 1);
+            let has_names = message.contains(" in account ");
+            let bucket = if has_names { "no bucket" } else { "no bucket with the ID" };
+            return message.replacen("no container", bucket, 1);
         }
         Some(error) => error.condition(),
         None => cause.downcast_ref().and_then(model::Error::condition),
@@ -192,6 +194,7 @@ impl From<anyhow::Error> for ErrorReport {
             Vec::from_iter(error.chain().map(in_bucket_terms)).join(": ")
         };
         if error.chain().any(is_rejected_login) {
+            message = message.replacen(model::error_condition::CHECK_CREDENTIALS, "", 1);
             message += "; check the credentials file. If its password was changed, or a restore went back \
                         to before its user existed, create another user with `cairn user create \
                         USER --role ROLE --secret-file SECRET_FILE --meta HOST:PORT --out FILE`";

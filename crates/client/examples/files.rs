@@ -3,7 +3,7 @@
 //! `cargo run --example files -- ACCOUNT CONTAINER FILE`, with a credentials file as for the command line.
 #![allow(clippy::print_stdout, reason = "an example shows its results")]
 
-use cairn_client::{Client, Condition, Source};
+use cairn_client::{Client, Condition, Credentials, Source};
 use futures::TryStreamExt;
 
 #[tokio::main]
@@ -12,7 +12,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [account, container, path] = arguments.as_slice() else {
         return Err("usage: files ACCOUNT CONTAINER FILE".into());
     };
-    let container = Client::from_env()?.container(&account.parse()?, &container.parse()?);
+    // Without `autocreate(false)`, a misspelt container would be created.
+    let builder = Client::builder().credentials(&Credentials::from_env()?).autocreate(false);
+    let container = builder.build()?.container(&account.parse()?, &container.parse()?);
 
     let file = Source::file(path).await?;
     let name = file.name().ok_or("the file's name is not a valid object name")?;

@@ -1,6 +1,9 @@
 //! Errors, grouped by what the caller can do about them.
 
+mod advice;
 mod to_io;
+
+pub(crate) use advice::network_advice;
 
 use model::{
     ErrorCondition, ErrorKind, ReplicaRefusal, Subject, TraceId, VolumeId,

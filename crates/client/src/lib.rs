@@ -1,17 +1,18 @@
 //! The client library of Cairn. It erasure-codes objects in your process, and talks straight to the servers that hold
 //! the disks. It needs Unix and a tokio runtime.
 //!
-//! A [`Client`] needs the addresses of metadata nodes, a user name and that user's key. They come from the
-//! credentials file that `cairn server` and `cairn user create --out` write ([`Client::from_env`],
-//! [`Client::from_credentials`]), or from [`Client::builder`]. Calls with options return a builder that you await. A
+//! A [`Client`] needs the addresses of metadata nodes, and either an [S3 access key](guide#access-keys) or a user name and
+//! that user's key. They come from variables, from the credentials file that `cairn server` and
+//! `cairn user create --out` write ([`Client::from_env`], [`Client::from_credentials`]), or from [`Client::builder`].
+//! Calls with options return a builder that you await. A
 //! *container* is what S3 calls a bucket, *properties* are user metadata, and a *description* is all of an object's metadata.
 //!
 //! ```no_run
-//! use cairn_client::{Client, Error, Source};
+//! use cairn_client::{Client, Credentials, Error, Source};
 //! use futures::TryStreamExt;
 //!
 //! # async fn example() -> Result<(), Error> {
-//! let client = Client::from_env()?;
+//! let client = Client::builder().credentials(&Credentials::from_env()?).autocreate(false).build()?;
 //! let photos = client.container(&"acme".parse()?, &"photos".parse()?);
 //!
 //! let name = "2026/cat.jpg".parse()?;
@@ -30,6 +31,10 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! After a login with a password, an upload creates a missing container, even a misspelt one. To get
+//! [`Error::NoSuchContainer`] instead, as with an access key, add [`autocreate(false)`](PutObject::autocreate) to the
+//! upload or to the [client's builder](ClientBuilder::autocreate).
 //!
 //! A download returns the exact bytes or an error. A failed upload leaves no object, except after
 //! [`Error::Indeterminate`], when the caller must check. The variants of [`Error`] describe what a caller

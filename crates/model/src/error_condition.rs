@@ -20,6 +20,9 @@ pub const FROZEN_UNTIL_THAWED: &str = "is frozen until somebody thaws it";
 /// Ends the rejection of a snapshot of a frozen container.
 pub const FROZEN_FOR_GOOD: &str = "is frozen for good";
 
+/// The client library's advice after a wrong password. The command line replaces it with its own.
+pub const CHECK_CREDENTIALS: &str = "; check the credentials that the client was created with";
+
 /// Begins the only conflicts about a container that end with a name. Add no other such conflict.
 const OTHER_JOB: &str = "another job ";
 

@@ -5,7 +5,7 @@ use crate::{
     rpc::metadata::{CallRoute, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccountName, Claim, Container, ContainerId, ContainerName, DocumentKind, level};
+use model::{AccountName, Claim, Container, ContainerName, DocumentKind, level};
 use proto::{
     convert::document_kind_to,
     v1::{self, buckets_client::BucketsClient},
@@ -36,7 +36,8 @@ impl Client {
         kind: DocumentKind,
         document: Option<Vec<u8>>,
     ) -> Result<(), Error> {
-        let (metadata, route) = (&self.inner.metadata, CallRoute::Slot(container.id.slot()));
+        let (metadata, route) =
+            (&self.inner.metadata, CallRoute::container(&container.account, &container.name));
         // A request that leaves the change incomplete has removed 1,000 queued events. The queue is bounded, so the
         // loop terminates.
         loop {
@@ -70,7 +71,7 @@ impl Client {
         container: &ContainerName,
         kind: DocumentKind,
     ) -> Result<Option<(u64, Vec<u8>)>, Error> {
-        let route = CallRoute::Slot(ContainerId::of(account, container).slot());
+        let route = CallRoute::container(account, container);
         let request = v1::GetDocumentRequest {
             account: account.to_string(),
             container: container.to_string(),

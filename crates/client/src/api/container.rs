@@ -79,7 +79,8 @@ impl Client {
         container: &ContainerName,
     ) -> Result<(), Error> {
         let metadata = &self.inner.metadata;
-        let (route, request_id) = (self.handle(account, container).route(), metadata.request_id());
+        let handle = self.handle(account, container);
+        let (route, request_id) = (handle.route(), metadata.request_id());
         let (account, container) = (account.to_string(), container.to_string());
         if self.rules.is_some() {
             let (rules, level) = (rules_to(self.rules), level::VERSIONS);
@@ -145,7 +146,7 @@ impl CreateContainer {
             return self.handle.lock(lock, Some(create)).await;
         }
         let route = self.handle.route();
-        let metadata = self.handle.metadata;
+        let metadata = &self.handle.metadata;
         let request = v1::CreateContainerRequest {
             request_id: metadata.request_id(),
             account: self.handle.account.to_string(),
@@ -257,7 +258,7 @@ impl UpdateContainer {
 
     async fn run(self) -> Result<(), Error> {
         let route = self.handle.route();
-        let metadata = self.handle.metadata;
+        let metadata = &self.handle.metadata;
         let request = v1::UpdateContainerRequest {
             request_id: metadata.request_id(),
             account: self.handle.account.to_string(),

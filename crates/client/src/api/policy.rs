@@ -173,7 +173,7 @@ async fn queue(
     check_count(batch.len(), response.outcomes.len())?;
     let outcome = |o: v1::change_policies_response::Outcome| match o.outcome {
         Some(Outcome::Change(change)) => PolicyChange::from_message(change),
-        Some(Outcome::Failed(failure)) => Err(metadata.embedded_error(failure)),
+        Some(Outcome::Failed(failure)) => Err(metadata.embedded_error(route, failure)),
         None => Err(Error::internal("the response lacks the result for an object")),
     };
     Ok(response.outcomes.into_iter().map(outcome).collect())

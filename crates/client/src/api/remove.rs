@@ -203,7 +203,7 @@ impl RemoveObjects {
         check_count(items.len(), response.outcomes.len())?;
         let outcome = |o: v1::remove_objects_response::Outcome| match o.outcome {
             Some(Outcome::Removed(removal)) => Ok(removal.try_into()?),
-            Some(Outcome::Failed(failure)) => Err(model::Error::from(failure).into()),
+            Some(Outcome::Failed(failure)) => Err(metadata.embedded_error(route, failure)),
             None => Err(Error::internal("the response lacks the result for an object")),
         };
         Ok(response.outcomes.into_iter().map(outcome).collect())

@@ -11,7 +11,11 @@ mod lease;
 use crate::{
     Client, Error, Removed,
     builder::awaitable,
-    rpc::{container_handle::ContainerHandle, context::ClientContext, metadata::call},
+    rpc::{
+        container_handle::ContainerHandle,
+        context::ClientContext,
+        metadata::{CallRoute, call},
+    },
 };
 use boxed::boxed;
 use entries::VersionCursor;
@@ -84,7 +88,9 @@ impl Client {
                 container: container.to_string(),
                 job: None,
             };
-            let (metadata, route) = (&handle.metadata, handle.route());
+            // Not the handle's route, whose error would advise creating the container.
+            let route = CallRoute::Slot(ContainerId::of(account, container).slot());
+            let metadata = &handle.metadata;
             let response =
                 call!(metadata, route, Write, MetadataClient::discard_snapshot, request).await?;
             removed.versions += u64::from(response.versions);

@@ -82,7 +82,7 @@ async fn delete_batch(
     check_count(objects.len(), response.outcomes.len())?;
     let outcome = |o: v1::delete_objects_response::Outcome| match o.outcome {
         Some(Outcome::Deleted(deleted)) => Ok(deleted.into()),
-        Some(Outcome::Failed(failure)) => Err(model::Error::from(failure).into()),
+        Some(Outcome::Failed(failure)) => Err(metadata.embedded_error(route, failure)),
         None => Err(Error::internal("the response lacks the result for an object")),
     };
     Ok(response.outcomes.into_iter().map(outcome).collect())

@@ -6,8 +6,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    AccountName, ContainerId, ContainerName, Event, EventId, Job, JobId, JobKind, JobStep,
-    ReplicationStatus, level,
+    AccountName, ContainerName, Event, EventId, Job, JobId, JobKind, JobStep, ReplicationStatus,
+    level,
 };
 use proto::v1::{self, buckets_client::BucketsClient, list_replications_request::Kind};
 use std::sync::Arc;
@@ -23,10 +23,6 @@ impl Client {
     pub fn jobs(&self) -> Jobs {
         Jobs { metadata: self.inner.metadata.clone() }
     }
-}
-
-fn container_route(account: &AccountName, container: &ContainerName) -> CallRoute {
-    CallRoute::Slot(ContainerId::of(account, container).slot())
 }
 
 impl Jobs {
@@ -84,7 +80,7 @@ impl Jobs {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Vec<Job>, Error> {
-        let route = container_route(account, container);
+        let route = CallRoute::container(account, container);
         let request =
             v1::ShowJobsRequest { account: account.to_string(), container: container.to_string() };
         let jobs =
@@ -106,7 +102,7 @@ impl Jobs {
             holder: holder.0.to_vec(),
             step: Some(step.into()),
         };
-        let route = container_route(&job.account, &job.container);
+        let route = CallRoute::container(&job.account, &job.container);
         let job =
             call!(self.metadata, route, Write, BucketsClient::record_job, request, level::EVENTS);
         Ok(job.await?.try_into()?)
@@ -139,7 +135,7 @@ impl Jobs {
             container: container.to_string(),
             limit,
         };
-        let route = container_route(account, container);
+        let route = CallRoute::container(account, container);
         let page =
             call!(self.metadata, route, Read, BucketsClient::list_events, request, level::EVENTS);
         let with_alias = |mut event: v1::Event| {
@@ -164,7 +160,7 @@ impl Jobs {
             container: container.to_string(),
             through: Some(through.into()),
         };
-        let route = container_route(account, container);
+        let route = CallRoute::container(account, container);
         call!(self.metadata, route, Write, BucketsClient::events_done, request, level::EVENTS)
             .await?;
         Ok(())

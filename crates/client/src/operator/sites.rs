@@ -255,7 +255,8 @@ impl Sites {
             bucket: bucket.map(ToString::to_string),
         };
         let metadata = &self.client.inner.metadata;
-        let route = bucket.map_or(DIRECTORY, |bucket| self.client.handle(account, bucket).route());
+        let handle = bucket.map(|bucket| self.client.handle(account, bucket));
+        let route = handle.as_ref().map_or(DIRECTORY, |handle| handle.route());
         match call!(
             metadata,
             route,

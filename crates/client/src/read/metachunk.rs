@@ -290,12 +290,20 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
                 None => format!("position {position}: {loss}"),
             })
             .collect();
+        let advice = self.losses.iter().find_map(|(position, loss)| {
+            let volume = self.source(*position)?.volume;
+            if !volume.up || !loss.is_transient() {
+                return None;
+            }
+            self.context.servers.advice_if_unreachable(&volume.address, &loss.to_string())
+        });
         let message = format!(
-            "stripe {} of metachunk {} cannot be read: fewer than {} intact fragments remain; {}",
+            "stripe {} of metachunk {} cannot be read: fewer than {} intact fragments remain; {}{}",
             stripe.number(),
             self.number,
             self.method.data(),
-            reasons.join("; ")
+            reasons.join("; "),
+            advice.unwrap_or_default()
         );
         if self.losses.iter().any(|(_, loss)| loss.is_transient()) {
             Error::unavailable(message)

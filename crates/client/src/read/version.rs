@@ -82,8 +82,9 @@ impl ReadMetadata for VersionMetadata {
             ids: self.ids.lock().iter().map(|id| id.0.to_vec()).collect(),
         };
         // The client's deadline does not limit a download.
-        let (metadata, route) = (self.handle.metadata.without_deadline(), self.handle.route());
+        let (metadata, handle) = (self.handle.metadata.without_deadline(), self.handle.clone());
         Box::pin(async move {
+            let route = handle.route();
             let response =
                 call!(metadata, route, Read, MetadataClient::keep_content, request).await;
             Some(response.map_or(KEEP_RETRY_DELAY, |response| {

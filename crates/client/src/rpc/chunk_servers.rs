@@ -272,6 +272,11 @@ impl ChunkClient {
         Arc::new(Self { account: AccountTag::of(account.as_str()), ..self.clone() })
     }
 
+    /// Whether the client has the cluster secret. Other clients present only capabilities.
+    pub(super) fn is_daemon(&self) -> bool {
+        self.pool.has_bearer()
+    }
+
     /// Whether reads should use a volume only if they must: it is down, has just failed, or has a poor link.
     pub(crate) fn is_degraded(&self, volume: &VolumeRef) -> bool {
         !volume.up || self.health.failed_recently(volume.id) || self.links.is_poor(&volume.address)

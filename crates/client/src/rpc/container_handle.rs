@@ -4,7 +4,7 @@ use crate::{
     Error,
     rpc::metadata::{CallRoute, MetadataRpc, call},
 };
-use model::{AccountName, Container, ContainerId, ContainerName, ContainerRole, JobId, Rules};
+use model::{AccountName, Container, ContainerName, ContainerRole, JobId, Rules};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::sync::Arc;
 
@@ -21,8 +21,8 @@ pub(crate) struct ContainerHandle {
 }
 
 impl ContainerHandle {
-    pub(crate) fn route(&self) -> CallRoute {
-        CallRoute::Slot(ContainerId::of(&self.account, &self.container).slot())
+    pub(crate) fn route(&self) -> CallRoute<'_> {
+        CallRoute::container(&self.account, &self.container)
     }
 
     /// Creates the container, unless it exists.

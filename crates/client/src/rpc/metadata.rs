@@ -16,6 +16,7 @@ pub(crate) use rejection::{AttemptError, explain_older_release};
 
 use crate::{
     Error,
+    error::network_advice,
     random::RandomSource,
     rpc::{links::LinkTracker, session::AuthSession},
 };
@@ -23,7 +24,9 @@ use caller::{CALLER_HAS_GONE, Outage};
 use failover::{CallFailure, HEDGE_DELAY, MAX_BACKOFF};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use map_cache::CachedMap;
-use model::{ClusterMap, ErrorKind, PartitionId, Slot, TraceId};
+use model::{
+    AccountName, ClusterMap, ContainerId, ContainerName, ErrorKind, PartitionId, Slot, TraceId,
+};
 use parking_lot::Mutex;
 use rejection::explain_timeout;
 use std::{
@@ -59,24 +62,30 @@ pub(crate) const MAX_MESSAGE_BYTES: usize = 16 << 20;
 
 /// Selects the partition whose leader receives a call.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum CallRoute {
+pub(crate) enum CallRoute<'a> {
+    /// The partition that has the container. The errors of the call use these names.
+    Container(&'a AccountName, &'a ContainerName, Slot),
     /// The partition that owns the slot.
     Slot(Slot),
     /// This partition.
     Partition(PartitionId),
 }
 
-impl CallRoute {
+impl<'a> CallRoute<'a> {
+    pub(crate) fn container(account: &'a AccountName, container: &'a ContainerName) -> Self {
+        Self::Container(account, container, ContainerId::of(account, container).slot())
+    }
+
     fn partition(self, map: &ClusterMap) -> PartitionId {
         match self {
-            Self::Slot(slot) => map.slots.partition_of(slot),
+            Self::Container(.., slot) | Self::Slot(slot) => map.slots.partition_of(slot),
             Self::Partition(partition) => partition,
         }
     }
 }
 
 /// The route to the leader of the directory partition.
-pub(crate) const DIRECTORY: CallRoute = CallRoute::Partition(PartitionId::DIRECTORY);
+pub(crate) const DIRECTORY: CallRoute<'static> = CallRoute::Partition(PartitionId::DIRECTORY);
 
 /// Whether a call changes state, which matters when its outcome is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -292,6 +301,12 @@ impl MetadataRpc {
         self.session.user()
     }
 
+    /// The account that the credentials name, or else the user's. Logs in if necessary.
+    pub(crate) async fn own_account(&self) -> Result<Option<model::AccountName>, Error> {
+        self.session.ensure_token(self, self.call_deadline()).await?;
+        Ok(self.session.account())
+    }
+
     fn with_deadline(&self, deadline: Option<Instant>) -> Self {
         let (shared, session) = (self.shared.clone(), self.session.clone());
         Self {
@@ -321,12 +336,25 @@ impl MetadataRpc {
     }
 
     /// Converts a failure embedded in a response.
-    pub(crate) fn embedded_error(&self, failure: proto::v1::Failure) -> Error {
-        self.final_error(Error::from(model::Error::from(failure)))
+    pub(crate) fn embedded_error(
+        &self,
+        route: CallRoute<'_>,
+        failure: proto::v1::Failure,
+    ) -> Error {
+        self.final_error(route, Error::from(model::Error::from(failure)))
     }
 
-    /// Adds the trace ID to the error of a call, and tells the request's statistics about an exceeded quota.
-    fn final_error(&self, error: Error) -> Error {
+    /// Adds the container's names and the trace ID to the error of a call, and tells the request's statistics about an
+    /// exceeded quota. A gateway words errors for its own protocol.
+    fn final_error(&self, route: CallRoute<'_>, mut error: Error) -> Error {
+        if let CallRoute::Container(account, container, _) = route
+            && !self.is_gateway
+        {
+            error = error.with_container_names(account, container);
+            if self.session.has_access_key() {
+                error = error.with_denied_container(account, container);
+            }
+        }
         if let (Some(progress), Error::Exhausted(cause)) = (&self.progress, &error) {
             progress.note_error(cause);
         }
@@ -352,7 +380,7 @@ impl MetadataRpc {
     /// Retries a call until it gets a definite response or the deadline passes.
     pub(crate) async fn call<T, F, Fut>(
         self: &Arc<Self>,
-        route: CallRoute,
+        route: CallRoute<'_>,
         effect: CallEffect,
         send: F,
     ) -> Result<T, Error>
@@ -372,17 +400,17 @@ impl MetadataRpc {
     #[inline(never)]
     fn call_erased<'a>(
         self: &'a Arc<Self>,
-        route: CallRoute,
+        route: CallRoute<'a>,
         effect: CallEffect,
         send: SendFn<'a>,
     ) -> BoxFuture<'a, Result<AnyResponse, Error>> {
         let response = self.call_with_retries(route, effect, send);
-        response.map_err(|error| self.final_error(error)).boxed()
+        response.map_err(move |error| self.final_error(route, error)).boxed()
     }
 
     async fn call_with_retries(
         self: &Arc<Self>,
-        route: CallRoute,
+        route: CallRoute<'_>,
         effect: CallEffect,
         send: SendFn<'_>,
     ) -> Result<AnyResponse, Error> {
@@ -467,6 +495,9 @@ impl MetadataRpc {
             if has_no_leader {
                 self.add_set(&mut failure.error.message, partition);
             }
+            if let Some(address) = self.never_reached(&self.servers(&map, partition, start)) {
+                failure.error.message += &network_advice(address);
+            }
             return Err(timed_out(self.gave_up_error(failure.error, may_be_applied)));
         }
         let is_final = failure.is_partition_verdict() && !is_abandoned.load(Ordering::Relaxed);
@@ -547,6 +578,15 @@ impl MetadataRpc {
             }
             Err(_) => Err(self.timeout_error(address)),
         }
+    }
+
+    /// One of a partition's servers, if a user has logged in at another address and has never reached any of them.
+    fn never_reached<'a>(&self, servers: &'a [String]) -> Option<&'a String> {
+        self.user()?;
+        let channels = self.channels.lock();
+        let was_reached =
+            |address: &String| channels.get(address).is_some_and(|c| c.has_connected());
+        if servers.iter().any(was_reached) { None } else { servers.first() }
     }
 
     /// The error of an attempt that got no response before its deadline.

@@ -12,5 +12,6 @@ pub(crate) mod links;
 pub(crate) mod metadata;
 pub(crate) mod request_ids;
 pub(crate) mod session;
+mod unreachable;
 pub(crate) mod upload_handle;
 pub(crate) mod volume_health;

@@ -173,12 +173,13 @@ impl<'a> ExtentCopy<'a> {
             let needed = extent.method.quorum();
             for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
                 if metachunk.durable() < needed {
-                    return Err(Error::BelowQuorum {
+                    let error = Error::BelowQuorum {
                         metachunk: number,
                         durable: metachunk.durable(),
                         needed,
                         failures: self.failures,
-                    });
+                    };
+                    return Err(self.client.chunk_servers.with_network_advice(error));
                 }
             }
         }

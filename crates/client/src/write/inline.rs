@@ -93,7 +93,7 @@ impl<'a> SmallWrite<'a> {
                 Some(Outcome::Stored(stored)) => {
                     return self.to_outcome(stored, &response.policy).map(Some);
                 }
-                Some(Outcome::Refused(failure)) => match metadata.embedded_error(failure) {
+                Some(Outcome::Refused(failure)) => match metadata.embedded_error(route, failure) {
                     Error::NoSuchContainer(_) | Error::NoSuchAccount(_) if self.autocreate => {
                         Box::pin(handle.create_container()).await?;
                     }

@@ -28,7 +28,7 @@ impl InlineAttempts {
     pub(crate) async fn call<Fut>(
         &self,
         metadata: &Arc<MetadataRpc>,
-        route: CallRoute,
+        route: CallRoute<'_>,
         send: impl Fn(NodeChannel) -> Fut + Sync,
     ) -> Result<v1::SmallResponse, Error>
     where

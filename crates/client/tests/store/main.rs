@@ -13,6 +13,7 @@ mod deadlines;
 mod deletes;
 mod descriptions;
 mod encryption;
+mod error_messages;
 mod identities;
 mod levels;
 mod links;

@@ -107,13 +107,13 @@ pub async fn open_with_account(
 ) -> anyhow::Result<(Client, AccountName)> {
     wait_for_credentials(&args.access).await;
     let credentials = credentials(&args.access)?;
-    let account = match (&args.account, credentials.account()) {
-        (Some(account), _) => input::account(account)?,
-        (None, Some(account)) => account.clone(),
-        (None, None) => DEFAULT_ACCOUNT.parse()?,
-    };
+    let named = args.account.as_deref().map(input::account).transpose()?;
     let client = connect(&args.access, &credentials)?;
     wait_for_map(&client, &args.access, credentials.addresses(), output).await?;
+    let account = match named {
+        Some(account) => account,
+        None => client.default_account().await?,
+    };
     Ok((client, account))
 }
 
@@ -239,8 +239,8 @@ async fn wait_until_all_refuse(addresses: &[String]) {
     }
 }
 
-/// Adds the container's and the account's name to a `NoSuchContainer` error, because the metadata nodes report only the
-/// ID. If the account is missing too, returns that error instead.
+/// Words a `NoSuchContainer` error as the command line's scripts expect it, with the container's and the account's name.
+/// If the account is missing too, returns that error instead.
 pub async fn name_missing_container(
     error: anyhow::Error,
     client: &Client,

@@ -88,7 +88,7 @@ impl SnapshotJob {
             async move { MetadataClient::new(channel).import_small(request).await }
         });
         match response.await?.outcome {
-            Some(Outcome::Refused(failure)) => Err(metadata.embedded_error(failure)),
+            Some(Outcome::Refused(failure)) => Err(metadata.embedded_error(route, failure)),
             outcome => Ok(matches!(outcome, Some(Outcome::Imported(_)))),
         }
     }

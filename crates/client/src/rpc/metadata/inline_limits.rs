@@ -34,7 +34,7 @@ pub(super) struct InlineLimits {
 
 impl MetadataRpc {
     /// A partition's current values. The limit is 0 until the first map is fetched.
-    pub(crate) fn inline_limit(&self, route: CallRoute) -> InlineLimit {
+    pub(crate) fn inline_limit(&self, route: CallRoute<'_>) -> InlineLimit {
         let Some(map) = self.known_map() else { return InlineLimit::default() };
         let limits = &self.map.lock().inline_limits;
         let (limit, log_time) = match limits.reported.get(&route.partition(&map)) {
@@ -48,7 +48,7 @@ impl MetadataRpc {
         InlineLimit { limit: limit.min(MAX_SMALL_BYTES), log_time }
     }
 
-    pub(crate) fn record_inline_limit(&self, route: CallRoute, response: &v1::SmallResponse) {
+    pub(crate) fn record_inline_limit(&self, route: CallRoute<'_>, response: &v1::SmallResponse) {
         let Some(map) = self.known_map() else { return };
         let reported =
             InlineLimit { limit: response.small_bytes.into(), log_time: response.log_time };

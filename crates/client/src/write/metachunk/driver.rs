@@ -353,7 +353,7 @@ impl WritePlanDriver {
                     needed: self.context.quorum,
                     failures: std::mem::take(&mut self.failures),
                 };
-                self.fail(error);
+                self.fail(self.context.servers.with_network_advice(error));
                 return ControlFlow::Break(None);
             }
         }

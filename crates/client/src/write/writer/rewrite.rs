@@ -71,7 +71,8 @@ impl DataWriter {
             needed: self.context.quorum,
             failures: std::mem::take(&mut self.written.failures),
         };
-        Err(error.traced(self.context.servers.trace.as_ref()))
+        let servers = &self.context.servers;
+        Err(servers.with_network_advice(error).traced(servers.trace.as_ref()))
     }
 
     fn stored_chunks(&self, written: &OpenMetachunk, stored: &Metachunk) -> StoredChunks {

@@ -1,0 +1,78 @@
+//! What only the client can add to an error: the names that the caller used, and the limits of its network.
+
+use super::Error;
+use model::{
+    AccountName, ContainerId, ContainerName, ErrorKind, Subject,
+    error_condition::CHECK_CREDENTIALS, text::shell_word,
+};
+
+impl Error {
+    /// Replaces the ID of a missing container with its names. Scripts match the words before the ID, so those stay.
+    pub(crate) fn with_container_names(
+        mut self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> Self {
+        if let Self::NoSuchContainer(error) = &mut self {
+            let id = ContainerId::of(account, container).to_string();
+            let names = format!(
+                "{container} in account {account}: check both names, or create the bucket with \
+                 `cairn bucket create {} -a {}`",
+                shell_word(container.as_str()),
+                shell_word(account.as_str())
+            );
+            error.message = error.message.replacen(&id, &names, 1);
+        }
+        self
+    }
+
+    /// Adds the names to a denial, which is what a key for one bucket gets for a misspelt name.
+    pub(crate) fn with_denied_container(
+        mut self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> Self {
+        if let Self::Denied(error) = &mut self
+            && (error.kind, error.subject) == (ErrorKind::Denied, Subject::Request)
+        {
+            error.message += &format!(" (bucket {container} in account {account})");
+        }
+        self
+    }
+
+    /// Adds the remedy to the rejection of the client's own password.
+    pub(crate) fn with_password_advice(mut self) -> Self {
+        if let Self::Denied(error) = &mut self
+            && error.message.ends_with("the password is wrong")
+        {
+            error.message += CHECK_CREDENTIALS;
+        }
+        self
+    }
+}
+
+/// Ends the error of an application that gets no response from an address in the cluster map.
+pub(crate) fn network_advice(address: &str) -> String {
+    format!(
+        "; if `cairn status` shows that the server at {address} is up, check firewalls, NAT and \
+         container networks: the application needs to reach the internal ports of every server, \
+         or else use S3"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_container_is_named_in_a_command_that_a_shell_accepts() {
+        let (account, container) = ("acme".parse().unwrap(), "my photos".parse().unwrap());
+        let message = format!("there is no container {}", ContainerId::of(&account, &container));
+        let error = Error::from(model::Error::not_found(Subject::Container, message));
+        assert_eq!(
+            error.with_container_names(&account, &container).to_string(),
+            "there is no container my photos in account acme: check both names, or create the \
+             bucket with `cairn bucket create 'my photos' -a acme`"
+        );
+    }
+}
