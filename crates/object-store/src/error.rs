@@ -18,7 +18,7 @@ impl CairnStore {
         let kind = error.kind();
         // Callers take `NotFound` to mean that there is no such object. A missing volume or policy does not mean that.
         let is_other_resource = matches!(error, CairnError::NotFound(_));
-        let source = Box::new(self.with_advice(error));
+        let source = Box::new(with_advice(error));
         match kind {
             ErrorKind::NotFound if !is_other_resource => Error::NotFound { path, source },
             ErrorKind::AlreadyExists => Error::AlreadyExists { path, source },
@@ -48,28 +48,19 @@ impl CairnStore {
             _ => self.error(error, path),
         }
     }
+}
 
-    fn with_advice(&self, mut error: CairnError) -> CairnError {
-        let is_wrong_login = error.kind() == ErrorKind::Unauthenticated && !error.is_suspended();
-        let (inner, advice) = match &mut error {
-            // Some of the servers' messages have only the bucket's ID.
-            CairnError::NoSuchAccount(inner) | CairnError::NoSuchContainer(inner) => {
-                let Self { account, bucket, .. } = self;
-                let advice = format!(
-                    "check the names of the account {account} and the bucket {bucket}, or run \
-                     `cairn bucket create {bucket} -a {account}` first"
-                );
-                (inner, advice)
-            }
-            CairnError::Denied(inner) if is_wrong_login => {
-                (inner, "check the credentials that the client was built with".to_owned())
-            }
-            CairnError::Indeterminate(inner) => {
-                (inner, "the change may have been made, so check before you retry".to_owned())
-            }
-            _ => return error,
-        };
-        inner.message = format!("{}; {advice}", inner.message);
-        error
-    }
+fn with_advice(mut error: CairnError) -> CairnError {
+    let is_wrong_login = error.kind() == ErrorKind::Unauthenticated && !error.is_suspended();
+    let (inner, advice) = match &mut error {
+        CairnError::Denied(inner) if is_wrong_login && !inner.message.contains("check ") => {
+            (inner, "check the credentials that the client was built with")
+        }
+        CairnError::Indeterminate(inner) => {
+            (inner, "the change may have been made, so check before you retry")
+        }
+        _ => return error,
+    };
+    inner.message = format!("{}; {advice}", inner.message);
+    error
 }

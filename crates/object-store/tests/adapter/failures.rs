@@ -1,14 +1,24 @@
-//! Lost volumes, wrong credentials and missing buckets.
+//! Lost volumes, wrong credentials, missing buckets and unreachable chunk servers.
 
 use crate::server::{ACCOUNT, Server, large_data};
-use cairn_client::{Client, UserKey};
+use cairn_client::{BoxIo, Client, Connect, TcpConnector, UserKey};
 use cairn_object_store::CairnStore;
-use futures::TryStreamExt;
+use futures::{
+    TryStreamExt,
+    future::{BoxFuture, ready},
+};
 use object_store::{Error, ObjectStore, ObjectStoreExt, path::Path};
-use std::{error::Error as _, fs};
+use std::{
+    error::Error as _,
+    fs, io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 /// The error of each kind of call.
-async fn errors_of_all_calls(store: &CairnStore) -> Vec<Error> {
+pub async fn errors_of_all_calls(store: &CairnStore) -> Vec<Error> {
     let (path, other) = (Path::from("a"), Path::from("b"));
     vec![
         store.put(&path, "small".into()).await.unwrap_err(),
@@ -91,9 +101,50 @@ async fn a_misspelt_bucket_is_named_and_not_created() {
         for error in errors_of_all_calls(&store).await {
             assert!(matches!(error, Error::NotFound { .. }), "{error}");
             let text = error.to_string();
-            assert!(text.contains(bucket) && text.contains(account), "{text}");
-            assert!(text.contains("cairn bucket create"), "{text}");
+            let command = format!("`cairn bucket create {bucket} -a {account}`");
+            assert_eq!(text.matches(&command).count(), 1, "{text}");
             assert!(error.source().unwrap().is::<cairn_client::Error>());
         }
+    }
+}
+
+/// Once it is closed, it keeps the connection to the metadata node and refuses new ones.
+#[derive(Default)]
+struct Firewall {
+    is_closed: AtomicBool,
+}
+
+impl Connect for Firewall {
+    fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
+        if self.is_closed.load(Ordering::SeqCst) {
+            Box::pin(ready(Err(io::ErrorKind::ConnectionRefused.into())))
+        } else {
+            TcpConnector.connect(address)
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreachable_chunk_server_is_named() {
+    let server = Server::start();
+    let path = Path::from("a");
+    server.bucket("tables").await.put(&path, large_data().into()).await.unwrap();
+    let (firewall, credentials) = (Arc::new(Firewall::default()), server.credentials());
+    let builder = Client::builder().credentials(&credentials).connector(firewall.clone());
+    let store = CairnStore::new(&builder.connect().await.unwrap(), ACCOUNT, "tables").unwrap();
+    firewall.is_closed.store(true, Ordering::SeqCst);
+
+    store.head(&path).await.unwrap();
+    let errors = [
+        async { store.get(&path).await?.bytes().await }.await.unwrap_err(),
+        store.get_ranges(&path, &[0..10, 2_000_000..2_000_010]).await.unwrap_err(),
+        store.put(&path, large_data().into()).await.unwrap_err(),
+        store.copy(&path, &"b".into()).await.unwrap_err(),
+    ];
+    for error in errors {
+        let text = error.to_string();
+        assert!(matches!(error, Error::Generic { .. }), "{text}");
+        assert!(text.contains(&format!("the server at {}", credentials.addresses()[0])), "{text}");
+        assert!(text.contains("internal ports of every server, or else use S3"), "{text}");
     }
 }

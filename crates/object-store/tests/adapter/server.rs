@@ -34,6 +34,12 @@ impl Drop for Process {
     }
 }
 
+fn binary() -> PathBuf {
+    let binary = std::env::var_os("CAIRN_TEST_BIN")
+        .expect("set CAIRN_TEST_BIN to a cairn binary, or use `tests/run --long object-store`");
+    fs::canonicalize(binary).unwrap()
+}
+
 impl Server {
     pub fn start() -> Self {
         Self::start_in(TempDir::new().unwrap(), &[1, 2, 3, 4, 5, 6])
@@ -50,10 +56,8 @@ impl Server {
     }
 
     fn start_in(directory: TempDir, volumes: &[u8]) -> Self {
-        let binary = std::env::var_os("CAIRN_TEST_BIN")
-            .expect("set CAIRN_TEST_BIN to a cairn binary, or use `tests/run --long object-store`");
         let log = directory.path().join("log");
-        let mut command = Command::new(fs::canonicalize(binary).unwrap());
+        let mut command = Command::new(binary());
         command
             .env_clear()
             .current_dir(directory.path())
@@ -85,6 +89,14 @@ impl Server {
 
     pub fn credentials(&self) -> Credentials {
         Credentials::read(self.directory.path().join("data/credentials.toml")).unwrap()
+    }
+
+    /// Runs the command line as the operator.
+    pub fn run(&self, arguments: &[&str]) {
+        let mut command = Command::new(binary());
+        command.env_clear().current_dir(self.directory.path()).args(arguments);
+        let output = command.env("CAIRN_CREDENTIALS", "data/credentials.toml").output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
 
     pub fn client(&self) -> Client {
