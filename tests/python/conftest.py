@@ -81,6 +81,15 @@ def python(credentials, tmp_path):
     return run
 
 
+@pytest.fixture(scope="session")
+def as_documented(server, credentials):
+    """Creates the bucket and the key of the manual's examples. Returns a function that gives them our address."""
+    server.cairn("bucket", "create", "photos", "-a", "acme")
+    server.cairn("key", "create", "--bucket=photos", "-a", "acme", "--access-key=app", "--secret-key=change-me-now")
+    address = tomllib.loads(Path(credentials).read_text())["address"]
+    return lambda example: example.replace("127.0.0.1:7800", address)
+
+
 @pytest.fixture
 def api(credentials):
     return ObjectStorageApi("NS", credentials=credentials, endpoint="ignored")

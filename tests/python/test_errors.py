@@ -13,6 +13,7 @@ import pytest
 
 from support.cluster import Cluster
 from support.daemon import free_addresses
+from support.waiting import wait_until
 
 BUILT_IN = {
     cairn.Denied: PermissionError, cairn.Locked: PermissionError,
@@ -73,10 +74,21 @@ def test_a_misspelt_bucket_is_reported_and_not_created(fs, options, client):
              lambda path: FRAME.to_parquet(path, storage_options=options),
              lambda path: FRAME.to_parquet("cairn://bxo", partition_cols=["n"], storage_options=options)]
     for call in calls:
-        with pytest.raises(FileNotFoundError, match="bxo.*`cairn bucket create`"):
+        with pytest.raises(FileNotFoundError, match=f"`cairn bucket create bxo -a {options['account']}`"):
             call("cairn://bxo/a")
     assert not fs.exists("bxo") and not client.container("bxo").refresh()
     assert fs.cat("box/d/a") == b"1"
+
+
+def test_a_missing_container_is_named_by_the_module(client, box):
+    misspelt = client.container("bxo")
+    box.put("a", b"1")
+    calls = [misspelt.show, misspelt.page, lambda: misspelt.read("a"), lambda: misspelt.put("a", b"", autocreate=False),
+             lambda: box.link("a", "b", to=misspelt, autocreate=False)]
+    for call in calls:
+        with pytest.raises(cairn.NoSuchContainer, match=f"`cairn bucket create bxo -a {box.account}`") as raised:
+            call()
+        assert misspelt.id not in str(raised.value)
 
 
 def test_an_unreachable_cluster_is_not_taken_for_a_missing_file(login):
@@ -102,3 +114,20 @@ def test_unreachable_chunk_servers_are_reported(server_binary, tmp_path):
         for call in fs.cat, lambda path: zipfile.ZipFile(fs.open(path)), lambda path: fs.pipe(path, bytes(1 << 20)):
             with pytest.raises(cairn.Unavailable, match="`cairn status`.*internal ports"):
                 call("box/a")
+
+
+def test_a_write_names_a_chunk_server_that_is_up_and_out_of_reach(server_binary, tmp_path):
+    with contextlib.ExitStack() as stack:
+        meta, chunk, advertised = free_addresses(3)
+        cluster = Cluster(server_binary, tmp_path, stack, [meta])
+        cluster.start("meta", meta, "--peers", meta)
+        volumes = (f"--volume={tmp_path}/volume{n}=host.{n}" for n in range(6))
+        cluster.start("chunk", chunk, "--advertise", advertised, *volumes)
+        cluster.create_operator()
+        wait_until("six volumes", lambda: cluster.root.run("volume", "list", "--json").stdout.count(b'"up"') == 6)
+        box = cairn.Client(cluster.root.credentials).container("box")
+        box.create(policy="EC42")
+        fs = fsspec.filesystem("cairn", credentials=cluster.root.credentials)
+        for put, name in (box.put, "a"), (fs.pipe, "box/a"):
+            with pytest.raises(cairn.Unavailable, match=f"server at {advertised} .*internal ports.*or else use S3$"):
+                put(name, bytes(1 << 20))

@@ -75,9 +75,8 @@ def test_urls_need_no_options_and_no_import(python, credentials):
     """) == "[1, 2] [1, 2]\n"
 
 
-def test_the_manuals_example_runs(python, credentials):
-    [example] = re.findall(r"```python\n(import fsspec.*?)```", MANUAL.read_text(), re.DOTALL)
-    photos = cairn.Client(credentials, account="acme").container("photos")
-    photos.create()
-    assert "['photos/cairns.parquet']" in python("-c", example)
-    photos.delete("cairns.parquet")
+def test_the_manuals_examples_run(python, as_documented, tmp_path):
+    module, urls = map(as_documented, re.findall(r"```python\n(.*?)```", MANUAL.read_text(), re.DOTALL))
+    (tmp_path / "cat.jpg").write_bytes(b"a cat")
+    assert "2026/cat.jpg 5" in python("-c", module)
+    assert "['photos/cairns.parquet']" in python("-c", urls)

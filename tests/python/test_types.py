@@ -6,9 +6,9 @@ from pathlib import Path
 README = Path(__file__).parents[2] / "crates/python/README.md"
 
 
-def test_the_examples_run_and_pass_mypy(python, tmp_path):
+def test_the_examples_run_and_pass_mypy(python, as_documented, tmp_path):
     examples = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
-    (tmp_path / "examples.py").write_text("\n".join(examples))
+    (tmp_path / "examples.py").write_text(as_documented("\n".join(examples)))
     (tmp_path / "cat.jpg").write_bytes(b"a cat")
     assert "2026/cat.jpg 5" in python("examples.py")
     assert (tmp_path / "copy.jpg").read_bytes() == b"a cat"

@@ -19,7 +19,7 @@ Info = dict[str, Any]
 
 @contextmanager
 def advised(path: str) -> Iterator[None]:
-    """Adds the remedy to an error's message, and the path, because the server names a missing bucket only by its ID."""
+    """Adds the remedy to an error's message, in the terms of fsspec, and the path."""
     try:
         yield
     except Error as error:
@@ -31,10 +31,10 @@ def advised(path: str) -> Iterator[None]:
 
 def _advice(error: Error) -> str | None:
     if isinstance(error, NoSuchAccount | NoSuchContainer):
-        return "check the bucket's name and the option account=, or create the bucket with `cairn bucket create`"
+        return "the storage option account= chooses the account"
     if isinstance(error, Denied) and error.kind == "unauthenticated":
-        return "check the credentials in the storage options, or in the file that CAIRN_CREDENTIALS names"
-    if isinstance(error, Unavailable):
+        return "the credentials come from the storage options, or else from CAIRN_CREDENTIALS or CAIRN_ACCESS_KEY"
+    if isinstance(error, Unavailable) and "internal ports" not in str(error):
         return "try again, and check `cairn status` and that this machine reaches the internal ports of every server"
     return None
 
@@ -72,7 +72,9 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
 
     def _split(self, path: str) -> tuple[Container, str]:
         bucket, _, name = self._strip_protocol(path).partition("/")
-        return self._client.container(bucket), name
+        # The first call with an access key logs in, to learn the key's account.
+        with advised(path):
+            return self._client.container(bucket), name
 
     def _object(self, path: str) -> tuple[Container, str]:
         bucket, name = self._split(path)
@@ -236,7 +238,7 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
         """Deletes the `paths` to which `asked` expanded. Only a path that was asked for by name must be an object."""
         remaining = set()
         for bucket_name, group in groupby(paths, lambda path: path.partition("/")[0]):
-            bucket, names = self._client.container(bucket_name), [path.partition("/")[2] for path in group]
+            bucket, names = self._split(bucket_name)[0], [path.partition("/")[2] for path in group]
             objects = list(filter(None, names))
             with advised(bucket_name):
                 existed = bucket.delete_many(objects) if objects else []

@@ -7,38 +7,42 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Self
 
-from . import _native
 from ._caller import Caller, Login
 from .account import Account
 from .container import Container
-from .errors import Invalid
 
 
 class Client:
     """A client for a cluster. It connects on first use, and may be shared by threads and forked children.
 
-    Pass either the path of a `credentials` file, or `address` (one `host:port` or several), `user`, its password as
-    `key` and, for TLS, `public_key`. With neither, it finds credentials as the command line does. The default account
-    is `account`, else that of the credentials, else "default".
+    Pass `address` (one `host:port` of a metadata node, or several) with an S3 access key as `access_key_id` and
+    `secret_access_key`, or with a `user` and its password as `key`. TLS also needs `public_key`. Or pass the path of a
+    `credentials` file. With none of these, the client finds credentials as the command line does.
+
+    The default account is `account`, else that of the credentials, else "default". The account of an access key is
+    asked from the cluster, by the first call of `container` or `account` that needs it.
     """
 
     def __init__(
         self, credentials: str | os.PathLike[str] | None = None, *, address: str | Sequence[str] | None = None,
+        access_key_id: str | None = None, secret_access_key: str | None = None,
         user: str | None = None, key: str | None = None, public_key: str | None = None, account: str | None = None,
     ) -> None:
-        if (address, user, key, public_key) == (None, None, None, None):
-            login = Login.read(credentials)
-        elif address and user and key and credentials is None:
-            addresses = [address] if isinstance(address, str) else address
-            login = Login(_native.Session.from_key(addresses, user, key, public_key), None, from_file=False)
-        else:
-            raise Invalid("pass either a credentials file, or all of address, user and key")
+        login = Login.of(
+            credentials, address, public_key,
+            access_key_id=access_key_id, secret_access_key=secret_access_key, user=user, key=key,
+        )
         self._call = Caller(login)
-        self._account = (login.session.account or "default") if account is None else account
-        self.user = login.session.user
+        self._account = login.session.account if account is None else account
 
     def __repr__(self) -> str:
-        return f"<cairn.Client {self.user}>"
+        return f"<cairn.Client {self._call.login.session.name}>"
+
+    @property
+    def user(self) -> str:
+        """The user's name. With an access key, the client logs in to learn it."""
+        session = self._call.login.session
+        return self._owner()["user"] if session.has_access_key else session.name
 
     def within(self, seconds: float) -> Self:
         """Returns a client whose calls time out `seconds` from now. This does not limit a download's data transfer."""
@@ -73,7 +77,18 @@ class Client:
         return self.container(name, account=account)
 
     def _in(self, account: str | None) -> Caller:
-        return self._call.with_arguments(account=self._account if account is None else account)
+        return self._call.with_arguments(account=self._default_account() if account is None else account)
+
+    def _default_account(self) -> str:
+        if self._account is not None:
+            return self._account
+        return self._owner()["account"] if self._call.login.session.has_access_key else "default"
+
+    def _owner(self) -> dict[str, str]:
+        # Threads may ask twice. A lock could be inherited in its locked state by a forked child.
+        login = self._call.login
+        login.owner = login.owner or self._call("accounts.own")
+        return login.owner
 
     def _with(self, caller: Caller) -> Self:
         client = copy.copy(self)

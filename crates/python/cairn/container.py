@@ -12,7 +12,7 @@ from .objects import Objects
 
 
 class Container(Objects):
-    """A handle for a container, from `Client.container`. `create` or the first upload creates the container."""
+    """A handle for a container, from `Client.container`. See `create`, and `autocreate` in `PutOptions`."""
 
     def __repr__(self) -> str:
         return f"<cairn.Container {self.account}/{self.name}>"

@@ -35,7 +35,7 @@ class LengthMismatch(Invalid):
 
 
 class Denied(Error, PermissionError):
-    """The user or the password is wrong, or the user's role does not allow the call."""
+    """The access key, the user or the password is wrong, or a role or a policy does not allow the call."""
 
     kind = "denied"
 

@@ -27,8 +27,8 @@ MAX_CONCURRENCY = 64
 class CairnFileSystem(Paths):
     """The buckets of one account. It never creates or deletes a bucket.
 
-    `credentials`, `account` and the other keywords are those of `cairn.Client`; `connection_timeout` is its
-    `connecting_within`. One call reads at most `max_concurrency` ranges at a time.
+    `address`, `access_key_id`, `secret_access_key` and the other keywords are those of `cairn.Client`;
+    `connection_timeout` is its `connecting_within`. One call reads at most `max_concurrency` ranges at a time.
     """
 
     def __init__(
@@ -52,6 +52,7 @@ class CairnFileSystem(Paths):
         described: dict[str, Any] = super().to_dict(include_password=include_password)
         if not include_password:
             described.pop("key", None)
+            described.pop("secret_access_key", None)
         return described
 
     def open(
@@ -183,7 +184,7 @@ class CairnFileSystem(Paths):
 
 
 def _restore(_client: Client, kind: type[CairnFileSystem], options: dict[str, Any]) -> CairnFileSystem:
-    """The client is in the pickle for its checks: it refuses to pickle a password, and to become another user."""
+    """The client is in the pickle for its checks: it refuses to pickle a secret, and to become another user."""
     return kind(**options)
 
 

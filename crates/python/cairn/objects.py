@@ -162,11 +162,11 @@ class Objects:
 
     def link(
         self, name: str, new_name: str, *, to: "Objects | None" = None, version: int | None = None,
-        properties: Mapping[str, str] | None = None, content_id: str | None = None, autocreate: bool = True,
+        properties: Mapping[str, str] | None = None, content_id: str | None = None, autocreate: bool | None = None,
     ) -> int:
         """Makes a server-side copy in this container or another, and returns the copy's version.
 
-        The copy has the object's properties unless `properties` replaces them.
+        The copy has the object's properties unless `properties` replaces them. `autocreate` is as for `put`.
         """
         to = self if to is None else to
         linked = self._call(

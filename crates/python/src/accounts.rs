@@ -15,6 +15,10 @@ pub async fn call_without_account(
 ) -> Result<Value> {
     Ok(match call {
         "list" => json!(client.list_accounts().await?),
+        "own" => {
+            let account = client.default_account().await?;
+            json!({"account": account, "user": client.logged_in_user().map(|user| user.name)})
+        }
         "resolve" => json!(client.resolve_container(&arguments.get("id")?).await?),
         _ => return Err(unknown_call_error(call)),
     })

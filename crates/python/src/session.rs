@@ -72,9 +72,31 @@ impl Session {
         Ok(Self { credentials, clients: Mutex::default() })
     }
 
+    #[staticmethod]
+    #[pyo3(signature = (addresses, id, secret, public_key))]
+    fn from_access_key(
+        addresses: Vec<String>,
+        id: &str,
+        secret: &str,
+        public_key: Option<&str>,
+    ) -> Result<Self> {
+        let credentials = Credentials::for_access_key(&addresses, &id.parse()?, &secret.parse()?)
+            .with_public_key(public_key.map(str::parse).transpose()?);
+        Ok(Self { credentials, clients: Mutex::default() })
+    }
+
+    /// The access key ID, or else the user's name.
     #[getter]
-    fn user(&self) -> String {
-        self.credentials.user().to_string()
+    fn name(&self) -> String {
+        match self.credentials.login_key() {
+            Some((id, _)) => id.to_string(),
+            None => self.credentials.user().to_string(),
+        }
+    }
+
+    #[getter]
+    fn has_access_key(&self) -> bool {
+        self.credentials.login_key().is_some()
     }
 
     #[getter]
