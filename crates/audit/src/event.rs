@@ -6,6 +6,22 @@ use std::{fmt::Write, net::IpAddr};
 /// Longer values are cut. No valid name is that long.
 const MAX_VALUE_BYTES: usize = 2048;
 
+/// The part of an unknown key ID that may be logged: it could be a secret key in the wrong field.
+pub fn without_secret(id: &str) -> Option<String> {
+    const MIN_SECRET_BYTES: usize = 8;
+    const GENERATED_ID_BYTES: usize = 20;
+    const GENERATED_SECRET_BYTES: usize = 40;
+    const SHOWN_BYTES: usize = 4;
+    let is_in_capitals = id.starts_with(|first: char| first.is_ascii_uppercase())
+        && !id.contains(|letter: char| letter.is_ascii_lowercase());
+    match id.len() {
+        ..MIN_SECRET_BYTES => Some(id.to_owned()),
+        MIN_SECRET_BYTES..=GENERATED_ID_BYTES if is_in_capitals => Some(id.to_owned()),
+        MIN_SECRET_BYTES..GENERATED_SECRET_BYTES => Some(format!("{id:.SHOWN_BYTES$}...")),
+        _ => None,
+    }
+}
+
 /// The class of an action, which decides whether it is logged.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Kind {

@@ -7,7 +7,7 @@ mod file;
 mod rejections;
 mod writer;
 
-pub use event::{Event, Kind, Outcome};
+pub use event::{Event, Kind, Outcome, without_secret};
 
 use file::LogFile;
 use parking_lot::Mutex;

@@ -10,7 +10,7 @@ use crate::{
         container_handle::ContainerHandle,
         context::{ClientContext, UploadDefaults},
         metadata::{MetadataRpc, WaitingCaller},
-        session::{AuthSession, ClientIdentity},
+        session::{AuthSession, ClientIdentity, Login},
     },
 };
 use boxed::boxed;
@@ -38,13 +38,15 @@ impl Client {
         ClientBuilder {
             seeds: Vec::new(),
             identity: None,
+            account: None,
             connector: Arc::new(TcpConnector),
             public_keys: Vec::new(),
             random: RandomSource::system(),
             deadline: DEFAULT_DEADLINE,
             memory: None,
             hashers: None,
-            defaults: UploadDefaults { md5: false, autocreate: true },
+            md5: false,
+            autocreate: None,
         }
     }
 
@@ -166,6 +168,19 @@ impl Client {
         self.inner.metadata.user()
     }
 
+    /// Logs in if necessary, and returns the account in which S3 looks for the user's buckets: the user's own, or
+    /// `default` for a user without one, such as an operator. The `account` of a credentials file takes precedence.
+    ///
+    /// # Errors
+    /// The errors of [`ClientBuilder::connect`].
+    #[boxed]
+    pub async fn default_account(&self) -> Result<AccountName, Error> {
+        match self.inner.metadata.own_account().await? {
+            Some(account) => Ok(account),
+            None => Ok("default".parse()?),
+        }
+    }
+
     pub(crate) fn handle(
         &self,
         account: &AccountName,
@@ -211,14 +226,17 @@ impl Client {
 /// Builds a [`Client`].
 pub struct ClientBuilder {
     seeds: Vec<String>,
-    identity: Option<ClientIdentity>,
+    /// The error is that of a malformed access key.
+    identity: Option<Result<ClientIdentity, model::Error>>,
+    pub(crate) account: Option<AccountName>,
     connector: Arc<dyn Connect>,
     public_keys: Vec<PublicKey>,
     random: RandomSource,
     deadline: Duration,
     memory: Option<u64>,
     hashers: Option<Hashers>,
-    defaults: UploadDefaults,
+    md5: bool,
+    autocreate: Option<bool>,
 }
 
 impl ClientBuilder {
@@ -236,15 +254,31 @@ impl ClientBuilder {
 
     /// Sets the user and its key. The client logs in on first use, and again before its token expires.
     pub fn user(mut self, user: UserName, key: UserKey) -> Self {
-        self.identity = Some(ClientIdentity::User(user, key));
+        self.identity = Some(Ok(ClientIdentity::User(Login::Password(user, key))));
+        self
+    }
+
+    /// Logs in with an S3 access key instead of a user and its password. The secret key never leaves this process.
+    ///
+    /// The client then has at most the rights that the key has through S3, and only in its
+    /// [default account](Client::default_account). It cannot administer users or the cluster. Temporary keys, which
+    /// have a session token, do not work. Needs feature level 14.
+    pub fn login_with_access_key(
+        mut self,
+        id: impl Into<String>,
+        secret: impl Into<String>,
+    ) -> Self {
+        let (id, secret) = (id.into(), secret.into());
+        let login = id.parse().and_then(|id| Ok(Login::AccessKey(id, secret.parse()?)));
+        self.identity = Some(login.map(ClientIdentity::User));
         self
     }
 
     /// Authenticates as a cluster daemon, with full access. This is not an S3 access key: it derives from the
-    /// cluster secret. Applications should log in as a user.
+    /// cluster secret. Applications use [`Self::login_with_access_key`] or [`Self::user`].
     #[doc(hidden)]
     pub fn access_key(mut self, key: AccessKey) -> Self {
-        self.identity = Some(ClientIdentity::Daemon(key));
+        self.identity = Some(Ok(ClientIdentity::Daemon(key)));
         self
     }
 
@@ -292,20 +326,21 @@ impl ClientBuilder {
     /// Whether uploads compute an MD5 and use it as the ETag; [`PutObject::md5`](crate::PutObject::md5) overrides
     /// this. Enable it if the application compares ETags with those of OpenIO or Swift.
     pub fn md5(mut self, md5: bool) -> Self {
-        self.defaults.md5 = md5;
+        self.md5 = md5;
         self
     }
 
-    /// Whether uploads and links create a missing container; true by default. Their own `autocreate` overrides this.
+    /// Whether uploads and links create a missing container, even a misspelt one. By default they do, except with an
+    /// access key: S3 creates none either. Their own `autocreate` overrides this.
     pub fn autocreate(mut self, autocreate: bool) -> Self {
-        self.defaults.autocreate = autocreate;
+        self.autocreate = Some(autocreate);
         self
     }
 
     /// Builds the client, which connects on first use.
     ///
     /// # Errors
-    /// [`Error::Invalid`] if no seed address or no user is set.
+    /// [`Error::Invalid`] if no seed address or no user is set, or the access key is malformed.
     pub fn build(mut self) -> Result<Client, Error> {
         if !self.public_keys.is_empty() {
             self.connector = Arc::new(TlsConnector::new(self.connector, self.public_keys));
@@ -315,10 +350,12 @@ impl ClientBuilder {
         if self.seeds.is_empty() {
             return Err(missing_setting_error("the address of a metadata node"));
         }
-        let identity =
-            self.identity.ok_or_else(|| missing_setting_error("a user and its password"))?;
+        let identity = self
+            .identity
+            .ok_or_else(|| missing_setting_error("a user and its password, or an access key"))??;
         let counters = Arc::new(Counters::default());
-        let session = AuthSession::new(identity);
+        let session = AuthSession::new(identity).in_account(self.account);
+        let autocreate = self.autocreate.unwrap_or(!session.has_access_key());
         let pool = HttpPool::new(self.connector.clone(), session.chunk_server_bearer());
         let servers = Arc::new(ChunkClient::new(pool));
         let metadata = MetadataRpc::new(
@@ -332,7 +369,7 @@ impl ClientBuilder {
         let memory = self.memory.map_or_else(TransferMemory::process_wide, TransferMemory::new);
         let metadata = Arc::new(metadata);
         let names = Arc::default();
-        let (hashers, defaults) = (self.hashers, self.defaults);
+        let (hashers, defaults) = (self.hashers, UploadDefaults { md5: self.md5, autocreate });
         let inner = ClientContext {
             metadata,
             chunk_servers: servers,
@@ -349,7 +386,7 @@ impl ClientBuilder {
     ///
     /// # Errors
     /// The errors of [`ClientBuilder::build`]; [`Error::Unavailable`] if no node responds before the deadline;
-    /// [`Error::Denied`] if the user or the password is wrong.
+    /// [`Error::Denied`] if the user, the password or the access key is wrong.
     #[boxed]
     pub async fn connect(self) -> Result<Client, Error> {
         let client = self.build()?;

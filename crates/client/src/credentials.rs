@@ -1,4 +1,6 @@
-//! The credentials file, `credentials.toml`: cluster addresses, a user and its key.
+//! The credentials file, `credentials.toml`: cluster addresses, and a user with its key or an S3 access key.
+
+mod access_key;
 
 use crate::{Client, ClientBuilder, Error};
 use model::{AccessKeyId, AccountName, SecretKey, UserKey, UserName, text::shell_word};
@@ -19,6 +21,14 @@ const DEFAULT_ADDRESS: &str = "127.0.0.1:7800";
 
 /// The cluster's addresses, a user and its key. `cairn server` and `cairn user create --out` write them to a file that
 /// only its owner can read. `Debug` never prints the key.
+///
+/// An application's file can have an S3 access key instead of the user and its key:
+///
+/// ```toml
+/// address = "127.0.0.1:7800"
+/// access_key = "app"
+/// secret_key = "change-me-now"
+/// ```
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     addresses: Vec<String>,
@@ -26,19 +36,23 @@ pub struct Credentials {
     key: UserKey,
     account: Option<AccountName>,
     s3_key: Option<(AccessKeyId, SecretKey)>,
+    /// Whether `s3_key` logs in. `user` and `key` are then placeholders.
+    uses_access_key: bool,
     public_key: Option<PublicKey>,
     console_url: Option<String>,
     s3_url: Option<String>,
 }
 
-/// The file format. The S3 access key, the cluster's public key and the URLs are stored in comments, because
-/// release 0.1 rejects unknown fields.
+/// The file format. The cluster's public key, the URLs and a user's additional S3 access key are stored in comments,
+/// because release 0.1 rejects unknown fields.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CredentialsFile {
     address: AddressList,
-    user: UserName,
-    key: String,
+    user: Option<UserName>,
+    key: Option<String>,
+    access_key: Option<String>,
+    secret_key: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     account: Option<AccountName>,
 }
@@ -60,9 +74,13 @@ impl Client {
         Client::builder().credentials(&Credentials::read(path)?).build()
     }
 
-    /// Creates a client from the same credentials as the command line: the file in `CAIRN_CREDENTIALS`, else
-    /// `./cairn-data/credentials.toml`, else `~/.config/cairn/credentials.toml`, else `$CAIRN_DATA/credentials.toml`,
-    /// else that file in a directory of `CAIRN_CREDENTIALS_DIRS`. The client connects on first use.
+    /// Creates a client from the same credentials as the command line: the file in `CAIRN_CREDENTIALS`, else the S3
+    /// access key in `CAIRN_ACCESS_KEY` and `CAIRN_SECRET_KEY`, else `./cairn-data/credentials.toml`, else
+    /// `~/.config/cairn/credentials.toml`, else `$CAIRN_DATA/credentials.toml`, else that file in a directory of
+    /// `CAIRN_CREDENTIALS_DIRS`. The client connects on first use.
+    ///
+    /// With those two variables, `CAIRN_ADDRESS` has the addresses of metadata nodes, separated by commas, by default
+    /// `127.0.0.1:7800`. `CAIRN_PUBLIC_KEY` enables TLS.
     ///
     /// # Errors
     /// The errors of [`Credentials::from_env`].
@@ -72,15 +90,17 @@ impl Client {
 }
 
 impl ClientBuilder {
-    /// Adds the addresses, and sets the user and its key. If the credentials include a public key, the client uses TLS.
-    pub fn credentials(self, credentials: &Credentials) -> Self {
-        let Credentials { addresses, user, key, public_key, .. } = credentials;
-        public_key
-            .iter()
-            .copied()
-            .fold(self, Self::public_key)
-            .seeds(addresses.clone())
-            .user(user.clone(), key.clone())
+    /// Adds the addresses, and sets the user and its key, or the access key. If the credentials include a public key,
+    /// the client uses TLS.
+    pub fn credentials(mut self, credentials: &Credentials) -> Self {
+        let Credentials { addresses, user, key, public_key, account, .. } = credentials;
+        self.account.clone_from(account);
+        let builder =
+            public_key.iter().copied().fold(self, Self::public_key).seeds(addresses.clone());
+        match credentials.login_key() {
+            Some((id, secret)) => builder.login_with_access_key(id.as_str(), secret.reveal()),
+            None => builder.user(user.clone(), key.clone()),
+        }
     }
 }
 
@@ -106,6 +126,7 @@ impl Credentials {
             key,
             account: None,
             s3_key: None,
+            uses_access_key: false,
             public_key: None,
             console_url: None,
             s3_url: None,
@@ -168,12 +189,19 @@ impl Credentials {
         })
     }
 
-    /// Reads the file in `CAIRN_CREDENTIALS`, or else the first default file that exists: see [`Client::from_env`].
+    /// Reads the file in `CAIRN_CREDENTIALS`, or else an access key's variables, or else the first default file that
+    /// exists: see [`Client::from_env`].
     ///
     /// # Errors
     /// The errors of [`Credentials::read`]; [`Error::Invalid`] if no file is found.
     pub fn from_env() -> Result<Self, Error> {
-        Self::find(std::env::var_os(PATH_VARIABLE), &default_paths())
+        let explicit = std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty());
+        if explicit.is_none()
+            && let Some(credentials) = Self::from_variables(&|name| std::env::var_os(name))?
+        {
+            return Ok(credentials);
+        }
+        Self::find(explicit, &default_paths())
     }
 
     /// The first default file that exists.
@@ -250,8 +278,22 @@ impl Credentials {
         if addresses.is_empty() {
             return Err("it has no address".to_owned());
         }
-        let key = file.key.parse().map_err(|error: model::Error| error.to_string())?;
-        let s3_key = comment_value(text, "access_key").zip(comment_value(text, "secret_key"));
+        let reason = |error: model::Error| error.to_string();
+        let login = match (file.user, file.key, file.access_key, file.secret_key) {
+            (Some(user), Some(key), None, None) => Self {
+                s3_key: comment_value(text, "access_key").zip(comment_value(text, "secret_key")),
+                ..Self::new(&addresses, &user, &key.parse().map_err(reason)?)
+            },
+            (None, None, Some(id), Some(secret)) => {
+                let (id, secret) = (id.parse().map_err(reason)?, secret.parse().map_err(reason)?);
+                Self::for_access_key(&addresses, &id, &secret)
+            }
+            _ => {
+                return Err(
+                    "it needs either `user` and `key`, or `access_key` and `secret_key`".to_owned()
+                );
+            }
+        };
         let public_key = comment_value(text, "public_key");
         // A typo in the `public_key` line must not silently disable TLS.
         let mentions_key =
@@ -263,14 +305,11 @@ impl Credentials {
         }
         let console_url = comment_value(text, "console_url");
         Ok(Self {
-            addresses,
-            user: file.user,
-            key,
             account: file.account,
-            s3_key,
             public_key,
             console_url,
             s3_url: comment_value(text, "s3_url"),
+            ..login
         })
     }
 
@@ -280,8 +319,15 @@ impl Credentials {
             [one] => AddressList::One(one.clone()),
             many => AddressList::Many(many.to_vec()),
         };
-        let (user, key) = (self.user.clone(), self.key.reveal().to_owned());
-        let file = CredentialsFile { address, user, key, account: self.account.clone() };
+        let has_password = !self.uses_access_key;
+        let file = CredentialsFile {
+            address,
+            user: has_password.then(|| self.user.clone()),
+            key: has_password.then(|| self.key.reveal().to_owned()),
+            access_key: self.login_key().map(|(id, _)| id.to_string()),
+            secret_key: self.login_key().map(|(_, secret)| secret.reveal().to_owned()),
+            account: self.account.clone(),
+        };
         // Serializing strings and lists of strings cannot fail.
         let mut text = toml::to_string(&file).unwrap_or_default();
         if let Some(key) = self.public_key {
@@ -293,7 +339,7 @@ impl Credentials {
                 text += &format!("\n# Keep this line as a comment.\n# {name} = {url}\n");
             }
         }
-        let Some((id, secret)) = &self.s3_key else { return text };
+        let Some((id, secret)) = self.s3_key().filter(|_| has_password) else { return text };
         let [id, secret] = [id.as_str(), secret.reveal()].map(toml::Value::from);
         format!(
             "{text}\n# For clients of S3. Keep these lines as comments.\n\
@@ -306,22 +352,24 @@ impl Credentials {
         &self.addresses
     }
 
-    /// The user.
+    /// The user. Only the cluster knows the user of an access key, so this is a placeholder if
+    /// [the access key logs in](Self::login_key).
     pub fn user(&self) -> &UserName {
         &self.user
     }
 
-    /// The user's password.
+    /// The user's password; a placeholder if [the access key logs in](Self::login_key).
     pub fn key(&self) -> &UserKey {
         &self.key
     }
 
-    /// The user's S3 access key, if the file has one. The library does not use it.
+    /// The user's S3 access key, if the file has one. Beside a password, the library does not use it.
     pub fn s3_key(&self) -> Option<(&AccessKeyId, &SecretKey)> {
         self.s3_key.as_ref().map(|(id, secret)| (id, secret))
     }
 
-    /// The default account: the file's `account`, else the user's account, if the user has one.
+    /// The default account: the file's `account`, else the user's account, if the user has one. For an access
+    /// key, ask [`Client::default_account`].
     pub fn account(&self) -> Option<&AccountName> {
         self.account.as_ref().or_else(|| self.user.account())
     }

@@ -173,3 +173,6 @@ pub const ONE_WRITER: u32 = 14;
 
 /// The feature level from which the queue of a replication records the lowest changed version of each name.
 pub const CHANGED_VERSIONS: u32 = 14;
+
+/// The feature level from which an access key logs in to the native API.
+pub const KEY_LOGINS: u32 = 14;

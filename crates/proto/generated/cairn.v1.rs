@@ -6523,6 +6523,24 @@ pub struct LoginRequest {
     pub protocol: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LoginChallenge {
+    /// Opaque, and valid for 30 seconds.
+    #[prost(bytes = "vec", tag = "1")]
+    pub challenge: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct AccessKeyLoginRequest {
+    /// The access key ID.
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub challenge: ::prost::alloc::vec::Vec<u8>,
+    /// HMAC-SHA256 with the key "CAIRN1" + secret key, over "cairn login\n" + ID + "\n" + challenge.
+    #[prost(bytes = "vec", tag = "3")]
+    pub proof: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct LoginResponse {
     #[prost(string, tag = "1")]
@@ -6744,6 +6762,28 @@ pub mod users_client {
                 request.into_request(),
             )
         }
+        /// Begins a login with an S3 access key. From feature level 14 on.
+        pub fn get_login_challenge(
+            &mut self,
+            request: impl tonic::IntoRequest<super::Empty>,
+        ) -> UnaryCall<'_, super::LoginChallenge> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/GetLoginChallenge",
+                request.into_request(),
+            )
+        }
+        /// Exchanges the proof of an S3 access key for a token that has only the rights of that key.
+        pub fn login_with_access_key(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AccessKeyLoginRequest>,
+        ) -> UnaryCall<'_, super::LoginResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/LoginWithAccessKey",
+                request.into_request(),
+            )
+        }
         pub fn put_user(
             &mut self,
             request: impl tonic::IntoRequest<super::PutUserRequest>,
@@ -6829,6 +6869,16 @@ pub mod users_server {
             &self,
             request: tonic::Request<super::LoginRequest>,
         ) -> tonic::Result<tonic::Response<super::LoginResponse>>;
+        /// Begins a login with an S3 access key. From feature level 14 on.
+        async fn get_login_challenge(
+            &self,
+            request: tonic::Request<super::Empty>,
+        ) -> tonic::Result<tonic::Response<super::LoginChallenge>>;
+        /// Exchanges the proof of an S3 access key for a token that has only the rights of that key.
+        async fn login_with_access_key(
+            &self,
+            request: tonic::Request<super::AccessKeyLoginRequest>,
+        ) -> tonic::Result<tonic::Response<super::LoginResponse>>;
         async fn put_user(
             &self,
             request: tonic::Request<super::PutUserRequest>,
@@ -6901,6 +6951,12 @@ pub mod users_server {
             match call.path() {
                 "/cairn.v1.Users/Login" => {
                     call.unary(|service, request| service.login(request))
+                }
+                "/cairn.v1.Users/GetLoginChallenge" => {
+                    call.unary(|service, request| service.get_login_challenge(request))
+                }
+                "/cairn.v1.Users/LoginWithAccessKey" => {
+                    call.unary(|service, request| service.login_with_access_key(request))
                 }
                 "/cairn.v1.Users/PutUser" => {
                     call.unary(|service, request| service.put_user(request))
@@ -12571,6 +12627,7 @@ crate::rpc::impl_payload!(AbortRequest);
 crate::rpc::impl_payload!(AbortUploadRequest);
 crate::rpc::impl_payload!(AcceptReplicaRequest);
 crate::rpc::impl_payload!(AccessKey);
+crate::rpc::impl_payload!(AccessKeyLoginRequest);
 crate::rpc::impl_payload!(Account);
 crate::rpc::impl_payload!(AccountRequest);
 crate::rpc::impl_payload!(AccountStepRequest);
@@ -12730,6 +12787,7 @@ crate::rpc::impl_payload!(LocateRequest);
 crate::rpc::impl_payload!(LocateResponse);
 crate::rpc::impl_payload!(LockContainerRequest);
 crate::rpc::impl_payload!(LockObjectRequest);
+crate::rpc::impl_payload!(LoginChallenge);
 crate::rpc::impl_payload!(LoginRequest);
 crate::rpc::impl_payload!(LoginResponse);
 crate::rpc::impl_payload!(LookUpAliasesRequest);

@@ -737,6 +737,20 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::LoginRequest>,
             },
             Rpc {
+                name: "GetLoginChallenge",
+                right: Right::Anyone,
+                action: Action::CairnLogin,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::Empty>,
+            },
+            Rpc {
+                name: "LoginWithAccessKey",
+                right: Right::Anyone,
+                action: Action::CairnLogin,
+                effect: Effect::Login,
+                decode: decode::<crate::v1::AccessKeyLoginRequest>,
+            },
+            Rpc {
                 name: "PutUser",
                 right: Right::Cluster,
                 action: Action::CairnPutUser,
@@ -1593,6 +1607,7 @@ impl ResourceNames for crate::v1::AcceptReplicaRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::AccessKeyLoginRequest {}
 impl ResourceNames for crate::v1::AccountRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -2298,9 +2313,10 @@ macro_rules! impl_for_requests_without_extra_checks {
     ($name:ident) => {
         impl $name for $crate::v1::AbortRequest {} impl $name for
         $crate::v1::AbortUploadRequest {} impl $name for $crate::v1::AcceptReplicaRequest
-        {} impl $name for $crate::v1::AccountRequest {} impl $name for
-        $crate::v1::AccountStepRequest {} impl $name for $crate::v1::AdmitRequest {} impl
-        $name for $crate::v1::ChangeMembersRequest {} impl $name for
+        {} impl $name for $crate::v1::AccessKeyLoginRequest {} impl $name for
+        $crate::v1::AccountRequest {} impl $name for $crate::v1::AccountStepRequest {}
+        impl $name for $crate::v1::AdmitRequest {} impl $name for
+        $crate::v1::ChangeMembersRequest {} impl $name for
         $crate::v1::ChangePoliciesRequest {} impl $name for $crate::v1::ChangeSetsRequest
         {} impl $name for $crate::v1::CheckAccessRequest {} impl $name for
         $crate::v1::CheckFilesRequest {} impl $name for $crate::v1::CheckFootersRequest

@@ -5,7 +5,7 @@
 
 use crate::rpc::Payload;
 use model::{Action, Right, action::Service};
-use std::any::Any;
+use std::{any::Any, collections::BTreeSet, sync::LazyLock};
 use tonic::{Status, codegen::Bytes};
 
 /// The names in a request, as they were sent and not yet validated. Every request type implements this trait. A name is
@@ -38,6 +38,17 @@ pub enum Effect {
     Login,
 }
 
+/// The RPCs that the token of an access key may call: those with effects that S3 has too. The metadata nodes then
+/// decide each call by S3's rules as well. A new RPC is closed to access keys until it is listed here.
+const OPEN_TO_ACCESS_KEYS: &str = "GetMap ShowAccount ListContainers \
+    CreateContainer ShowContainer UpdateContainer LockContainer DeleteContainer DeleteEmptyContainer \
+    ListObjects ResolveContent LookUpAliases PurgeContainer FlushContainer \
+    ShowObject ShowRevision Locate LocateRevision LocateParts KeepContent ReportDamage GetDataKey \
+    Prepare StagePage Commit StoreObject StoreSmall Abort GenerateDataKey \
+    CreateUpload StorePart CompleteUpload AbortUpload ListParts ListUploads \
+    UpdateObject DescribeObject LockObject MakeCurrent TruncateObject DrainObject \
+    DeleteObject DeleteObjects RemoveObject RemoveObjects";
+
 /// A method and its options.
 #[derive(Debug)]
 pub struct Rpc {
@@ -64,6 +75,13 @@ impl Rpc {
     /// The methods of all services.
     pub fn all() -> impl Iterator<Item = &'static Self> {
         TABLE.iter().flat_map(|(_, methods)| *methods)
+    }
+
+    /// Whether the token of an access key may make the call, if the key's rights allow that.
+    pub fn is_open_to_access_keys(&self) -> bool {
+        static NAMES: LazyLock<BTreeSet<&str>> =
+            LazyLock::new(|| OPEN_TO_ACCESS_KEYS.split_whitespace().collect());
+        self.right <= Right::Manage && NAMES.contains(self.name)
     }
 
     /// Whether a policy can allow the call to a user whose base role lacks the right.
@@ -119,6 +137,16 @@ mod tests {
         assert!(defined.len() > 30, "the files are found");
         assert_eq!(defined, listed, "every method of proto/ has one entry in the table of rights");
         assert!(listed.iter().all(|path| right_of(path).is_some()));
+    }
+
+    #[test]
+    fn access_keys_reach_only_rpcs_that_an_action_of_s3_decides() {
+        let open = Vec::from_iter(Rpc::all().filter(|rpc| rpc.is_open_to_access_keys()));
+        assert_eq!(open.len(), OPEN_TO_ACCESS_KEYS.split_whitespace().count());
+        for rpc in open {
+            assert!(rpc.is_open_to_policies() || rpc.name == "GetMap", "{}", rpc.name);
+            assert!(!matches!(rpc.effect, Effect::Rights | Effect::Login), "{}", rpc.name);
+        }
     }
 
     #[test]

@@ -8,7 +8,8 @@ use crate::{
 use futures::future::BoxFuture;
 use http::{Extensions, HeaderMap, HeaderValue, header, request::Parts};
 use model::{
-    AccountName, Error, ErrorKind, Right, SYSTEM_ACCOUNT, Subject, TraceId, iam::Protocol,
+    AccessKeyId, AccountName, Error, ErrorKind, Right, SYSTEM_ACCOUNT, Subject, TraceId,
+    iam::Protocol,
 };
 use parking_lot::RwLock;
 use proto::{Effect, Rpc, Supervisor};
@@ -26,6 +27,14 @@ pub enum Caller {
 }
 
 impl Caller {
+    /// The access key with which the caller logged in.
+    pub fn access_key(&self) -> Option<&AccessKeyId> {
+        match self {
+            Self::User(claims) => claims.access_key.as_ref().map(|key| &key.id),
+            Self::Anonymous | Self::Daemon => None,
+        }
+    }
+
     /// Rejects a caller whose role does not include the right. Rights within an account are checked again by
     /// [`AdmittedCall::check`].
     fn check_role(&self, right: Right) -> Result<(), Error> {
@@ -96,6 +105,20 @@ pub fn denied() -> Error {
     Error::new(ErrorKind::Denied, Subject::Request, message)
 }
 
+/// The error for a call or an action that S3 does not have, from a caller with an access key.
+pub fn denied_to_access_key(action: &str) -> Error {
+    let message = format!(
+        "an access key may not do this: {action} is not part of S3: log in with a user and its password"
+    );
+    Error::new(ErrorKind::Denied, Subject::Request, message)
+}
+
+fn key_revoked() -> Error {
+    let message =
+        "the access key has expired, or it or its user was changed or deleted: log in again";
+    Error::new(ErrorKind::Unauthenticated, Subject::User, message)
+}
+
 fn unauthenticated(message: &str) -> Error {
     Error::new(ErrorKind::Unauthenticated, Subject::Request, message)
 }
@@ -117,7 +140,7 @@ pub struct SupervisedCall {
 
 /// Authorizes and audits calls at a server that accepts users' tokens.
 pub trait UserSupervisor: Supervisor {
-    /// Whether the user of a token is known to have been changed or deleted since the login.
+    /// Whether the user or the access key of a token is known to have been changed or deleted since the login.
     fn is_revoked(&self, claims: &Claims) -> bool;
 
     /// Whether a token is from a clock that was ahead. A gateway's token for one request `is_delegated`.
@@ -164,7 +187,7 @@ impl Gate {
 
     /// Admits a gRPC call, and adds the extensions that its supervisor and its handler need. `connection` returns the
     /// peer's address, and whether the peer uses TLS.
-    pub(crate) async fn admit_call(
+    pub async fn admit_call(
         &self,
         request: &mut Parts,
         connection: impl FnOnce(&Extensions) -> (Option<IpAddr>, bool),
@@ -226,13 +249,16 @@ impl Gate {
             && (supervisor.is_misdated(claims, delegation.is_some())
                 || supervisor.is_revoked(claims))
         {
-            return Err(revoked());
+            return Err(if claims.access_key.is_some() { key_revoked() } else { revoked() });
+        }
+        if caller.access_key().is_some() && !rpc.is_open_to_access_keys() {
+            return Err(denied_to_access_key(rpc.name));
         }
         caller.check_role(if rpc.is_open_to_policies() { Right::Known } else { rpc.right })
     }
 
     /// Authenticates a request. A bad key or token is rejected, not treated as anonymous.
-    pub(crate) fn identify(
+    pub fn identify(
         &self,
         headers: &HeaderMap,
     ) -> Result<(Caller, Option<Box<Delegation>>), Error> {

@@ -168,6 +168,7 @@ mod tests {
             role: model::Role::Operator,
             expires: 9,
             revision: 1,
+            access_key: None,
         };
         let (blob, volume) = (model::BlobId([1; 16]), model::VolumeId(1));
         let capability = issuer.capabilities.mint(&blob, volume, Verbs::GET, 9);

@@ -6,17 +6,22 @@
 //!
 //! | bytes | field |
 //! |---|---|
-//! | 1 | format, 1 to 4 |
+//! | 1 | format, 1 to 5 |
 //! | 1 | role, counted from 1 |
 //! | 8 | expiry in seconds since 1970, big-endian |
 //! | 8 | the user's credential generation (`revision`), big-endian |
-//! | variable | from format 2 on: the protocol, source, `secure` and session of a [`Delegation`], in postcard's encoding |
+//! | variable | in formats 2 to 4: the protocol, source, `secure` and session of a [`Delegation`], in postcard's encoding |
 //! | variable | in format 3: the TLS version, likewise |
 //! | variable | in format 4, whose source is a proxy: the optional TLS version, likewise |
+//! | variable | in format 5: the fields of a [`KeyClaim`], likewise |
 //! | variable | the user's name |
 //! | last 32 | keyed BLAKE3 over all preceding bytes |
 //!
 //! Sent in hexadecimal, as `authorization: Bearer <token>`.
+
+mod key_login;
+
+pub use key_login::{KeyClaim, login_proof};
 
 use crate::{SealingKey, keys::KeyRing};
 use model::{
@@ -29,6 +34,7 @@ const PLAIN: u8 = 1;
 const DELEGATED: u8 = 2;
 const WITH_TLS_VERSION: u8 = 3;
 const WITH_HIDDEN_SOURCE: u8 = 4;
+const OF_ACCESS_KEY: u8 = 5;
 const MAC_BYTES: usize = 32;
 /// In hexadecimal, a token of this size still fits into the 16 KiB of a call's headers.
 const MAX_BYTES: usize = 6 * 1024;
@@ -43,6 +49,8 @@ pub struct Claims {
     pub expires: u64,
     /// The user's credential generation at login.
     pub revision: u64,
+    /// The access key that logged in. The token then has only the rights of that key.
+    pub access_key: Option<KeyClaim>,
 }
 
 impl Claims {
@@ -100,14 +108,23 @@ impl TokenKey {
         SealingKey::new(blake3::derive_key("cairn sealing key v1", self.0[0].as_bytes()))
     }
 
-    /// Signs a token with these claims.
+    /// Signs a token with these claims. With an access key, it has format 5, which releases below feature level 14
+    /// reject.
     pub fn mint(&self, claims: &Claims) -> String {
-        self.sign(PLAIN, claims, &[])
+        let Some(KeyClaim { id, secret_version, sequence }) = &claims.access_key else {
+            return self.sign(PLAIN, claims, &[]);
+        };
+        let encoded = postcard::to_extend(&(id, secret_version, sequence), Vec::new());
+        encoded.map(|encoded| self.sign(OF_ACCESS_KEY, claims, &encoded)).unwrap_or_default()
     }
 
     /// Signs a token of format 2, which metadata nodes accept from feature level 12 on. With a TLS version, it has
     /// format 3 and needs feature level 13. With a hidden source, it has format 4 and needs level 14.
     pub fn mint_delegated(&self, claims: &Claims, delegation: &Delegation) -> String {
+        // No format has both, and dropping the key would widen the token.
+        if claims.access_key.is_some() {
+            return String::new();
+        }
         let Delegation { protocol, source, hides_source, secure, tls_version, session } =
             delegation;
         let fields = (protocol, source, secure, session);
@@ -136,10 +153,10 @@ impl TokenKey {
     }
 
     /// Returns a token's claims if its signature is valid and it has not expired at `now`, in seconds since
-    /// 1970. Rejects a token with a delegation, whose session could narrow the claims.
+    /// 1970. Rejects a token with a delegation or an access key, which could narrow the claims.
     pub fn verify(&self, token: &str, now: u64) -> Option<Claims> {
         let (claims, delegation) = self.verify_delegated(token, now)?;
-        delegation.is_none().then_some(claims)
+        (delegation.is_none() && claims.access_key.is_none()).then_some(claims)
     }
 
     /// Like [`Self::verify`], for all formats.
@@ -157,8 +174,15 @@ impl TokenKey {
         let (role, payload) = payload.split_first()?;
         let (expires, payload) = payload.split_first_chunk::<8>()?;
         let (revision, payload) = payload.split_first_chunk::<8>()?;
+        let mut access_key = None;
         let (delegation, name) = match *format {
             PLAIN => (None, payload),
+            OF_ACCESS_KEY => {
+                let ((id, secret_version, sequence), name) =
+                    postcard::take_from_bytes(payload).ok()?;
+                access_key = Some(KeyClaim { id, secret_version, sequence });
+                (None, name)
+            }
             DELEGATED | WITH_TLS_VERSION | WITH_HIDDEN_SOURCE => {
                 let ((protocol, source, secure, session), mut rest) =
                     postcard::take_from_bytes(payload).ok()?;
@@ -191,6 +215,7 @@ impl TokenKey {
             role: *Role::ALL.get(usize::from(*role).checked_sub(1)?)?,
             expires: u64::from_be_bytes(*expires),
             revision: u64::from_be_bytes(*revision),
+            access_key,
         };
         (now < claims.expires).then_some((claims, delegation))
     }
@@ -207,7 +232,7 @@ mod tests {
     }
 
     fn claims(user: &str, role: Role) -> Claims {
-        Claims { user: user.parse().unwrap(), role, expires: 1000, revision: 7 }
+        Claims { user: user.parse().unwrap(), role, expires: 1000, revision: 7, access_key: None }
     }
 
     #[test]
@@ -247,6 +272,20 @@ mod tests {
         assert_eq!(key(1).verify_delegated(&token, 999), Some((payload, Some(delegation()))));
         assert_eq!(key(1).verify_delegated(&token, 1000), None);
         assert_eq!(key(1).verify(&token, 999), None);
+    }
+
+    #[test]
+    fn an_access_key_is_never_ignored() {
+        let claim = KeyClaim { id: "app".parse().unwrap(), secret_version: [3; 16], sequence: 9 };
+        let payload = Claims { access_key: Some(claim), ..claims("root", Role::Operator) };
+        let token = key(1).mint(&payload);
+        assert!(token.starts_with("05"), "earlier releases reject this format");
+        assert_eq!(key(1).verify(&token, 0), None);
+        assert_eq!(
+            key(1).verify_delegated(&key(1).mint_delegated(&payload, &delegation()), 0),
+            None
+        );
+        assert_eq!(key(1).verify_delegated(&token, 0), Some((payload, None)));
     }
 
     #[test]

@@ -1,10 +1,14 @@
 //! Authentication: the key or token that a client presents to servers, and the login that obtains the token.
 //!
-//! A user's key is sent only to log in. All other calls carry a token that is valid for some minutes. The token is
-//! renewed before it expires, and when a server rejects it.
+//! A user's key is sent only to log in. An S3 secret key is never sent: it signs a challenge. All other calls carry a
+//! token that is valid for some minutes. The token is renewed before it expires, and when a server rejects it.
+
+mod access_key;
 
 use crate::{Error, rpc::metadata::MetadataRpc};
-use model::{PartitionId, User, UserKey, UserName, iam::Protocol};
+use model::{
+    AccessKeyId, AccountName, PartitionId, SecretKey, User, UserKey, UserName, iam::Protocol,
+};
 use parking_lot::Mutex;
 use proto::v1::{self, users_client::UsersClient};
 use std::{net::IpAddr, sync::Arc, time::Duration};
@@ -15,14 +19,23 @@ use transport::{AccessKey, Bearer, in_own_task};
 #[derive(Debug, Clone)]
 pub(crate) enum ClientIdentity {
     /// A user, who logs in.
-    User(UserName, UserKey),
+    User(Login),
     /// A daemon, or another program that has the cluster secret.
     Daemon(AccessKey),
 }
 
+/// How a user logs in.
+#[derive(Debug, Clone)]
+pub(crate) enum Login {
+    Password(UserName, UserKey),
+    AccessKey(AccessKeyId, SecretKey),
+}
+
 /// The token or key that a client presents, and the means to renew it.
 pub(crate) struct AuthSession {
-    user: Option<(UserName, UserKey)>,
+    user: Option<Login>,
+    /// The default account that the credentials name.
+    account: Option<AccountName>,
     bearer: Bearer,
     token: Mutex<Option<TokenLifetime>>,
     /// The user's record, from the last login.
@@ -45,11 +58,12 @@ struct TokenLifetime {
 impl AuthSession {
     pub(crate) fn new(identity: ClientIdentity) -> Self {
         let (user, bearer) = match identity {
-            ClientIdentity::User(user, key) => (Some((user, key)), Bearer::default()),
+            ClientIdentity::User(login) => (Some(login), Bearer::default()),
             ClientIdentity::Daemon(key) => (None, Bearer::from(&key)),
         };
         Self {
             user,
+            account: None,
             bearer,
             token: Mutex::default(),
             record: Mutex::default(),
@@ -63,11 +77,26 @@ impl AuthSession {
         bearer.set(token);
         Self {
             user: None,
+            account: None,
             bearer,
             token: Mutex::default(),
             record: Mutex::default(),
             login_lock: tokio::sync::Mutex::default(),
         }
+    }
+
+    pub(crate) fn in_account(self, account: Option<AccountName>) -> Self {
+        Self { account, ..self }
+    }
+
+    /// The account that the credentials name, or else that of the user as of the last login.
+    pub(crate) fn account(&self) -> Option<AccountName> {
+        self.account.clone().or_else(|| self.user()?.name.account().cloned())
+    }
+
+    /// Whether the session logs in with an S3 access key.
+    pub(crate) fn has_access_key(&self) -> bool {
+        matches!(self.user, Some(Login::AccessKey(..)))
     }
 
     pub(crate) fn user(&self) -> Option<User> {
@@ -103,7 +132,7 @@ impl AuthSession {
 
     async fn renew_token(
         self: Arc<Self>,
-        (user, key): (UserName, UserKey),
+        login: Login,
         metadata: MetadataRpc,
         deadline: Instant,
     ) -> Result<u64, Error> {
@@ -120,7 +149,16 @@ impl AuthSession {
         }
         let number = latest_token.map_or(1, |token| token.number + 1);
         let sent_at = Instant::now();
-        match (Box::pin(log_in(&metadata, &user, &key, None, deadline)).await, valid_token) {
+        let response = match &login {
+            Login::Password(user, key) => {
+                let response = Box::pin(log_in(&metadata, user, key, None, deadline)).await;
+                response.map_err(Error::with_password_advice)
+            }
+            Login::AccessKey(id, secret) => {
+                Box::pin(access_key::log_in(&metadata, id, secret, deadline)).await
+            }
+        };
+        match (response, valid_token) {
             (Ok(response), _) => {
                 self.store_token(response, number, sent_at);
                 Ok(number)

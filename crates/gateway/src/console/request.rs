@@ -174,8 +174,13 @@ impl UserRequest {
             hides_source = false;
         }
         let ConsoleUser { role, revision, .. } = user;
-        let claims =
-            Claims { user: user.name.clone(), role, revision, expires: now + TOKEN_SECONDS };
+        let claims = Claims {
+            user: user.name.clone(),
+            role,
+            revision,
+            expires: now + TOKEN_SECONDS,
+            access_key: None,
+        };
         let (tokens, session) = (&request.settings.keys.tokens, user.caller.session().cloned());
         let token = match features.level >= model::level::IAM || session.is_some() {
             true => tokens.mint_delegated(

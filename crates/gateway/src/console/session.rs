@@ -109,7 +109,13 @@ fn claims(request: &ConsoleRequest) -> Result<Option<(Claims, Option<Delegation>
 /// Sets a session cookie, and redirects to a page.
 pub async fn begin(request: &ConsoleRequest, user: User, link: &str) -> HandlerResult {
     let expires = request.gateway.env.now_seconds() + SESSION_SECONDS;
-    let claims = Claims { user: user.name, role: user.role, expires, revision: user.revision };
+    let claims = Claims {
+        user: user.name,
+        role: user.role,
+        expires,
+        revision: user.revision,
+        access_key: None,
+    };
     set_cookie(request, &request.settings.keys.console.mint(&claims), SESSION_SECONDS, link)
         .await
         .map(Into::into)
@@ -137,8 +143,13 @@ pub async fn begin_with_role(
 ) -> Result<Response<Body>> {
     // The rights are looked up at each request. `revision` only tells two logins of one name apart.
     let Session { expires, issued, .. } = *session;
-    let claims =
-        Claims { user: session.user_name(), role: Role::Member, expires, revision: issued };
+    let claims = Claims {
+        user: session.user_name(),
+        role: Role::Member,
+        expires,
+        revision: issued,
+        access_key: None,
+    };
     let session = Some(session.clone());
     let login = Delegation {
         protocol: Protocol::Console,

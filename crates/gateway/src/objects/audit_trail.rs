@@ -7,7 +7,7 @@ use crate::objects::{
     gateway::Gateway,
     shared::request_scope::{AuditTrail, KeyRefusal, PendingLine, RequestScope},
 };
-use audit::{Event, Kind, Outcome};
+use audit::{Event, Kind, Outcome, without_secret};
 use client::{
     AccessKeyId, AccountName, ContainerName, ObjectName, Removal, UserName, VersionId, Which,
 };
@@ -59,22 +59,6 @@ pub fn selected_version(which: Which) -> Option<String> {
 /// The ID of the version that a deletion removed, or else of the delete marker that it added.
 pub fn removed_version(removal: &Removal) -> Option<String> {
     removal.removed.or(removal.marker)?.id.map(s3::version::text)
-}
-
-/// The part of an unknown key ID that may be logged: it could be a secret key in the wrong field.
-fn without_secret(id: &str) -> Option<String> {
-    const MIN_SECRET_BYTES: usize = 8;
-    const GENERATED_ID_BYTES: usize = 20;
-    const GENERATED_SECRET_BYTES: usize = 40;
-    const SHOWN_BYTES: usize = 4;
-    let is_in_capitals = id.starts_with(|first: char| first.is_ascii_uppercase())
-        && !id.contains(|letter: char| letter.is_ascii_lowercase());
-    match id.len() {
-        ..MIN_SECRET_BYTES => Some(id.to_owned()),
-        MIN_SECRET_BYTES..=GENERATED_ID_BYTES if is_in_capitals => Some(id.to_owned()),
-        MIN_SECRET_BYTES..GENERATED_SECRET_BYTES => Some(format!("{id:.SHOWN_BYTES$}...")),
-        _ => None,
-    }
 }
 
 impl Gateway {

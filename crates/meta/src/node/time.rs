@@ -8,7 +8,7 @@ use super::Node;
 use crate::consensus::raft::applied_sequence;
 use state::{Date, LockClock, LogTime};
 use std::time::Duration;
-use transport::Claims;
+use transport::{Claims, KeyClaim};
 
 impl Node {
     /// The clock, in microseconds since 1970.
@@ -62,14 +62,33 @@ impl Node {
         (self.time() / 1_000_000).saturating_add(lifetime.as_secs())
     }
 
-    /// Whether the local replica of the directory shows that a token's user was changed or deleted. A replica that is
-    /// older than the token cannot show that.
+    /// Whether the local replica of the directory shows that a token's user was changed or deleted, or that its access
+    /// key no longer works. A replica that is older than the token cannot show that.
     pub(crate) fn is_revoked(&self, claims: &Claims) -> bool {
         let view = self.directory().local_view();
+        if let Some(claim) = &claims.access_key
+            && matches!(self.key_of_token(&*view, claim), Ok(None))
+            && applied_sequence(&*view).is_some_and(|applied| applied >= claim.sequence)
+        {
+            return true;
+        }
         let Ok(user) = state::read::find_user(&*view, &claims.user) else { return false };
         // A revision is the sequence number of the command that changed the user.
         let has_changed = user.is_none_or(|(user, _)| user.revision != claims.revision);
         has_changed && applied_sequence(&*view).is_some_and(|applied| applied >= claims.revision)
+    }
+
+    /// The access key of a token; `None` if the key has expired, is disabled or deleted, or has another secret.
+    pub(crate) fn key_of_token(
+        &self,
+        directory: &dyn kvstore::Read,
+        claim: &KeyClaim,
+    ) -> Result<Option<model::AccessKey>, state::Failure> {
+        let Some((details, sealed)) = state::read::find_access_key(directory, &claim.id)? else {
+            return Ok(None);
+        };
+        let works = claim.has_secret(&sealed) && details.denial(self.time() / 1_000_000).is_none();
+        Ok(works.then_some(details.key))
     }
 
     /// The timestamp for new ids in a partition with this log time.

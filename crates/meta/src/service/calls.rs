@@ -243,6 +243,8 @@ calls! {
 calls! {
     users_server::Users:
     login: LoginRequest => LoginResponse with supervised_call;
+    get_login_challenge: Empty => LoginChallenge;
+    login_with_access_key: AccessKeyLoginRequest => LoginResponse with supervised_call;
     put_user: PutUserRequest => Empty;
     show_user: UserRequest => User with ignores_policies;
     #[lists] list_users: ListUsersRequest => ListUsersResponse;

@@ -39,7 +39,9 @@ impl Sender {
 
     pub(super) fn writer(&self) -> model::Writer {
         match self {
-            Self::User(claims) => model::Writer::of(&claims.user, None),
+            Self::User(claims) => {
+                model::Writer::of(&claims.user, claims.access_key.as_ref().map(|key| &key.id))
+            }
             Self::Named(writer) => writer.clone(),
             Self::Cluster => model::Writer::cluster(),
             Self::Unknown => model::Writer::unknown(),
@@ -68,8 +70,13 @@ mod tests {
     #[test]
     fn only_a_daemon_can_name_another_writer() {
         let header = Some(b"kKEY a:bob".as_slice());
-        let claims =
-            Claims { user: "a:ann".parse().unwrap(), role: Role::Admin, expires: 0, revision: 0 };
+        let claims = Claims {
+            user: "a:ann".parse().unwrap(),
+            role: Role::Admin,
+            expires: 0,
+            revision: 0,
+            access_key: None,
+        };
         assert_eq!(writer(Caller::User(Arc::new(claims)), level::WRITERS, header), "a:ann");
         assert_eq!(writer(Caller::Anonymous, level::WRITERS, header), "unknown");
         assert_eq!(writer(Caller::Daemon, level::WRITERS, header), "a:bob (key KEY)");

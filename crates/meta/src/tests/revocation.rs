@@ -43,6 +43,7 @@ async fn an_outdated_replica_authorizes_only_status_calls_after_five_seconds() {
         role,
         expires: serving.now() / 1_000_000 + 3600,
         revision,
+        access_key: None,
     }));
     let (address, deadline) = (&serving.config.address, Duration::from_secs(30));
     let channel = &transport::channel(Arc::new(TcpConnector), address, &bearer, deadline).unwrap();

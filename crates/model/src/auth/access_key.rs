@@ -135,6 +135,12 @@ impl SecretKey {
         Self(encode_random(&random, b"abcdefghijklmnopqrstuvwxyz234567").into())
     }
 
+    /// Whether the secret has the form that [`Self::generate`] gives it.
+    #[doc(hidden)]
+    pub fn is_generated(&self) -> bool {
+        self.0.len() == 40 && self.0.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'2'..=b'7'))
+    }
+
     /// The secret in plaintext.
     pub fn reveal(&self) -> &str {
         &self.0

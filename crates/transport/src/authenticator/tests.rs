@@ -63,7 +63,7 @@ fn headers(token: &str) -> HeaderMap {
 
 fn token(keys: &Keys, user: &str, role: Role) -> String {
     let user = user.parse().unwrap();
-    keys.tokens.mint(&Claims { user, role, expires: 100, revision: 1 })
+    keys.tokens.mint(&Claims { user, role, expires: 100, revision: 1, access_key: None })
 }
 
 fn authenticator_at(now: u64) -> Gate {
@@ -93,6 +93,24 @@ fn callers_are_admitted_according_to_their_role() {
         assert_eq!(error_kind("/cairn.v1.Metadata/Unknown", &credential, 0), denied);
         assert_eq!(error_kind(LOGIN, &credential, 0), None);
     }
+}
+
+#[test]
+fn the_access_key_of_an_operator_passes_the_gate_only_for_the_listed_rpcs() {
+    let key = crate::KeyClaim::new("app".parse().unwrap(), &model::Sealed(Vec::new()), 1);
+    let user = "root".parse().unwrap();
+    let claims =
+        Claims { user, role: Role::Operator, expires: 100, revision: 1, access_key: Some(key) };
+    let credential = headers(&keys(1).tokens.mint(&claims));
+    let gate = authenticator_at(0);
+    let (caller, _) = gate.identify(&credential).unwrap();
+    for rpc in Rpc::all() {
+        let is_admitted = gate.check_caller(&caller, None, rpc).is_ok();
+        assert_eq!(is_admitted, rpc.is_open_to_access_keys(), "{}", rpc.name);
+    }
+    let kinds = [PREPARE, SET_POLICY].map(|path| error_kind(path, &credential, 0));
+    assert_eq!(kinds, [None, Some(ErrorKind::Denied)]);
+    assert!(Gate::from(keys(1).daemon).identify(&credential).is_err(), "a chunk server");
 }
 
 #[test]

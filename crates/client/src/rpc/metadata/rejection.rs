@@ -84,7 +84,8 @@ impl AttemptError {
     pub(super) fn not_sent(error: Error) -> Self {
         let kind = error.kind();
         let error = model::Error::new(kind, Subject::Request, error.to_string());
-        let retryable = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
+        let is_transient = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
+        let retryable = is_transient && !needs_higher_level(&error);
         Self { error, retryable, may_be_applied: false, leader: None, is_response: false }
     }
 }

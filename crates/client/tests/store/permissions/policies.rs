@@ -61,8 +61,13 @@ async fn start(role: Role) -> (StoreFixture, Client) {
 /// A channel for requests that the library does not send, with a token of `acme:u`.
 async fn raw_channel(cluster: &StoreFixture) -> crate::cluster::Channel {
     let user = cluster.client.users().show(&"acme:u".parse().unwrap()).await.unwrap();
-    let claims =
-        Claims { user: user.name, role: user.role, expires: tomorrow(), revision: user.revision };
+    let claims = Claims {
+        user: user.name,
+        role: user.role,
+        expires: tomorrow(),
+        revision: user.revision,
+        access_key: None,
+    };
     let bearer = Bearer::default();
     bearer.set(&secret().keys().tokens.mint(&claims));
     transport::channel(Arc::new(TcpConnector), &cluster.address, bearer, Duration::from_secs(60))
@@ -262,6 +267,7 @@ async fn a_delegated_token_carries_its_address_and_ends_with_its_session() {
             role: Role::Member,
             expires: tomorrow(),
             revision: 0,
+            access_key: None,
         };
         let (source, session) =
             (Some([192, 0, 2, host].into()), Some(Session { expires, ..session.clone() }));

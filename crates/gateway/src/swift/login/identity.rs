@@ -90,7 +90,7 @@ impl IdentityRequest<'_> {
         let (token, expires) = self.gateway.mint_token(&login.user);
         let token = tempauth::to_keystone_form(&token);
         let (user, role, revision) = (login.user.name, login.user.role, login.user.revision);
-        let claims = Claims { user, role, expires, revision };
+        let claims = Claims { user, role, expires, revision, access_key: None };
         Ok(KeystoneSession { claims, token, account: Some(account) })
     }
 

@@ -102,8 +102,13 @@ impl Gateway {
     /// Mints a token, and returns it with its expiry in seconds since 1970.
     pub fn mint_token(&self, user: &User) -> (String, u64) {
         let expires = self.env.now_seconds() + self.config.token_lifetime.as_secs();
-        let claims =
-            Claims { user: user.name.clone(), role: user.role, expires, revision: user.revision };
+        let claims = Claims {
+            user: user.name.clone(),
+            role: user.role,
+            expires,
+            revision: user.revision,
+            access_key: None,
+        };
         (format!("{MINTED_PREFIX}{}", self.tokens.mint(&claims)), expires)
     }
 

@@ -33,7 +33,7 @@ impl CountedCall {
             RequestProgress::new(id, Protocol::Native, call.rpc.name, call.origin.source);
         let wait = progress.wait(Wait::Metadata);
         let key = call.origin.session.as_ref().and_then(|session| session.parent_key.as_ref());
-        progress.set_caller(&claims.user, key);
+        progress.set_caller(&claims.user, call.caller.access_key().or(key));
         let bucket = request.container().and_then(|name| name.parse::<ContainerName>().ok());
         let object = request.object().and_then(|name| name.parse::<ObjectName>().ok());
         progress.set_names(bucket.as_ref(), object.as_ref());

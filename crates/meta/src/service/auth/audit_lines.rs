@@ -35,6 +35,8 @@ pub(super) struct AuditedCall<'a> {
     needs: &'a [Need<'a>],
     /// What the request changes in its target.
     pub(super) changes: Option<String>,
+    /// The access key that tries to log in, and its user if the key exists.
+    pub(super) claimed_key: Option<(String, Option<UserName>)>,
     /// The user whom a single-use token has logged in.
     redeemed_by: Option<UserName>,
     /// Whether the handler has started and not yet returned.
@@ -56,6 +58,7 @@ impl<'a> AuditedCall<'a> {
             request,
             needs,
             changes: None,
+            claimed_key: None,
             redeemed_by: None,
             is_running: false,
             has_lines: false,
@@ -189,6 +192,7 @@ impl<'a> AuditedCall<'a> {
             action: rpc.action.name(),
             request: trace.as_ref().map(|trace| trace.as_str()),
             user: self.redeemed_by.as_ref(),
+            key: caller.access_key().map(model::AccessKeyId::as_str),
             subject: origin.session.as_ref().map(|session| session.subject.as_str()),
             source: origin.source,
             account: self.request.account(),
@@ -227,6 +231,9 @@ impl<'a> AuditedCall<'a> {
                 Caller::Anonymous => {}
             },
         });
+        if let Some((key, user)) = &self.claimed_key {
+            event = Event { key: Some(key), user: user.as_ref(), ..event };
+        }
         self.log.record(&event);
         self.has_lines = true;
     }

@@ -7,6 +7,7 @@
 //! The decision has two steps: `resource` finds the account and the bucket, and checks that the user may reach that
 //! account. `authorize` then decides the actions.
 
+mod access_key;
 mod bucket;
 mod foreign;
 mod redirects;
@@ -80,15 +81,23 @@ impl<'a> UserCall<'a> {
             let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
             let found = match state::read::show_container(&*view, &id) {
                 // A missing container must look like one of another account.
-                Err(state::Failure::Rejected(_)) if reach < Right::Accounts => {
+                Err(state::Failure::Rejected(_))
+                    if reach < Right::Accounts || self.claims.access_key.is_some() =>
+                {
                     return Err(denied().into());
                 }
                 found => found?,
             };
             admitted.check(&found.account)?;
+            access_key::check_names(
+                self.claims,
+                Some(found.account.as_str()),
+                Some(found.name.as_str()),
+            )?;
             return Ok(Some(CallResource { account: found.account, bucket: Some(found.name) }));
         }
         check_account(&admitted, reach, self.request.account())?;
+        access_key::check_names(self.claims, self.request.account(), self.request.container())?;
         if self.needs.actions.is_empty() && !self.shows_properties() {
             return Ok(None);
         }
@@ -143,8 +152,9 @@ impl<'a> UserCall<'a> {
 
         let sees_grants = self.shows_properties()
             && decider.check(&Need::new(Action::GetBucketAcl, Scope::Bucket)).is_ok();
-        let depends_on_tags = s3::access::needs_object_tags(&user.context(), &bucket.settings);
-        Ok(AuthorizedUser { sees_grants, denied_items, depends_on_tags, ..user })
+        let depends_on_object = decider.has_access_key()
+            || s3::access::needs_object_tags(&user.context(), &bucket.settings);
+        Ok(AuthorizedUser { sees_grants, denied_items, depends_on_object, ..user })
     }
 
     fn decider(
@@ -255,9 +265,12 @@ impl<'a> UserCall<'a> {
         let session = self.call.origin.session.as_ref();
         let resolved = self.cache.user(self.node, self.claims, session, max_age).await?;
         let user = AuthorizedUser::new(self.call.clone(), resolved, self.node.time() / 1_000_000);
+        access_key::check_limits(&user)?;
         // Only the base role allows this call, and a session or access key with a policy has less than its base role.
         if self.needs.base_role && user.resolved.caller.is_narrowed() {
-            return Err(denial(rpc.action, "the session's policy does not allow it").into());
+            let holder = if session.is_some() { "session" } else { "access key" };
+            let reason = format!("the {holder}'s policy does not allow it");
+            return Err(denial(rpc.action, reason).into());
         }
         // Below the role operator, the RPCs with an action of IAM manage the user's own access keys.
         let is_operator = self.claims.role.reach() >= Right::Cluster;

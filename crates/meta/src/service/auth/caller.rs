@@ -20,8 +20,8 @@ pub(super) struct AuthorizedUser {
     /// Whether the response may show the grants of an account or a container. False if a policy forbids reading ACLs.
     pub(super) sees_grants: bool,
     pub(super) denied_items: DeniedItems,
-    /// Whether the decision depends on the tags of an object.
-    pub(super) depends_on_tags: bool,
+    /// Whether the decision depends on the tags or the owner of an object.
+    pub(super) depends_on_object: bool,
 }
 
 impl AuthorizedUser {
@@ -32,7 +32,7 @@ impl AuthorizedUser {
             now,
             sees_grants: false,
             denied_items: DeniedItems::new(),
-            depends_on_tags: false,
+            depends_on_object: false,
         }
     }
 

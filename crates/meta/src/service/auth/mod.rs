@@ -12,6 +12,7 @@ pub(crate) mod caller;
 pub(crate) mod capabilities;
 pub(crate) mod check;
 mod encryption;
+mod key_login;
 mod limits;
 pub(crate) mod master_key;
 mod needs;

@@ -5,6 +5,7 @@
 //! high. An action is allowed if no policy denies it, and either the base role has the action's right or a policy has
 //! an Allow.
 
+mod access_key;
 mod containers;
 mod objects;
 #[cfg(test)]
@@ -101,6 +102,8 @@ pub(super) struct Needs<'a> {
     pub(super) read_upload: Option<&'a v1::UploadRef>,
     /// The request's preconditions, as S3's headers.
     pub(super) preconditions: Vec<(&'static str, &'a str)>,
+    /// Whether a precondition compares the object with a value, and so reveals that value.
+    pub(super) compares_object: bool,
     /// Whether the bucket's encryption settings apply to `data`.
     pub(super) stores_data: bool,
     /// Whether the request opens the bucket to anonymous callers.

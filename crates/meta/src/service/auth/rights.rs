@@ -108,10 +108,13 @@ pub(crate) fn is_daemon<T>(request: &Request<T>) -> bool {
         .is_some_and(|admitted| matches!(admitted.caller, Caller::Daemon))
 }
 
-/// The highest right of the caller.
+/// The highest right of the caller. An access key gets none of the fields that S3 lacks, whatever its user's role.
 pub(crate) fn highest_right<T>(request: &Request<T>) -> Right {
     match request.extensions().get::<AdmittedCall>().map(|admitted| &admitted.caller) {
         Some(Caller::Daemon) => Right::Daemon,
+        Some(Caller::User(claims)) if claims.access_key.is_some() => {
+            claims.role.reach().min(Right::Write)
+        }
         Some(Caller::User(claims)) => claims.role.reach(),
         Some(Caller::Anonymous) | None => Right::Anyone,
     }
@@ -182,7 +185,13 @@ mod tests {
 
     fn user(name: &str, role: Role) -> Option<Caller> {
         let user = name.parse().unwrap();
-        Some(Caller::User(Arc::new(Claims { user, role, expires: 1, revision: 1 })))
+        Some(Caller::User(Arc::new(Claims {
+            user,
+            role,
+            expires: 1,
+            revision: 1,
+            access_key: None,
+        })))
     }
 
     #[test]

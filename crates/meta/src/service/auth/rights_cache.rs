@@ -35,9 +35,13 @@ const MAX_BYTES: usize = 16 << 20;
 /// How long an entry is kept. Each use checks that the replica has the same records.
 const LIFETIME: Duration = Duration::from_secs(10);
 
-/// The configurations that bind native calls.
-const KINDS: [DocumentKind; 3] =
-    [DocumentKind::Policy, DocumentKind::PublicAccess, DocumentKind::Encryption];
+/// The configurations that bind native calls. The ownership of objects binds only access keys.
+const KINDS: [DocumentKind; 4] = [
+    DocumentKind::Policy,
+    DocumentKind::PublicAccess,
+    DocumentKind::Encryption,
+    DocumentKind::Ownership,
+];
 
 /// Identifies the state of a bucket's settings.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,7 +49,7 @@ struct SettingsVersion {
     /// Tells the bucket from an earlier one of the same name.
     incarnation: u64,
     /// The revision of each of the [`KINDS`] that the bucket has.
-    revisions: [Option<u64>; 3],
+    revisions: [Option<u64>; KINDS.len()],
 }
 
 #[derive(Clone)]
@@ -67,6 +71,8 @@ pub(super) struct ResolvedUser {
     /// The end of the user's ARN.
     pub(super) resource: String,
     pub(super) limits: Limits,
+    /// The limits of the access key that logged in.
+    pub(super) key_limits: Limits,
     /// The APIs that bucket policies bind.
     pub(super) bind: PoliciesBind,
 }
@@ -189,18 +195,29 @@ impl RightsCache {
         {
             return Ok(None);
         }
+        let mut own_key = None;
+        if let Some(claim) = &claims.access_key {
+            own_key = node.key_of_token(&*node.directory().local_view(), claim)?;
+            if own_key.is_none() {
+                return Ok(None);
+            }
+        }
+        let key_limits =
+            own_key.as_ref().and_then(|key| principal.identity.key_limits.get(&key.id));
         let parse = |text: &str| self.parsed_policy(&name, text);
         Ok(Some(ResolvedUser {
             caller: S3Caller::with_requester(
                 &principal,
-                parent.as_ref().map(|parent| &parent.key),
+                own_key.as_ref().or(parent.as_ref().map(|parent| &parent.key)),
                 session,
                 parent.as_ref().map(|parent| &*parent.user),
                 &parse,
             )?,
             resource: arn::resource(&name, &principal.identity.path),
             limits: principal.identity.limits,
-            bind,
+            key_limits: key_limits.copied().unwrap_or_default(),
+            // As through S3, a bucket's policy always binds an access key.
+            bind: if own_key.is_some() { PoliciesBind::All } else { bind },
         }))
     }
 

@@ -11,6 +11,7 @@ use super::{
     audit_lines::AuditedCall,
     authorize::UserCall,
     caller::AuthorizedUser,
+    key_login,
     limits::RequestLimits,
     needs::Needs,
     rights::highest_right,
@@ -70,9 +71,14 @@ impl Supervisor for NodeSupervisor {
         let message = &*message;
         let node = &self.node;
         let cache = &*self.cache;
-        let needs = &Needs::of(call.rpc, message, highest_right(&request));
+        let mut needs = Needs::of(call.rpc, message, highest_right(&request));
+        if call.caller.access_key().is_some() {
+            needs.add_for_access_key(message);
+        }
+        let needs = &needs;
         let mut audited = AuditedCall::new(&node.config.audit, call, message, &needs.actions);
         audited.changes = audit_changes::describe(node, message, request.metadata());
+        audited.claimed_key = key_login::claimed_key(node, message);
         let result = match &call.caller {
             Caller::User(claims) => {
                 let user_call = UserCall { node, cache, call, claims, request: message, needs };
@@ -98,6 +104,16 @@ impl Supervisor for NodeSupervisor {
 }
 
 impl NodeSupervisor {
+    /// Counts a call against the limits of its access key and its user. The key comes first, so that its rejected calls
+    /// do not use up the rate of the user's other keys.
+    fn admit(&self, claims: &Claims, user: &AuthorizedUser) -> Result<(), Error> {
+        if let Some(limit) = user.resolved.key_limits.requests {
+            self.limits.admit(&claims.user, user.call.caller.access_key(), limit)?;
+        }
+        let Some(limit) = user.resolved.limits.requests else { return Ok(()) };
+        self.limits.admit(&claims.user, None, limit)
+    }
+
     /// Rejects a status call that a policy denies. Such a call must work without a quorum, so the local replica
     /// decides, whatever its age.
     fn check_status_call(
@@ -162,8 +178,7 @@ impl NodeSupervisor {
         }
         // A gateway counts the requests that it delegates.
         if call.origin.protocol == Protocol::Native
-            && let Some(limit) = user.resolved.limits.requests
-            && let Err(error) = self.limits.admit(&claims.user, limit)
+            && let Err(error) = self.admit(claims, &user)
         {
             audited.record_denial(&error);
             if let Some(progress) = progress {
@@ -171,13 +186,13 @@ impl NodeSupervisor {
             }
             return Err(error.into());
         }
-        let decides_again = user.depends_on_tags && call.rpc.effect == Effect::Read;
+        let decides_again = user.depends_on_object && call.rpc.effect == Effect::Read;
         request.extensions_mut().insert(user.clone());
         request.extensions_mut().insert(self.cache.clone());
         let mut result = audited.run(handler(request)).await;
         if decides_again && result.is_ok() {
-            // The handler may have read a newer object than the one whose tags were checked, and its tags may forbid
-            // the read.
+            // The handler may have read a newer object than the one that was checked, and its tags or its owner may
+            // forbid the read.
             user_call.authorize(resource.as_ref(), MAX_AGE).await?;
         }
         if call.rpc.effect == Effect::Read

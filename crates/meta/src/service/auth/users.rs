@@ -17,7 +17,7 @@ use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
 use std::{net::IpAddr, sync::Arc};
 use tonic::Request;
-use transport::{Caller, Claims, SupervisedCall, denied};
+use transport::{Caller, Claims, KeyClaim, SupervisedCall, denied};
 
 /// Maximum users per page.
 const MAX_PAGE: u32 = 1000;
@@ -76,7 +76,17 @@ impl Services {
         let outcome = if is_valid { "ok" } else { "refused" };
         metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
         let (user, _) = record.filter(|_| is_valid).ok_or_else(rejected)?;
-        if let Some(suspension) = state::read::user_suspension(&*view, &user.name)? {
+        self.issue_token(&*view, user, None)
+    }
+
+    /// Issues a token to an authenticated user, unless the user is suspended.
+    pub(super) fn issue_token(
+        &self,
+        view: &dyn Read,
+        user: User,
+        access_key: Option<KeyClaim>,
+    ) -> Result<v1::LoginResponse, RequestError> {
+        if let Some(suspension) = state::read::user_suspension(view, &user.name)? {
             return Err(suspension.login_error().into());
         }
         let lifetime = self.node.config.token_lifetime;
@@ -85,6 +95,7 @@ impl Services {
             role: user.role,
             expires: self.node.expiry(lifetime),
             revision: user.revision,
+            access_key,
         };
         let token = self.node.keys.tokens.mint(&claims);
         let seconds = u32::try_from(lifetime.as_secs()).unwrap_or(u32::MAX);

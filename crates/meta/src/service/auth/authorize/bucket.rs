@@ -54,13 +54,19 @@ impl BucketDecider<'_> {
     /// Rejects a denied action. If no policy applies, the base role alone decides. It must then have both the RPC's
     /// right, which authentication leaves unchecked if a policy could allow the call, and the action's right.
     pub(super) fn check(&self, need: &Need<'_>) -> Result<(), Error> {
-        if has_policies(&self.user.context(), &self.bucket.settings) {
+        self.check_is_of_s3(need)?;
+        if self.goes_beyond_role() {
             self.evaluate_policies(need).map_err(|failure| RequestError::from(failure).into())
         } else if self.reach < self.user.call.rpc.right {
             Err(transport::denied())
         } else {
             require(need.right, self.reach, "this request")
         }
+    }
+
+    /// Whether more than the base role decides: a policy, or S3's rules for an access key.
+    pub(super) fn goes_beyond_role(&self) -> bool {
+        self.has_access_key() || has_policies(&self.user.context(), &self.bucket.settings)
     }
 
     fn evaluate_policies(&self, need: &Need<'_>) -> Result<(), Failure> {
@@ -106,14 +112,15 @@ impl BucketDecider<'_> {
                 request.key = Some(&key);
                 request.which = which.unwrap_or_default();
                 if let Some(which) = which
-                    && needs_object_tags(&request.context, settings)
+                    && (needs_object_tags(&request.context, settings)
+                        || self.needs_object_owner(need.action))
                 {
                     object = self.object(&key, which)?;
                     request.facts = object.as_ref().map_or(ObjectFacts::missing(), Into::into);
                 }
             }
         }
-        let decision = explain(&request, settings);
+        let decision = self.explain(&request);
         if decision.is_allowed() || self.may_read_as_current(&request)? {
             return Ok(());
         }
@@ -134,14 +141,13 @@ impl BucketDecider<'_> {
         else {
             return Ok(false);
         };
-        let allows =
-            |request: AccessRequest<'_>| explain(&request, &self.bucket.settings).is_allowed();
+        let allows = |request: AccessRequest<'_>| self.explain(&request).is_allowed();
         // Only the library makes these two calls. In the others, the application may have named the version, so an
         // explicit Deny of GetObjectVersion holds.
         let continues_read = matches!(self.user.call.rpc.name, "GetDataKey" | "LocateParts");
         // With `Granted`, the request needs no Allow, so only a Deny rejects it.
         let unless_denied = AccessRequest { grant: ApiGrant::Granted, ..*request };
-        if !continues_read && !allows(unless_denied) {
+        if !continues_read && !explain(&unless_denied, &self.bucket.settings).is_allowed() {
             return Ok(false);
         }
         let as_current =

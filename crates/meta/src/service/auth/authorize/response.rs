@@ -11,7 +11,7 @@ use crate::{
         service_needs,
     },
 };
-use model::{Action, Error, Which};
+use model::{Action, Error, Version, Which};
 use proto::v1::{self, listed_object, listed_upload};
 use s3::access::swift::action_to_read;
 use std::{any::Any, collections::BTreeSet};
@@ -94,6 +94,12 @@ impl UserCall<'_> {
             let bucket = self.local_bucket(account, name.clone(), Replica::Any, MAX_AGE).await?;
             return Ok(check_container(&self.decider(user, account, &bucket), container)?);
         }
+        if let Some(listing) = response.downcast_mut::<v1::ListObjectsResponse>()
+            && self.claims.access_key.is_some()
+        {
+            let bucket = self.local_bucket(account, name.clone(), Replica::Any, MAX_AGE).await?;
+            hide_foreign_metadata(&self.decider(user, account, &bucket), listing);
+        }
         let Some(guarded) = GuardedFields::of(response) else { return Ok(()) };
         // The objects that the response may show, as the call's main action names them.
         let scope = match self.needs.actions.first().map(|need| need.scope) {
@@ -103,10 +109,28 @@ impl UserCall<'_> {
         };
         let bucket = self.local_bucket(account, name.clone(), Replica::Any, MAX_AGE).await?;
         let decider = self.decider(user, account, &bucket);
-        if s3::access::has_policies(&user.context(), &bucket.settings) {
+        if decider.goes_beyond_role() {
             hide_denied(guarded, &decider, scope);
         }
         Ok(())
+    }
+}
+
+/// Clears the properties and tags of the listed objects that another account owns, unless the caller may read them.
+fn hide_foreign_metadata(decider: &BucketDecider<'_>, listing: &mut v1::ListObjectsResponse) {
+    for listed in &mut listing.items {
+        let Some(listed_object::Item::Entry(entry)) = &mut listed.item else { continue };
+        if entry.owner.is_none() || (entry.properties.is_none() && entry.tags.is_none()) {
+            continue;
+        }
+        let scope = Scope::Object(&entry.name, Which::Number(Version(entry.version)));
+        let denies = |action| decider.check(&Need::new(action, scope)).is_err();
+        if denies(Action::GetObject) {
+            entry.properties.iter_mut().for_each(|properties| properties.list.clear());
+        }
+        if denies(Action::GetObjectTagging) {
+            entry.tags.iter_mut().for_each(|tags| tags.list.clear());
+        }
     }
 }
 

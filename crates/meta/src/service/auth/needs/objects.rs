@@ -5,7 +5,7 @@
 //! the tags, lock, encryption and storage policy of new data, and the preconditions. `stores_data` has the bucket's
 //! encryption settings checked.
 
-use super::{Need, Needs, Scope};
+use super::{Need, Needs, Scope, access_key::compares_object};
 use crate::service::{
     auth::match_message,
     objects::{delete::MAX_OBJECTS, transitions::MAX_VERSIONS},
@@ -270,6 +270,7 @@ impl<'a> Needs<'a> {
     }
 
     fn note_conditions(&mut self, conditions: &'a [v1::Condition]) {
+        self.compares_object |= conditions.iter().any(compares_object);
         for condition in conditions {
             match &condition.kind {
                 Some(Kind::Absent(_)) => self.preconditions.push(("if-none-match", "*")),
@@ -283,7 +284,10 @@ impl<'a> Needs<'a> {
     fn note_precondition(&mut self, precondition: Option<&'a v1::Precondition>) {
         match precondition.and_then(|precondition| precondition.condition.as_ref()) {
             Some(Condition::Absent(true)) => self.preconditions.push(("if-none-match", "*")),
-            Some(Condition::Etag(etag)) => self.preconditions.push(("if-match", etag)),
+            Some(Condition::Etag(etag)) => {
+                self.compares_object = true;
+                self.preconditions.push(("if-match", etag));
+            }
             _ => {}
         }
     }

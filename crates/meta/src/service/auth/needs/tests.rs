@@ -2,7 +2,8 @@ use super::*;
 use s3::access::known_action;
 
 /// A client needs these to log in, and to find the nodes.
-const WITHOUT_ACTION: [&str; 3] = ["Login", "RedeemToken", "GetMap"];
+const WITHOUT_ACTION: [&str; 5] =
+    ["Login", "GetLoginChallenge", "LoginWithAccessKey", "RedeemToken", "GetMap"];
 
 #[test]
 fn every_rpc_of_users_has_an_action_that_a_policy_can_deny() {

@@ -1,0 +1,44 @@
+//! The login with an S3 access key.
+
+use crate::{Error, rpc::metadata::MetadataRpc};
+use model::{AccessKeyId, PartitionId, SecretKey, error_condition::node_needs_level, level};
+use proto::v1::{self, users_client::UsersClient};
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+/// Answers a challenge of the directory's leader, and retries until there is a definite response.
+pub(super) async fn log_in(
+    metadata: &MetadataRpc,
+    id: &AccessKeyId,
+    secret: &SecretKey,
+    deadline: Instant,
+) -> Result<v1::LoginResponse, Error> {
+    let try_server = |address: String| async move {
+        let send = |channel| async move {
+            let mut users = UsersClient::new(channel);
+            let asked =
+                users.get_login_challenge(v1::Empty {}).await.map_err(explain_older_node)?;
+            let challenge = asked.into_inner().challenge;
+            let proof = transport::login_proof(id.as_str(), secret, &challenge);
+            let request = v1::AccessKeyLoginRequest { id: id.to_string(), challenge, proof };
+            users.login_with_access_key(request).await
+        };
+        metadata.call_server(&address, deadline, &send).await
+    };
+    match metadata.call_with_failover(deadline, |_| metadata.known_servers(), try_server).await {
+        Ok((leader, response)) => {
+            metadata.record_leader(PartitionId::DIRECTORY, Some(leader));
+            Ok(response)
+        }
+        Err(failure) => Err(failure.or_unavailable("cannot log in with the access key")),
+    }
+}
+
+/// Anybody may ask for a challenge, so a node that demands authentication does not know the call.
+fn explain_older_node(status: Status) -> Status {
+    let is_unknown_call = matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied);
+    if is_unknown_call && proto::level_of(&status).is_some() {
+        return proto::to_status(&node_needs_level(level::KEY_LOGINS));
+    }
+    status
+}
