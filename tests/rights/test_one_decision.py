@@ -16,6 +16,8 @@ from support.console import ConsoleSession
 from support.store import Store
 
 APIS = ("s3", "swift", "console", "native")
+# The native API after a login with the access key. It allows what both S3 and a login with the password allow.
+KEY = "key"
 VERSIONING = b"<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>"
 HOLD = b"<LegalHold><Status>ON</Status></LegalHold>"
 TAGS = b"<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"
@@ -105,9 +107,12 @@ class Caller:
 
     def send(self, api, action, bucket, request):
         """Returns "ok", "denied", or the unexpected answer."""
-        if api == "native":
-            done = subprocess.run([self.store.binary, *request.split(), "-a", "a", "--credentials", self.credentials],
-                                  input=b"", capture_output=True, env=self.store.environment, timeout=120)
+        if api in ("native", KEY):
+            login = {"CAIRN_CREDENTIALS": str(self.credentials)} if api == "native" else {
+                "CAIRN_ADDRESS": self.store.ready["address"], "CAIRN_ACCESS_KEY": self.user.access_key,
+                "CAIRN_SECRET_KEY": self.user.secret_key}
+            done = subprocess.run([self.store.binary, *request.split(), "-a", "a"], input=b"", capture_output=True,
+                                  env=self.store.environment | login, timeout=120)
             return {0: "ok", 4: "denied"}.get(done.returncode, done.stderr)
         method, target = request.split()
         if api == "s3":
@@ -156,7 +161,7 @@ def state(owner, bucket, key):
 def test_every_api_decides_alike(store, callers, name, action):
     owner, caller, is_change = store.user("a:owner"), callers[name], not action.startswith(("Get", "List"))
     got, expected, version = {}, {}, ""
-    for api, request in zip(APIS, ACTIONS[action], strict=True):
+    for api, request in zip((*APIS, KEY), (*ACTIONS[action], ACTIONS[action][-1]), strict=True):
         if not request:
             continue
         bucket = f"{name}-{action.lower()}-{api if action in OF_BUCKETS else 'all'}"
@@ -170,10 +175,11 @@ def test_every_api_decides_alike(store, callers, name, action):
             result = caller.send(api, action, bucket, request.format(b=bucket, o=api, v=spelt(api, version)))
             lines = [json.loads(line) for line in audit if "cairn:Login" not in line]
         line = {"user": caller.user.name, "api": api, "result": result}
+        line |= {"api": "native", "key": caller.user.access_key} if api == KEY else {}
         line |= {"bucket": bucket, "action": f"s3:{action}"} if result == "ok" else {}
         got[api] = {"result": result, "changed": is_change and state(owner, bucket, api) != before,
                     "audited": any(line.items() <= written.items() for written in lines)}
-        allowed = api in CASES[name].allowed_at
+        allowed = ({"s3", "native"} if api == KEY else {api}) <= set(CASES[name].allowed_at)
         expected[api] = {"result": "ok" if allowed else "denied", "changed": is_change and allowed,
                          "audited": is_change or not allowed}
     assert got == expected

@@ -1,0 +1,241 @@
+//! Clients that log in with an S3 access key. `tests/rights/test_key_logins.py` compares them with S3.
+
+use super::assert_denied;
+use crate::cluster::{StoreFixture, account, container, object, stones, test_data, tomorrow};
+use cairn_client::{
+    AccessKeyId, BoxIo, Client, ClientBuilder, Connect, Error, ErrorKind, Role, SecretKey, UserKey,
+    UserName,
+};
+use futures::future::BoxFuture;
+use model::{Identity, IdentityName};
+use parking_lot::Mutex;
+use std::{io, sync::Arc};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    net::TcpStream,
+};
+
+const SECRET: &str = "change-me-now";
+const PASSWORD: &str = "a password";
+
+fn user() -> UserName {
+    "acme:app".parse().unwrap()
+}
+
+fn id() -> AccessKeyId {
+    "APPKEY".parse().unwrap()
+}
+
+fn secret() -> SecretKey {
+    SECRET.parse().unwrap()
+}
+
+fn builder(cluster: &StoreFixture, id: &str, secret: &str) -> ClientBuilder {
+    Client::builder().seed(&cluster.address).login_with_access_key(id, secret)
+}
+
+/// A cluster with the object `open` in `stones`, and a writer with an access key.
+async fn start() -> StoreFixture {
+    let cluster = StoreFixture::start().await;
+    stones(&cluster.client).put_object(&object("open"), test_data(9)).await.unwrap();
+    let password: UserKey = PASSWORD.parse().unwrap();
+    cluster.client.users().create(&user(), Role::Writer, &password).await.unwrap();
+    cluster.client.access_keys().create(&user(), &id(), &secret(), None).await.unwrap();
+    cluster
+}
+
+async fn show(client: &Client) -> Result<(), Error> {
+    stones(client).show_object(&object("open")).await.map(drop)
+}
+
+#[track_caller]
+fn assert_refused(outcome: Result<(), Error>, words: &str) {
+    let error = outcome.unwrap_err();
+    assert!(matches!(error, Error::Denied(_)) && error.to_string().contains(words), "{error}");
+}
+
+#[tokio::test]
+async fn each_revocation_stops_a_client_that_has_a_token() {
+    let cluster = start().await;
+    let (keys, users) = (cluster.client.access_keys(), cluster.client.users());
+    let client = builder(&cluster, "APPKEY", SECRET).connect().await.unwrap();
+    assert_eq!(client.default_account().await.unwrap(), account("acme"));
+    show(&client).await.unwrap();
+    assert!(keys.list_details(None).await.unwrap()[0].last_used.is_some());
+
+    keys.update(&id(), Some(false), None).await.unwrap();
+    assert_refused(show(&client).await, "cairn key set APPKEY --enable");
+    keys.update(&id(), Some(true), None).await.unwrap();
+    show(&client).await.unwrap();
+
+    let only_listing =
+        r#"{"Statement": {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": "*"}}"#;
+    keys.update(&id(), None, Some(Some(only_listing.to_owned()))).await.unwrap();
+    assert_refused(show(&client).await, "the policy of the access key");
+    keys.update_with_expiry(&id(), None, Some(None), Some(tomorrow())).await.unwrap();
+    show(&client).await.unwrap();
+
+    users.set_suspended(&user(), true).await.unwrap();
+    assert_refused(show(&client).await, "suspended");
+    users.set_suspended(&user(), false).await.unwrap();
+    show(&client).await.unwrap();
+
+    let other: SecretKey = "another secret".parse().unwrap();
+    keys.set_secret_key(&user(), &id(), &other).await.unwrap();
+    assert_refused(show(&client).await, "the secret key is wrong");
+    keys.set_secret_key(&user(), &id(), &secret()).await.unwrap();
+    show(&client).await.unwrap();
+
+    keys.delete(&id()).await.unwrap();
+    keys.create(&user(), &id(), &other, None).await.unwrap();
+    assert_refused(show(&client).await, "the secret key is wrong");
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn wrong_keys_look_alike_and_are_throttled() {
+    let cluster = start().await;
+    let log_in = async |id, secret| builder(&cluster, id, secret).connect().await.map(drop);
+    let wrong = log_in("APPKEY", "a wrong secret").await.unwrap_err().to_string();
+    assert_eq!(log_in("UNKNOWN", SECRET).await.unwrap_err().to_string(), wrong);
+    assert_eq!(log_in("APPKEY", "short").await.unwrap_err().kind(), ErrorKind::Invalid);
+
+    let generated = SecretKey::generate([7; 40]);
+    let strong = "STRONG".parse().unwrap();
+    cluster.client.access_keys().create(&user(), &strong, &generated, None).await.unwrap();
+    for id in ["APPKEY", "UNKNOWN", "STRONG"] {
+        for guess in 0.. {
+            let error = builder(&cluster, id, &format!("guess number {guess}"))
+                .connect()
+                .await
+                .err()
+                .unwrap();
+            if error.to_string().contains("too many failed logins") {
+                break;
+            }
+            assert!(guess < 12, "{id}: {error}");
+        }
+    }
+    log_in("STRONG", generated.reveal()).await.unwrap();
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn the_key_of_an_operator_administers_nothing_and_reaches_one_account() {
+    let cluster = start().await;
+    cluster.create_user("root", Role::Operator, "").await;
+    let (root, key) = ("root".parse().unwrap(), "ROOTKEY".parse().unwrap());
+    cluster.client.access_keys().create(&root, &key, &secret(), None).await.unwrap();
+    let client = builder(&cluster, "ROOTKEY", SECRET).connect().await.unwrap();
+    let own = client.default_account().await.unwrap();
+    assert_eq!(own, account("default"));
+    client.create_container(&own, &container("mine")).await.unwrap();
+
+    assert_refused(show(&client).await, "only the account default");
+    assert_denied(client.create_container(&own, &container("mine/x")).await);
+    assert_denied(client.create_container(&own, &container("capped")).quota(9).await);
+    assert_denied(client.update_container(&own, &container("mine")).set("temp-url-key", "k").await);
+    assert_denied(client.users().list(None).await);
+    assert_denied(client.users().change(&root, None, Some(&UserKey::generate([2; 32]))).await);
+    assert_denied(
+        client.access_keys().create(&root, &"SECOND".parse().unwrap(), &secret(), None).await,
+    );
+    assert_denied(client.create_account(&account("new")).await);
+
+    cluster
+        .client
+        .update_container(&own, &container("mine"))
+        .set("temp-url-key", "k")
+        .await
+        .unwrap();
+    assert!(client.show_container(&own, &container("mine")).await.unwrap().properties.is_empty());
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_limit_of_a_key_is_enforced_or_ends_its_native_access() {
+    let cluster = start().await;
+    let client = builder(&cluster, "APPKEY", SECRET).connect().await.unwrap();
+    let limit = async |requests, bytes| {
+        let set = |identity: &mut Identity| {
+            let limits = identity.key_limits.entry(id()).or_default();
+            (limits.requests, limits.bytes) = (requests, bytes);
+        };
+        cluster.client.iam().update(&IdentityName::of_user(&user()), &set).await.unwrap();
+    };
+    limit(None, Some(1 << 20)).await;
+    assert_refused(show(&client).await, "limit of bytes");
+    limit(Some(2), None).await;
+    let began = std::time::Instant::now();
+    for _ in 0..5 {
+        show(&client).await.unwrap();
+    }
+    assert!(began.elapsed().as_secs() >= 1, "the library waits for the key's rate");
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_cluster_below_the_feature_level_says_so() {
+    let cluster = StoreFixture::start_at_level_1().await;
+    let error = builder(&cluster, "APPKEY", SECRET).connect().await.err().unwrap().to_string();
+    assert!(error.starts_with("the request needs feature level 14"), "{error}");
+    cluster.stop().await;
+}
+
+/// Relays each connection, and keeps the bytes of both directions.
+#[derive(Clone, Default)]
+struct Recorder(Arc<Mutex<Vec<u8>>>);
+
+impl Recorder {
+    async fn relay(
+        self,
+        mut from: impl AsyncRead + Unpin,
+        mut to: impl AsyncWrite + Unpin,
+    ) -> io::Result<()> {
+        let mut buffer = vec![0; 1 << 16];
+        loop {
+            let length = from.read(&mut buffer).await?;
+            if length == 0 {
+                return to.shutdown().await;
+            }
+            self.0.lock().extend(&buffer[..length]);
+            to.write_all(&buffer[..length]).await?;
+        }
+    }
+
+    fn has_seen(&self, text: &str) -> bool {
+        self.0.lock().windows(text.len()).any(|window| window == text.as_bytes())
+    }
+}
+
+impl Connect for Recorder {
+    fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
+        let (recorder, address) = (self.clone(), address.to_owned());
+        Box::pin(async move {
+            let (from_server, to_server) = TcpStream::connect(address).await?.into_split();
+            let (near, far) = tokio::io::duplex(1 << 16);
+            let (from_client, to_client) = tokio::io::split(far);
+            tokio::spawn(recorder.clone().relay(from_client, to_server));
+            tokio::spawn(recorder.relay(from_server, to_client));
+            Ok(Box::new(near) as BoxIo)
+        })
+    }
+}
+
+#[tokio::test]
+async fn the_secret_key_does_not_cross_the_network() {
+    let cluster = start().await;
+    let recorder = Recorder::default();
+    let client =
+        builder(&cluster, "APPKEY", SECRET).connector(Arc::new(recorder.clone())).build().unwrap();
+    let (name, data) = (object("large"), test_data(300_000));
+    stones(&client).put_object(&name, data.clone()).await.unwrap();
+    assert_eq!(stones(&client).get_object(&name).await.unwrap().bytes().await.unwrap(), data);
+    assert!(recorder.has_seen("APPKEY"));
+    assert!(!recorder.has_seen(SECRET) && !recorder.has_seen(&hex::encode(SECRET)));
+
+    // The same relay does see a password.
+    client.users().authenticate(&user(), &PASSWORD.parse().unwrap()).await.unwrap();
+    assert!(recorder.has_seen(PASSWORD));
+    cluster.stop().await;
+}
