@@ -1,11 +1,11 @@
 //! The client library of Cairn. It erasure-codes objects in your process, and talks straight to the servers that hold
 //! the disks. It needs Unix and a tokio runtime.
 //!
-//! A [`Client`] needs the addresses of metadata nodes, and either an [S3 access key](guide#access-keys) or a user name and
-//! that user's key. They come from variables, from the credentials file that `cairn server` and
+//! A [`Client`] needs the addresses of metadata nodes, and either an [S3 access key](guide#access-keys) or a user name
+//! and that user's key. They come from variables, from the credentials file that `cairn server` and
 //! `cairn user create --out` write ([`Client::from_env`], [`Client::from_credentials`]), or from [`Client::builder`].
-//! Calls with options return a builder that you await. A
-//! *container* is what S3 calls a bucket, *properties* are user metadata, and a *description* is all of an object's metadata.
+//! Calls with options return a builder that you await. A *container* is what S3 calls a bucket, *properties* are user
+//! metadata, and a *description* is all of an object's metadata.
 //!
 //! ```no_run
 //! use cairn_client::{Client, Credentials, Error, Source};
