@@ -46,7 +46,7 @@ const OPEN_TO_ACCESS_KEYS: &str = "GetMap ShowAccount ListContainers \
     ShowObject ShowRevision Locate LocateRevision LocateParts KeepContent ReportDamage GetDataKey \
     Prepare StagePage Commit StoreObject StoreSmall Abort GenerateDataKey \
     CreateUpload StorePart CompleteUpload AbortUpload ListParts ListUploads \
-    UpdateObject DescribeObject LockObject MakeCurrent TruncateObject DrainObject \
+    UpdateObject DescribeObject LockObject MakeCurrent TruncateObject \
     DeleteObject DeleteObjects RemoveObject RemoveObjects";
 
 /// A method and its options.

@@ -2,6 +2,7 @@
 
 mod audit_log;
 mod key_logins;
+mod key_objects;
 mod policies;
 mod replication;
 

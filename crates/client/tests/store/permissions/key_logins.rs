@@ -15,14 +15,14 @@ use tokio::{
     net::TcpStream,
 };
 
-const SECRET: &str = "change-me-now";
+pub(super) const SECRET: &str = "change-me-now";
 const PASSWORD: &str = "a password";
 
 fn user() -> UserName {
     "acme:app".parse().unwrap()
 }
 
-fn id() -> AccessKeyId {
+pub(super) fn id() -> AccessKeyId {
     "APPKEY".parse().unwrap()
 }
 
@@ -30,12 +30,12 @@ fn secret() -> SecretKey {
     SECRET.parse().unwrap()
 }
 
-fn builder(cluster: &StoreFixture, id: &str, secret: &str) -> ClientBuilder {
+pub(super) fn builder(cluster: &StoreFixture, id: &str, secret: &str) -> ClientBuilder {
     Client::builder().seed(&cluster.address).login_with_access_key(id, secret)
 }
 
 /// A cluster with the object `open` in `stones`, and a writer with an access key.
-async fn start() -> StoreFixture {
+pub(super) async fn start() -> StoreFixture {
     let cluster = StoreFixture::start().await;
     stones(&cluster.client).put_object(&object("open"), test_data(9)).await.unwrap();
     let password: UserKey = PASSWORD.parse().unwrap();

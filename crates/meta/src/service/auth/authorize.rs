@@ -10,6 +10,8 @@
 mod access_key;
 mod bucket;
 mod foreign;
+mod key_reads;
+mod key_writes;
 mod redirects;
 mod response;
 
@@ -146,6 +148,7 @@ impl<'a> UserCall<'a> {
             encryption::check_settings(name.as_str(), &bucket.settings, new_encryption)?;
         }
         let denied_items = self.check_actions(&decider, &other_buckets)?;
+        decider.check_key_write()?;
         decider.check_redirects(self.request)?;
         self.check_public_access_block(&user, &bucket)?;
         self.check_encryption_keys(&user, account)?;

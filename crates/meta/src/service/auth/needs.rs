@@ -7,6 +7,7 @@
 
 mod access_key;
 mod containers;
+mod key_writes;
 mod objects;
 #[cfg(test)]
 mod tests;
@@ -110,6 +111,7 @@ pub(super) struct Needs<'a> {
     pub(super) publishes: bool,
     /// Whether the request makes gateways decrypt objects, under any KMS key of the account.
     pub(super) decrypts: bool,
+    pub(super) key: key_writes::KeyWrite<'a>,
 }
 
 impl<'a> Needs<'a> {

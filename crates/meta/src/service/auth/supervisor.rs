@@ -195,6 +195,9 @@ impl NodeSupervisor {
             // forbid the read.
             user_call.authorize(resource.as_ref(), MAX_AGE).await?;
         }
+        if claims.access_key.is_some() {
+            Box::pin(user_call.filter_for_key(&user, resource.as_ref(), &mut result)).await?;
+        }
         if call.rpc.effect == Effect::Read
             && let Ok(response) = &mut result
         {

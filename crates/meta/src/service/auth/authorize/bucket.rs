@@ -8,7 +8,7 @@ use crate::{
     consensus::partition::RequestError,
     node::Node,
     service::auth::{
-        caller::{AuthorizedUser, denial},
+        caller::AuthorizedUser,
         encryption,
         needs::{Need, Needs, NewData, Scope},
         properties::require,
@@ -124,7 +124,7 @@ impl BucketDecider<'_> {
         if decision.is_allowed() || self.may_read_as_current(&request)? {
             return Ok(());
         }
-        Err(denial(need.action, decision).into())
+        Err(self.denial(&request, decision).into())
     }
 
     fn is_versioned(&self) -> Result<bool, Failure> {
@@ -220,7 +220,8 @@ impl BucketDecider<'_> {
     /// The headers of an S3 request with the same effect.
     fn headers(&self, data: &NewData) -> Result<HeaderMap, Failure> {
         let mut headers = HeaderMap::new();
-        for &(name, value) in &self.needs.preconditions {
+        let redirect = self.needs.key.redirect.map(|to| (model::Header::Redirect.name(), to));
+        for &(name, value) in self.needs.preconditions.iter().chain(&redirect) {
             if let Ok(value) = HeaderValue::from_str(value) {
                 headers.insert(name, value);
             }

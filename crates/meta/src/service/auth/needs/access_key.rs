@@ -9,13 +9,15 @@ use std::any::Any;
 pub(super) fn compares_object(condition: &v1::Condition) -> bool {
     match &condition.kind {
         Some(Kind::Etag(_) | Kind::NotEtag(_) | Kind::Modified(_) | Kind::Size(_)) => true,
+        Some(Kind::EndsAt(_)) => true,
         Some(Kind::Latest(latest)) => matches!(latest.condition, Some(Condition::Etag(_))),
         _ => false,
     }
 }
 
-impl Needs<'_> {
-    pub(in crate::service::auth) fn add_for_access_key(&mut self, request: &dyn Any) {
+impl<'a> Needs<'a> {
+    pub(in crate::service::auth) fn add_for_access_key(&mut self, request: &'a dyn Any) {
+        self.note_key_write(request);
         if let Some(batch) = request.downcast_ref::<v1::RemoveObjectsRequest>() {
             for need in std::mem::take(&mut self.actions) {
                 self.actions.push(need);
