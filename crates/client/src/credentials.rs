@@ -193,15 +193,18 @@ impl Credentials {
     /// exists: see [`Client::from_env`].
     ///
     /// # Errors
-    /// The errors of [`Credentials::read`]; [`Error::Invalid`] if no file is found.
+    /// The errors of [`Credentials::read`]; [`Error::Invalid`] if no file is found, or if the variables have both a
+    /// file and an access key.
     pub fn from_env() -> Result<Self, Error> {
         let explicit = std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty());
-        if explicit.is_none()
-            && let Some(credentials) = Self::from_variables(&|name| std::env::var_os(name))?
-        {
-            return Ok(credentials);
+        match (Self::from_variables(&|name| std::env::var_os(name))?, explicit) {
+            (None, explicit) => Self::find(explicit, &default_paths()),
+            (Some(credentials), None) => Ok(credentials),
+            // The file may have more rights than the key that was meant.
+            (Some(_), Some(_)) => Err(Error::Invalid(model::Error::invalid(format!(
+                "both {PATH_VARIABLE} and CAIRN_ACCESS_KEY are set: unset one of them"
+            )))),
         }
-        Self::find(explicit, &default_paths())
     }
 
     /// The first default file that exists.

@@ -28,11 +28,17 @@ const NEVER_EMPTY: [&str; 2] = ["CAIRN_JOIN", "CAIRN_PEERS"];
 /// Commands read these, and they run in a daemon's container.
 const FOR_COMMANDS: &str = "ACCOUNT CREDENTIALS CREDENTIALS_DIRS TIMEOUT TOKEN";
 
+/// A login with an access key, which commands use if they are given no credentials file.
+const KEY_LOGIN: [&str; 4] =
+    ["CAIRN_ACCESS_KEY", "CAIRN_SECRET_KEY", "CAIRN_ADDRESS", "CAIRN_PUBLIC_KEY"];
+
 /// The prefix of the variables that the project's tests and scripts set.
 const FOR_TESTS: &str = "CAIRN_TEST_";
 
 /// The names that MinIO's variables suggest, with the real ones.
-const GUESSES: [(&str, &str); 5] = [
+const GUESSES: [(&str, &str); 7] = [
+    ("CAIRN_ACCESS_KEY", "CAIRN_S3_ACCESS_KEY"),
+    ("CAIRN_SECRET_KEY", "CAIRN_S3_SECRET_KEY"),
     ("CAIRN_ROOT_USER", "CAIRN_S3_ACCESS_KEY"),
     ("CAIRN_ROOT_PASSWORD", "CAIRN_S3_SECRET_KEY"),
     ("CAIRN_DEFAULT_BUCKETS", "CAIRN_S3_BUCKETS"),
@@ -183,6 +189,13 @@ impl VariableUse {
                 value_warning(name, value)
             } else if referenced.contains(name) || is_for_others(name, value) {
                 None
+            } else if KEY_LOGIN.contains(&name.as_str()) {
+                let meant = nearest(name, &self.accepted, 0);
+                let guess =
+                    meant.map(|meant| format!("; did you mean {meant}?")).unwrap_or_default();
+                Some(format!(
+                    "{name} is ignored: only commands and libraries log in with it{guess}"
+                ))
             } else if self.known.contains(name) {
                 Some(format!("{name} is ignored: `cairn {}` has no such setting", self.command))
             } else {
@@ -198,6 +211,8 @@ impl VariableUse {
         let note = |(name, value): (&String, &String)| {
             if self.in_effect.contains_key(name) {
                 value_warning(name, value)
+            } else if KEY_LOGIN.contains(&name.as_str()) {
+                self.ignored_login_note(name)
             } else if self.known.contains(name) || is_for_others(name, value) {
                 None
             } else {
@@ -205,6 +220,23 @@ impl VariableUse {
             }
         };
         self.set.iter().filter_map(note).map(|text| format!("note: {text}")).collect()
+    }
+
+    fn ignored_login_note(&self, name: &str) -> Option<String> {
+        let is_set = |name: &str| self.set.get(name).is_some_and(|value| !value.is_empty());
+        if !is_set(name) || !self.accepted.contains("CAIRN_CREDENTIALS") {
+            return None;
+        }
+        let has_file = !self.unset_flags.contains("credentials");
+        match name {
+            "CAIRN_ACCESS_KEY" if has_file => {
+                Some(format!("{name} is ignored: --credentials or CAIRN_CREDENTIALS names a file"))
+            }
+            "CAIRN_ADDRESS" | "CAIRN_PUBLIC_KEY" if !is_set("CAIRN_ACCESS_KEY") => {
+                Some(format!("{name} is ignored: CAIRN_ACCESS_KEY is not set"))
+            }
+            _ => None,
+        }
     }
 
     /// Adds to a daemon's error the variables and the keys of the settings file that it is about.
@@ -399,6 +431,32 @@ mod tests {
         assert_eq!(blamed(usage!("127.0.0.1:7800 is in use")), "");
         assert_eq!(blamed(usage!("127.0.0.1:780 is in use")), "CAIRN_LISTEN: ");
         assert_eq!(blamed(anyhow::anyhow!("choose another with --data.")), "CAIRN_DATA: ");
+    }
+
+    #[test]
+    fn an_ignored_login_is_reported() {
+        let names = |list: &[&str]| list.iter().map(|name| (*name).to_owned()).collect();
+        let variables = |set: &[&str], accepted: &[&str], unset_flags: &[&str]| VariableUse {
+            set: set.iter().map(|name| ((*name).to_owned(), "value".to_owned())).collect(),
+            known: BTreeSet::new(),
+            accepted: names(accepted),
+            in_effect: BTreeMap::new(),
+            unset_flags: names(unset_flags),
+            file: None,
+            command: String::new(),
+        };
+        let notes =
+            |set, unset| variables(set, &["CAIRN_CREDENTIALS"], unset).command_notes().concat();
+        assert_eq!(notes(&KEY_LOGIN, &["credentials"]), "");
+        assert!(notes(&KEY_LOGIN, &[]).contains("CAIRN_ACCESS_KEY is ignored"));
+        assert!(notes(&["CAIRN_ADDRESS"], &["credentials"]).contains("CAIRN_ADDRESS is ignored"));
+
+        let server = variables(&["CAIRN_ACCESS_KEY"], &DECLARING, &[]);
+        let warning = server.daemon_warnings(&BTreeSet::new()).concat();
+        assert!(
+            warning.ends_with("log in with it; did you mean CAIRN_S3_ACCESS_KEY?"),
+            "{warning}"
+        );
     }
 
     #[test]
