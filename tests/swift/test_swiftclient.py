@@ -326,6 +326,11 @@ def test_account_metadata(conn):
     assert key.lower() not in conn.head_account()
 
 
+def test_no_container_is_created_in_the_name_of_a_mirror(conn):
+    with status(400):
+        conn.put_container(unique("c"), {"X-Container-Meta-Cairn-New-Replica": "true"})
+
+
 def test_deleting_in_bulk_by_a_post_to_the_account(conn, container):
     for name in ("a", "b/c", "schnee \u2603"):
         conn.put_object(container, name, b"")

@@ -1,6 +1,7 @@
 //! Permissions that depend on more than the method and the account.
 
 mod audit_log;
+mod key_buckets;
 mod key_logins;
 mod key_objects;
 mod policies;

@@ -22,7 +22,7 @@ use client::{Container, ContainerName, PolicyName, Versioning};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use model::{Action, TEMP_URL_KEYS};
 use s3::access::swift::action_to_read;
-use s3::archive;
+use s3::{archive, settings::mirror::NEW_REPLICA};
 use std::sync::Arc;
 use transport::full_body;
 
@@ -214,6 +214,12 @@ fn check_versions(
 async fn put(call: &SwiftCall) -> SwiftResult {
     let (access, changes) = authorized_changes(call).await?;
     check_versions(None, &changes)?;
+    // The metadata nodes would take the gateway's request for that of a mirror.
+    if changes.contains_key(NEW_REPLICA) {
+        return Err(SwiftError::bad_request(format!(
+            "The metadata name {NEW_REPLICA} is reserved."
+        )));
+    }
     let policy = policy(call).await?;
     if let Some(policy) = &policy {
         call.gateway.note_change(&format!("storage policy {policy}"));

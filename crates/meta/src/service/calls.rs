@@ -10,7 +10,7 @@ use super::{
         access_keys::restricted_to,
         caller::{denied_items, extensions},
         check::asker,
-        rights::{admit, calling_user, highest_right, is_daemon, right_to_see},
+        rights::{admit, calling_user, creator, highest_right, is_daemon, right_to_see},
         suspensions::ignores_suspensions,
         tokens::is_plaintext,
         users::{ignores_policies, supervised_call},
@@ -120,12 +120,12 @@ calls! {
     #[lists] find_containers: FindContainersRequest => FindContainersResponse;
     refresh_account: AccountStepRequest => StepResponse;
     #[scans] flush_account: AccountStepRequest => StepResponse;
-    create_container: CreateContainerRequest => CreatedResponse with calling_user;
+    create_container: CreateContainerRequest => CreatedResponse with creator;
     show_container: ContainerRequest => Container with right_to_see, ignores_suspensions;
     update_container: UpdateContainerRequest => Empty with highest_right, calling_user;
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
-    lock_container: LockContainerRequest => CreatedResponse with calling_user;
+    lock_container: LockContainerRequest => CreatedResponse with creator;
     #[lists] list_objects: ListObjectsRequest => ListObjectsResponse;
     purge_container: PurgeContainerRequest => PurgeContainerResponse;
     flush_container: FlushContainerRequest => FlushResponse;

@@ -12,12 +12,12 @@ use std::fmt::Debug;
 
 const PASSWORD: &str = "log in with a user and its password";
 
-async fn log_in(cluster: &StoreFixture) -> Client {
+pub(super) async fn log_in(cluster: &StoreFixture) -> Client {
     builder(cluster, "APPKEY", SECRET).connect().await.unwrap()
 }
 
 /// Lets the key do everything, except what `statement` denies.
-async fn deny(cluster: &StoreFixture, mut statement: Value) {
+pub(super) async fn deny(cluster: &StoreFixture, mut statement: Value) {
     (statement["Effect"], statement["Resource"]) = (json!("Deny"), json!("*"));
     let all = json!({"Effect": "Allow", "Action": "s3:*", "Resource": "*"});
     let policy = json!({"Statement": [all, statement]}).to_string();
@@ -25,7 +25,7 @@ async fn deny(cluster: &StoreFixture, mut statement: Value) {
 }
 
 #[track_caller]
-fn assert_refused<T: Debug>(outcome: Result<T, Error>, words: &str) {
+pub(super) fn assert_refused<T: Debug>(outcome: Result<T, Error>, words: &str) {
     let error = outcome.unwrap_err();
     assert!(matches!(error, Error::Denied(_)) && error.to_string().contains(words), "{error}");
 }

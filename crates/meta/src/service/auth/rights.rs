@@ -128,6 +128,18 @@ pub(crate) fn calling_user<T>(request: &Request<T>) -> Option<model::UserName> {
     }
 }
 
+/// A user who asks for a new container.
+pub(crate) struct Creator {
+    pub(crate) user: model::UserName,
+    pub(crate) has_access_key: bool,
+}
+
+/// The caller, unless it is a daemon or anonymous.
+pub(crate) fn creator<T>(request: &Request<T>) -> Option<Creator> {
+    let has_access_key = request.extensions().get::<AdmittedCall>()?.caller.access_key().is_some();
+    Some(Creator { user: calling_user(request)?, has_access_key })
+}
+
 /// The right that decides which properties the caller sees. A policy can hide the grants from an admin.
 pub(crate) fn right_to_see<T>(request: &Request<T>) -> Right {
     match request.extensions().get::<AuthorizedUser>() {

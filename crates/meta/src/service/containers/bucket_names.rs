@@ -87,7 +87,7 @@ impl Services {
         Ok(containers)
     }
 
-    async fn has_container(
+    pub(super) async fn has_container(
         &self,
         account: &AccountName,
         name: &ContainerName,

@@ -12,6 +12,7 @@ mod bucket_names;
 pub(crate) mod buckets;
 pub(crate) mod bulk;
 pub(crate) mod jobs;
+mod key_creation;
 pub(crate) mod purge;
 pub(crate) mod replicas;
 pub(crate) mod replication;
@@ -19,7 +20,10 @@ pub(crate) mod snapshot;
 
 use super::{
     Services,
-    auth::properties::{self, PropertyOwner},
+    auth::{
+        properties::{self, PropertyOwner},
+        rights::Creator,
+    },
     objects::archive::{changes_only_setter, check_setter_stays},
     parse_container, property_changes_from, unexpected_result,
 };
@@ -32,7 +36,7 @@ use proto::{
     convert::{properties_from, rules_from, versioning_from},
     v1,
 };
-use s3::archive;
+use s3::{archive, settings::mirror::NEW_REPLICA};
 use state::{Command, CommandResponse, CreateContainer, Date, LockContainer, UpdateContainer};
 
 /// Maximum entries of a listing that says who wrote them. That costs a look-up and up to 4 KiB for each entry.
@@ -91,23 +95,28 @@ impl Services {
     pub(crate) async fn create_container(
         &self,
         message: v1::CreateContainerRequest,
-        setter: Option<UserName>,
+        creator: Option<Creator>,
     ) -> Result<v1::CreatedResponse, RequestError> {
         self.catch_up_with_policy(message.policy.as_deref()).await?;
         let request_id = message.request_id.clone();
         let mut new = self.new_container(message)?;
         // A mirror asks for a replica with this property, which is not stored.
-        let is_replica = new.properties.remove(s3::settings::mirror::NEW_REPLICA).is_some();
-        archive::record_setter(&mut new.properties, setter.as_ref());
+        let is_replica = new.properties.remove(NEW_REPLICA).is_some();
+        if is_replica && creator.is_some() {
+            let message = format!("the property {NEW_REPLICA} is reserved: choose another name");
+            return Err(model::Error::invalid(message).into());
+        }
+        archive::record_setter(&mut new.properties, creator.as_ref().map(|it| &it.user));
         let account = new.account.clone();
         let name = new.container.clone();
-        self.create(&account, &name, &request_id, Command::CreateContainer(new), is_replica).await
+        let command = Command::CreateContainer(new);
+        self.create(&account, &name, &request_id, command, is_replica, creator).await
     }
 
     pub(crate) async fn lock_container(
         &self,
         message: v1::LockContainerRequest,
-        setter: Option<UserName>,
+        creator: Option<Creator>,
     ) -> Result<v1::CreatedResponse, RequestError> {
         let v1::LockContainerRequest { request_id, account, container, lock, create } = message;
         let lock = lock.unwrap_or_default().try_into()?;
@@ -125,12 +134,13 @@ impl Services {
                     properties,
                 };
                 let mut new = self.new_container(message)?;
-                archive::record_setter(&mut new.properties, setter.as_ref());
+                archive::record_setter(&mut new.properties, creator.as_ref().map(|it| &it.user));
                 LockContainer::New(new, lock)
             }
             None => LockContainer::Existing(id, lock),
         };
-        self.create(&owner, &name, &request_id, Command::LockContainer(command), false).await
+        self.create(&owner, &name, &request_id, Command::LockContainer(command), false, creator)
+            .await
     }
 
     fn new_container(
@@ -157,16 +167,24 @@ impl Services {
         request_id: &[u8],
         command: Command,
         is_replica: bool,
+        creator: Option<Creator>,
     ) -> Result<v1::CreatedResponse, RequestError> {
         let only_locks = matches!(command, Command::LockContainer(LockContainer::Existing(..)));
+        let has_access_key = creator.is_some_and(|creator| creator.has_access_key);
         if !only_locks {
             self.check_may_create(account, is_replica)?;
+            if has_access_key {
+                Box::pin(self.check_s3_name(account, name)).await?;
+            }
         }
         let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
         let reply = self.propose(partition, request_id, command).await?;
         let CommandResponse::Created { created } = reply else {
             return Err(unexpected_result(reply));
         };
+        if created && has_access_key {
+            Box::pin(self.block_public_access(account, name, request_id)).await?;
+        }
         if created {
             self.reserve_name(account, name).await;
         }

@@ -167,15 +167,21 @@ fn hide_denied(mut guarded: GuardedFields<'_>, decider: &BucketDecider<'_>, scop
 }
 
 /// Rejects showing a container if a policy denies one of its settings. A response cannot say that a setting is hidden,
-/// and callers act on what they see.
-fn check_container(decider: &BucketDecider<'_>, container: &v1::Container) -> Result<(), Error> {
+/// and callers act on what they see. An access key for one bucket seldom has the actions of properties, and gets the
+/// container without those that it may not read.
+fn check_container(
+    decider: &BucketDecider<'_>,
+    container: &mut v1::Container,
+) -> Result<(), Error> {
+    let check = |action| decider.check(&Need::not_denied(action, Scope::Bucket));
+    if decider.has_access_key() {
+        let may_read = |key: &str| action_to_read(key).is_none_or(|action| check(action).is_ok());
+        container.properties.retain(|property| may_read(&property.key));
+    }
     let mut actions =
         BTreeSet::from([Action::GetBucketVersioning, Action::GetBucketObjectLockConfiguration]);
     for property in &container.properties {
         actions.extend(action_to_read(&property.key));
     }
-    for action in actions {
-        decider.check(&Need::not_denied(action, Scope::Bucket))?;
-    }
-    Ok(())
+    actions.into_iter().try_for_each(check)
 }

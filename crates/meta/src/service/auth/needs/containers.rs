@@ -184,9 +184,17 @@ impl<'a> Needs<'a> {
     fn add_for_versioning(&mut self, number: Option<i64>) {
         let Some(number) = number else { return };
         self.add(Action::PutBucketVersioning, Scope::Bucket);
-        let deletes_old_versions =
-            matches!(versioning_from(number), Ok(Versioning::Keep(_) | Versioning::Newest(_)));
-        self.add_if(deletes_old_versions, DELETIONS, Scope::All(""));
+        match versioning_from(number) {
+            Ok(Versioning::Keep(_) | Versioning::Newest(_)) => {
+                self.add_all(DELETIONS, Scope::All(""));
+            }
+            // Without versioning, an overwrite or a deletion removes a version that the bucket has kept.
+            Ok(Versioning::Disabled | Versioning::OFF) => {
+                let need = Need::new(Action::DeleteObjectVersion, Scope::All(""));
+                self.actions.push(Need { if_versioned: true, ..need });
+            }
+            _ => (),
+        }
     }
 
     fn add_for_property_changes(&mut self, changes: &'a v1::PropertyChanges) {
