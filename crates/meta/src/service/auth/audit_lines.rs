@@ -201,7 +201,6 @@ impl<'a> AuditedCall<'a> {
             version: version.as_deref(),
             target: target.as_deref(),
             reason,
-            ..Event::default()
         };
         // The line of an S3 action names the action that was decided. Where no action says what the call did, the line
         // names the RPC.
