@@ -1,5 +1,6 @@
 """Logins with an S3 access key, in the module and in fsspec."""
 
+import json
 import os
 import pickle
 
@@ -54,6 +55,29 @@ def test_the_policy_of_a_key_denies(make_key, client, box):
             call()
         assert raised.value.kind == "denied"
     assert fs.cat("box/a") == b"old"
+
+
+def test_a_key_for_one_folder_finds_that_folder(server, make_key, box, tmp_path):
+    key, policy = make_key(), tmp_path / "policy.json"
+    policy.write_text(json.dumps({"Version": "2012-10-17", "Statement": [
+        {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::box/pub/*"},
+        {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::box",
+         "Condition": {"StringLike": {"s3:prefix": "pub/*"}}},
+    ]}))
+    server.cairn("key", "set", key["access_key_id"], "--policy", policy)
+    box.put("private/a", b"1")
+    fs, frame = fsspec.filesystem("cairn", **key), pd.DataFrame({"n": [1, 2]})
+    frame.to_parquet("cairn://box/pub/a", storage_options=key)
+    assert fs.isdir("box/pub") and fs.glob("box/pub/*") == ["box/pub/a"]
+    assert pd.read_parquet("cairn://box/pub/", storage_options=key).equals(frame)
+    for path in "box/private", "box/private/a":
+        with pytest.raises(cairn.Denied):
+            fs.exists(path)
+
+
+def test_the_options_of_s3fs_are_refused_with_the_right_ones():
+    with pytest.raises(cairn.Invalid, match="access_key_id="):
+        fsspec.filesystem("cairn", key="app", secret="change-me-now")
 
 
 def test_a_key_creates_a_bucket_only_when_asked(server, make_key, box, tmp_path):

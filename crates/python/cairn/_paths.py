@@ -120,8 +120,9 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
         if "/" in path or version is not None:
             try:
                 return self._stat(path, version)
-            except NoSuchObject:
-                if version is not None or not self._has_children(path):
+            # A policy for `folder/*` denies the object `folder`.
+            except (NoSuchObject, Denied) as error:
+                if version is not None or error.kind == "unauthenticated" or not self._has_children(path):
                     raise
         elif path:
             self._has_children(path)  # raises if the bucket is missing

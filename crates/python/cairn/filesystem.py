@@ -37,6 +37,8 @@ class CairnFileSystem(Paths):
     ) -> None:
         if not isinstance(max_concurrency, int) or not 1 <= max_concurrency <= MAX_CONCURRENCY:
             raise Invalid(f"max_concurrency must be from 1 to {MAX_CONCURRENCY}, not {max_concurrency!r}")
+        if "secret" in login or "endpoint_url" in login:
+            raise Invalid("these are options of s3fs: use address=, access_key_id= and secret_access_key=")
         super().__init__()
         self.max_concurrency = max_concurrency
         self._credentials = None if credentials is None else os.path.abspath(credentials)
