@@ -48,6 +48,12 @@ impl Credentials {
             .parse()
             .map_err(|error: model::Error| invalid("CAIRN_SECRET_KEY", &error.message))?;
         let list = text("CAIRN_ADDRESS").unwrap_or_else(|| DEFAULT_ADDRESS.to_owned());
+        if list.contains("://") {
+            return Err(invalid(
+                "CAIRN_ADDRESS",
+                "write HOST:PORT of the internal port, not a URL",
+            ));
+        }
         let addresses = Vec::from_iter(list.split(',').map(|address| address.trim().to_owned()));
         let public_key = text("CAIRN_PUBLIC_KEY").map(|key| key.parse()).transpose();
         let public_key = public_key
@@ -87,6 +93,7 @@ mod tests {
         assert_eq!(found, Credentials::parse(FILE).ok());
         assert_eq!(from_variables(&[("CAIRN_S3_ACCESS_KEY", "app")]).unwrap(), None);
         assert!(from_variables(&[id]).is_err());
+        assert!(from_variables(&[id, secret, ("CAIRN_ADDRESS", "http://a:1")]).is_err());
         assert!(from_variables(&[id, secret, ("CAIRN_PUBLIC_KEY", "typo")]).is_err());
     }
 }

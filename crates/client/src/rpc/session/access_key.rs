@@ -30,7 +30,10 @@ pub(super) async fn log_in(
             metadata.record_leader(PartitionId::DIRECTORY, Some(leader));
             Ok(response)
         }
-        Err(failure) => Err(failure.or_unavailable("cannot log in with the access key")),
+        Err(failure) => Err(failure.or_unavailable(
+            "cannot log in: check that the store runs, and that the address is its internal one \
+             (port 7800 by default), and not that of S3",
+        )),
     }
 }
 

@@ -98,8 +98,8 @@ impl<'a> UserCall<'a> {
             )?;
             return Ok(Some(CallResource { account: found.account, bucket: Some(found.name) }));
         }
-        check_account(&admitted, reach, self.request.account())?;
         access_key::check_names(self.claims, self.request.account(), self.request.container())?;
+        check_account(&admitted, reach, self.request.account())?;
         if self.needs.actions.is_empty() && !self.shows_properties() {
             return Ok(None);
         }
