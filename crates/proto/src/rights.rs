@@ -39,14 +39,15 @@ pub enum Effect {
 }
 
 /// The RPCs that the token of an access key may call: those with effects that S3 has too. The metadata nodes then
-/// decide each call by S3's rules as well. A new RPC is closed to access keys until it is listed here.
+/// decide each call by S3's rules as well. A new RPC is closed to access keys until it is listed here. One that changes
+/// an object must also record its writer, or a rewind of the key would miss the change.
 const OPEN_TO_ACCESS_KEYS: &str = "GetMap ShowAccount ListContainers \
     CreateContainer ShowContainer UpdateContainer LockContainer DeleteContainer DeleteEmptyContainer \
     ListObjects ResolveContent LookUpAliases PurgeContainer FlushContainer \
     ShowObject ShowRevision Locate LocateRevision LocateParts KeepContent ReportDamage GetDataKey \
     Prepare StagePage Commit StoreObject StoreSmall Abort GenerateDataKey \
     CreateUpload StorePart CompleteUpload AbortUpload ListParts ListUploads \
-    UpdateObject DescribeObject LockObject MakeCurrent TruncateObject \
+    UpdateObject DescribeObject LockObject TruncateObject \
     DeleteObject DeleteObjects RemoveObject RemoveObjects";
 
 /// A method and its options.

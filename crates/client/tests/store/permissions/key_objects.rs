@@ -50,7 +50,7 @@ async fn a_key_changes_in_place_only_private_objects_of_its_account() {
     let foreign = Protection { owner: Some(account("b")), grants, ..Default::default() };
     for (name, protection, words) in [("public", public, "ACL"), ("foreign", foreign, "account")] {
         let name = object(name);
-        let old = root.put_object(&name, test_data(9)).protection(protection).await.unwrap();
+        root.put_object(&name, test_data(9)).protection(protection).await.unwrap();
         assert_refused(key.append_object(&name, test_data(1)).await, words);
         assert_refused(key.truncate_object(&name, 5).await, words);
         assert_refused(key.set_object_metadata(&name, as_html()).await, words);
@@ -58,7 +58,6 @@ async fn a_key_changes_in_place_only_private_objects_of_its_account() {
         stones(&writer).append_object(&name, test_data(1)).await.unwrap();
 
         key.put_object(&name, test_data(3)).await.unwrap();
-        assert_refused(key.make_current(&name, old.version).await, words);
     }
 
     key.append_object(&open, test_data(1)).await.unwrap();
@@ -72,7 +71,8 @@ async fn a_key_changes_in_place_only_private_objects_of_its_account() {
     let old = key.put_object(&open, test_data(3)).await.unwrap().version;
     key.put_object(&open, test_data(4)).await.unwrap();
     assert_refused(key.update_object(&open).version(old).set("a", "b").await, "not current");
-    key.make_current(&open, old).await.unwrap();
+    // A rewind of the key would not see this change.
+    assert_refused(key.make_current(&open, old).await, PASSWORD);
     cluster.stop().await;
 }
 

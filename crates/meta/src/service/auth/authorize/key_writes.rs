@@ -1,7 +1,7 @@
 //! Keeps the writes of an access key within the effects of S3's PUT and copy.
 //!
 //! S3 changes an object only by replacing it, which resets its owner and its ACL, and decides its tags, storage class
-//! and website redirect anew. An append, a truncation, a change of metadata and `MakeCurrent` keep all those.
+//! and website redirect anew. An append, a truncation and a change of metadata keep all those.
 
 use super::bucket::BucketDecider;
 use crate::{
@@ -22,7 +22,6 @@ impl BucketDecider<'_> {
         let key = name.parse()?;
         let Some(object) = self.object(&key, which)? else { return Ok(()) };
         if which != Which::Current
-            && self.user.call.rpc.name != "MakeCurrent"
             && let current = self.object(&key, Which::Current)?
             && current.is_none_or(|current| current.entry.version != object.entry.version)
         {

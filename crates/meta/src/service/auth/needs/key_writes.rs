@@ -15,7 +15,7 @@ use std::any::Any;
 pub(in crate::service::auth) struct KeyWrite<'a> {
     /// A feature of the request that S3 lacks.
     pub(in crate::service::auth) beyond_s3: Option<&'static str>,
-    /// The version that the request changes in place, or makes current.
+    /// The version that the request changes in place.
     pub(in crate::service::auth) reuses: Option<(&'a str, Which)>,
     /// The website redirect that the request sets.
     pub(in crate::service::auth) redirect: Option<&'a str>,
@@ -121,7 +121,6 @@ impl<'a> Needs<'a> {
                 self.rules = rules_from(m.rules).unwrap_or_default();
                 self.compares_object |= m.conditions.iter().any(compares_object);
             },
-            MakeCurrentRequest => self.key.reuses = Some((&m.object, Which::Number(Version(m.version)))),
             TruncateObjectRequest => {
                 self.add_for_read(&m.object);
                 self.key.reuses = Some((&m.object, m.version.map(Version).into()));
