@@ -10,7 +10,7 @@ use model::{
     action::{Owner, Service, Verb},
 };
 use s3::{
-    access::{AccessRequest, Decision, explain},
+    access::{AccessRequest, ApiGrant, Decision, explain, find_deny},
     operation::Operation,
 };
 use transport::{Claims, denied_to_access_key};
@@ -92,14 +92,26 @@ impl BucketDecider<'_> {
         if !native.is_allowed() || !self.has_access_key() {
             return native;
         }
-        let mut through_s3 = *request;
-        through_s3.context.protocol = Protocol::S3;
-        through_s3.context.operation = match request.action {
-            Action::PutObjectLegalHold => Operation::PutObjectLegalHold,
-            action if action.does_to_object(Verb::Put) => request.context.operation,
-            // Any operation that creates no object.
-            _ => Operation::GetObject,
-        };
-        explain(&through_s3, &self.bucket.settings)
+        explain(&through_s3(request), &self.bucket.settings)
     }
+
+    /// Whether a policy denies the request, which then needs no Allow. With an access key, a Deny for S3 counts too.
+    pub(super) fn denies(&self, request: &AccessRequest<'_>) -> bool {
+        let settings = &self.bucket.settings;
+        let granted = AccessRequest { grant: ApiGrant::Granted, ..*request };
+        !explain(&granted, settings).is_allowed()
+            || (self.has_access_key() && find_deny(&through_s3(request), settings).is_some())
+    }
+}
+
+fn through_s3<'r>(request: &AccessRequest<'r>) -> AccessRequest<'r> {
+    let mut through_s3 = *request;
+    through_s3.context.protocol = Protocol::S3;
+    through_s3.context.operation = match request.action {
+        Action::PutObjectLegalHold => Operation::PutObjectLegalHold,
+        action if action.does_to_object(Verb::Put) => request.context.operation,
+        // Any operation that creates no object.
+        _ => Operation::GetObject,
+    };
+    through_s3
 }

@@ -21,9 +21,7 @@ use model::{
     Right, UploadId, Which,
 };
 use s3::{
-    access::{
-        AccessRequest, ApiGrant, Keys, ObjectFacts, explain, has_policies, needs_object_tags,
-    },
+    access::{AccessRequest, Keys, ObjectFacts, has_policies, needs_object_tags},
     operation::Operation,
     settings::BucketSettings,
     storage_class::{STANDARD, StorageClasses},
@@ -145,9 +143,7 @@ impl BucketDecider<'_> {
         // Only the library makes these two calls. In the others, the application may have named the version, so an
         // explicit Deny of GetObjectVersion holds.
         let continues_read = matches!(self.user.call.rpc.name, "GetDataKey" | "LocateParts");
-        // With `Granted`, the request needs no Allow, so only a Deny rejects it.
-        let unless_denied = AccessRequest { grant: ApiGrant::Granted, ..*request };
-        if !continues_read && !explain(&unless_denied, &self.bucket.settings).is_allowed() {
+        if !continues_read && self.denies(request) {
             return Ok(false);
         }
         let as_current =
