@@ -4,10 +4,12 @@
 """
 
 import base64
+import collections
 import hashlib
 import json
 import pathlib
 import subprocess
+import time
 from typing import NamedTuple
 
 import pytest
@@ -157,6 +159,10 @@ def state(owner, bucket, key):
             *(version.get(name) for name in ("etag", "x-amz-tagging-count", "x-amz-object-lock-legal-hold"))]
 
 
+# When the latest rejections were seen. Beyond 100 in a second, the audit log only counts them.
+rejection_times = collections.deque([0.0], maxlen=50)
+
+
 @pytest.mark.parametrize("name, action", TABLE)
 def test_every_api_decides_alike(store, callers, name, action):
     owner, caller, is_change = store.user("a:owner"), callers[name], not action.startswith(("Get", "List"))
@@ -170,10 +176,12 @@ def test_every_api_decides_alike(store, callers, name, action):
         if action not in OF_BUCKETS:
             version = owner.send("PUT", f"/{bucket}/{api}", b"data").headers.get("x-amz-version-id", "")
         before = is_change and state(owner, bucket, api)
+        time.sleep(max(0, rejection_times[0] + 1 - time.monotonic()))
         with open(f"{store.directory}/audit.jsonl") as audit:
             audit.seek(0, 2)
             result = caller.send(api, action, bucket, request.format(b=bucket, o=api, v=spelt(api, version)))
             lines = [json.loads(line) for line in audit if "cairn:Login" not in line]
+        rejection_times.extend(time.monotonic() for line in lines if line["result"] == "denied")
         line = {"user": caller.user.name, "api": api, "result": result}
         line |= {"api": "native", "key": caller.user.access_key} if api == KEY else {}
         line |= {"bucket": bucket, "action": f"s3:{action}"} if result == "ok" else {}
