@@ -106,7 +106,7 @@ impl Node {
             snapshot: metrics.snapshot.map_or(0, |id| id.index),
             deletions_queued: summary.deletions,
             repairs_queued: summary.repairs,
-            repairs: partition.is_leader().then(|| self.repair_status(partition.id())),
+            repairs: partition.is_leader().then(|| self.repair_status(partition)),
             searches: self
                 .with_examinations(partition, self.search_statuses(partition, max_repairs)?)?,
             level: summary.feature_level,
@@ -162,8 +162,17 @@ impl Node {
         .collect()
     }
 
-    fn repair_status(&self, partition: PartitionId) -> RepairStatus {
-        let progress = self.repairs.progress(partition);
+    fn repair_status(&self, partition: &Partition) -> RepairStatus {
+        let progress = self.repairs.progress(partition.id());
+        // The worker forgets the metachunks of a deleted object only in its next round. Until then, they would be
+        // reported as lost.
+        let (without_target, unreadable) = progress.stuck_counts();
+        if without_target + unreadable <= MAX_SCANNED as u64 {
+            let view = partition.local_view();
+            progress.retain(|key| {
+                !matches!(read::queued_repair(&*view, &key.blob, key.metachunk), Ok(None))
+            });
+        }
         let (counts, bytes_per_second) = progress.current();
         let (without_target, unreadable) = progress.stuck_counts();
         RepairStatus {

@@ -4,7 +4,7 @@ use super::locks::MetachunkKey;
 use model::BlobId;
 use parking_lot::Mutex;
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     ops::Bound,
     time::Duration,
 };
@@ -80,8 +80,8 @@ impl RepairProgress {
     }
 
     /// Drops the metachunks that are no longer queued.
-    pub fn retain(&self, queued: &BTreeSet<MetachunkKey>) {
-        self.stuck.lock().retain(|key, _| queued.contains(key));
+    pub fn retain(&self, is_queued: impl Fn(&MetachunkKey) -> bool) {
+        self.stuck.lock().retain(|key, _| is_queued(key));
     }
 
     /// Resets the counters and the stuck metachunks.

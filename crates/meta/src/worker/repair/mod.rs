@@ -242,7 +242,8 @@ impl RepairWorker {
                 // The scan has seen the whole queue, so forget the metachunks that have left it.
                 self.resume = None;
                 self.postponed.retain(&seen);
-                self.progress.retain(&seen);
+                self.progress.retain(|key| seen.contains(key));
+                self.report_activity();
             }
             ScanEnd::More(end) => {
                 // Slots are still free. Scan one deeper part, from where the last such scan stopped.
