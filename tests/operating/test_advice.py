@@ -4,6 +4,7 @@ import contextlib
 import glob
 import os
 import re
+import shutil
 import subprocess
 
 from botocore.exceptions import ClientError
@@ -58,6 +59,27 @@ def test_cluster_lost_lists_only_the_unreadable_objects_of_a_pack():
         assert 0 < len(unreadable) < len(bodies)
         store.cairn("object", "repair", bucket, min(unreadable), "-a", "main", "--wait", "60s", code=1)
         assert {lost["object"] for lost in store.rows("cluster", "lost")} == unreadable
+
+
+def test_cluster_lost_explains_the_lost_part_of_an_incomplete_upload():
+    with Store("--volume-silence", "1s") as store:
+        user = store.user()
+        upload = {"Bucket": user.bucket(), "Key": "film"}
+        upload["UploadId"] = user.s3.create_multipart_upload(**upload)["UploadId"]
+        user.s3.upload_part(**upload, PartNumber=1, Body=os.urandom(1 << 20))
+        for number in "123":
+            shutil.rmtree(shutil.move(f"{store.data}/volumes/{number}", f"{store.data}/dead"))
+
+        def assert_explained(expected):
+            listed = subprocess.run([store.binary, "cluster", "lost", "--credentials", store.ready["credentials"]],
+                                    capture_output=True, text=True, check=True)
+            assert "No object is known to be unreadable" in listed.stdout
+            assert ("incomplete multipart uploads" in listed.stderr) == expected, listed
+
+        eventually(lambda: assert_explained(True))
+        user.s3.abort_multipart_upload(**upload)
+        store.cairn("cluster", "health", code=1)
+        eventually(lambda: assert_explained(False))
 
 
 def test_host_rebuild_spares_the_new_machine_that_has_the_old_name():

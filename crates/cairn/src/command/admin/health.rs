@@ -29,6 +29,10 @@ const OUTAGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Follows a verdict that was computed without a new census.
 const FROM_LAST_CENSUS: &str = "Objects written since the last redundancy scan are not included; `cairn cluster health` starts a new scan.";
 
+/// Explains an empty list of lost objects below a verdict that counts lost data.
+const LOST_WITHOUT_OBJECT: &str = "note: the unreadable data may belong to incomplete multipart uploads, which \
+    `cairn bucket show BUCKET` counts. If no disk can return, abort them with an S3 client, and upload again";
+
 /// The JSON output of `cairn cluster health`. [`Advised`] adds the advice to it.
 #[derive(Serialize)]
 struct HealthOutput<'a> {
@@ -244,6 +248,8 @@ pub async fn lost(client: &Client, output: Output) -> anyhow::Result<()> {
     let objects = print_lost(cluster, &verdict, with_census, output).await?;
     if !objects.is_empty() {
         note_mirrors(client, &objects, output).await;
+    } else if with_census {
+        output.note(LOST_WITHOUT_OBJECT);
     }
     Ok(())
 }
