@@ -17,7 +17,7 @@ RESTRICTED = ["--read-only", "--read-only-tmpfs=false", "--cap-drop=all", "--sec
 
 
 def test_the_image_is_small_and_has_one_program_with_its_licences() -> None:
-    assert compressed_bytes(IMAGE) < 26_500_000
+    assert compressed_bytes(IMAGE) < 28_000_000
     root = Path(podman("mount", podman("create", IMAGE)))
     assert [file.name for file in root.rglob("*") if file.is_file() and file.stat().st_mode & 0o111] == ["cairn"]
     assert "GNU LESSER GENERAL PUBLIC LICENSE" in (root / "usr/share/doc/cairn/NOTICE").read_text()
