@@ -28,9 +28,12 @@ def new_tab(browser):
         return tabs[-1]
 
     yield new
+    during_test = [complaint for tab in tabs for complaint in tab.complaints]
     for tab in tabs:
         tab.context.close()
-    assert not [complaint for tab in tabs for complaint in tab.complaints]
+        # A page may have refreshed itself after the test had stopped its server.
+        tab.forgive("ERR_CONNECTION_REFUSED")
+    assert not (during_test or [complaint for tab in tabs for complaint in tab.complaints])
 
 
 @pytest.fixture
