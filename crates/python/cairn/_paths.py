@@ -33,7 +33,9 @@ def _advice(error: Error) -> str | None:
     if isinstance(error, NoSuchAccount | NoSuchContainer):
         return "the storage option account= chooses the account"
     if isinstance(error, Denied) and error.kind == "unauthenticated":
-        return "the credentials come from the storage options, or else from CAIRN_CREDENTIALS or CAIRN_ACCESS_KEY"
+        # After several failed logins, the message no longer has their cause.
+        subject = "they" if "check the credentials" in str(error) else "check the credentials, which"
+        return f"{subject} come from the storage options, or else from CAIRN_CREDENTIALS or CAIRN_ACCESS_KEY"
     if isinstance(error, Unavailable) and "internal ports" not in str(error):
         return "try again, and check `cairn status` and that this machine reaches the internal ports of every server"
     return None
