@@ -81,9 +81,15 @@ impl CairnStore {
         if let Some(condition) = condition {
             put = put.condition(condition);
         }
-        put.await?;
+        put.await.map_err(with_read_error)?;
         Ok(object.entry.version)
     }
+}
+
+/// The download's own error in place of the upload's, which would say only that its source failed.
+fn with_read_error(error: CairnError) -> CairnError {
+    let CairnError::Source(cause) = error else { return error };
+    cause.downcast().unwrap_or_else(CairnError::Source)
 }
 
 /// Whether the link had no effect, and an upload of the same data may still succeed.
