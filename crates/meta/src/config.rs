@@ -163,7 +163,29 @@ pub struct TestHooks {
     pub on_log: Option<LogObserver>,
 }
 
+#[cfg(feature = "planted-faults")]
+thread_local! {
+    /// Each simulated run has a thread of its own.
+    static EXPECTS_UNDERFLOWS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}
+
 impl TestHooks {
+    /// Declares that this thread's run corrupts a store on purpose, so that its counters may become too low.
+    #[cfg(feature = "planted-faults")]
+    pub fn expect_underflows() {
+        EXPECTS_UNDERFLOWS.set(true);
+    }
+
+    #[cfg(feature = "planted-faults")]
+    pub(crate) fn panics_at_underflow() -> bool {
+        !EXPECTS_UNDERFLOWS.get()
+    }
+
+    #[cfg(not(feature = "planted-faults"))]
+    pub(crate) const fn panics_at_underflow() -> bool {
+        cfg!(debug_assertions)
+    }
+
     #[cfg(feature = "planted-faults")]
     pub(crate) fn is_planted(&self, fault: PlantedFault) -> bool {
         self.fault == Some(fault)

@@ -2,7 +2,7 @@
 
 use crate::{observer::Observer, raft_group::APPLIED_KEY, random::Rng};
 use kvstore::{Change, Error, MemoryStore, Read, Store};
-use meta::{OpenStores, PartitionStores};
+use meta::{OpenStores, PartitionStores, TestHooks};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
@@ -68,6 +68,7 @@ impl SimStores {
 
     /// Passes all future batches through `tamper`.
     pub fn tamper(&self, tamper: Tamper) {
+        TestHooks::expect_underflows();
         *self.0.tamper.lock() = Some(tamper);
     }
 }

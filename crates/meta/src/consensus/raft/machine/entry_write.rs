@@ -1,6 +1,7 @@
 //! Applies one log entry to a store, on any thread.
 
 use crate::{
+    config::TestHooks,
     consensus::raft::{
         BatchReplies, CommandBatch, EncodedEntry, LogId, changed_keys::ChangedKeys, sequence,
     },
@@ -71,7 +72,7 @@ impl EntryWrite {
 /// Logs and counts each underflow: a command has subtracted more from a counter than the counter held. In the builds of
 /// the tests and the simulation, an underflow is also a panic.
 fn report_underflows(partition: PartitionId, underflows: &[Underflow]) {
-    let is_test_build = cfg!(any(debug_assertions, feature = "planted-faults"));
+    let panics = TestHooks::panics_at_underflow();
     for Underflow { counter, missing } in underflows {
         metrics::counter!("cairn_counter_underflows_total", "counter" => *counter).increment(1);
         tracing::error!(
@@ -80,7 +81,7 @@ fn report_underflows(partition: PartitionId, underflows: &[Underflow]) {
             missing,
             "a counter in the metadata was too low, and is now 0; this is a bug in Cairn, so please report this line"
         );
-        assert!(!is_test_build, "{counter} of partition {partition} was {missing} too low");
+        assert!(!panics, "{counter} of partition {partition} was {missing} too low");
     }
 }
 
