@@ -264,9 +264,9 @@ fn detects_empty_packs_and_orphan_inline_data() {
     let packs = tampered(None, |change| {
         !(has_kind(PACK, change) || has_kind(PACK_USAGE, change)) || change.1.is_some()
     });
-    assert_fires("Pack records", Invariant::PackUsage, packs);
+    assert_fires("records for packs", Invariant::PackUsage, packs);
     assert_fires(
-        "Waiting records",
+        "records for inline data",
         Invariant::PackUsage,
         tampered(None, |change| !has_kind(INLINE_DATA, change) || change.1.is_some()),
     );
