@@ -108,13 +108,7 @@ fn with_futile_healing(node: &'static str) -> Options {
 
 #[test]
 fn each_incident_ends_with_equal_sites() {
-    let mut reached = BTreeSet::new();
-    for seed in 0..2 * Incident::ALL.len() as u64 {
-        let result = run(seed, &Options::replication());
-        assert_eq!(result.violations, [], "tests/simulate --seed {seed} --replication");
-        reached.extend(result.totals.into_keys());
-    }
-    for event in [
+    let mut missing = BTreeSet::from([
         "planted differences found",
         "link fault Late",
         "rewinds at site A",
@@ -122,9 +116,18 @@ fn each_incident_ends_with_equal_sites() {
         "versions healed at site A",
         "versions healed at site B",
         "switches to site B",
-    ] {
-        assert!(reached.contains(event), "{event} is not among {reached:?}");
+    ]);
+    // Each incident runs twice, and more often only while an event is missing.
+    let round = Incident::ALL.len() as u64;
+    for seed in 0..6 * round {
+        if seed >= 2 * round && missing.is_empty() {
+            return;
+        }
+        let result = run(seed, &Options::replication());
+        assert_eq!(result.violations, [], "tests/simulate --seed {seed} --replication");
+        missing.retain(|event| !result.totals.contains_key(*event));
     }
+    assert!(missing.is_empty(), "no seed had {missing:?}");
 }
 
 /// In this seed, the replica needs longer to confirm all its losses than the source waits for one response.
