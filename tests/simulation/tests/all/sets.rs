@@ -8,7 +8,7 @@ use simulation::{
     sets::{MoveStep, MoveVictim, SEEDS_PER_VARIANT, SetsOptions, Variant},
     workload::ClientBugs,
 };
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, process::Command};
 
 #[test]
 fn a_move_survives_a_power_cut_of_any_node_at_each_step() {
@@ -66,10 +66,19 @@ fn detects_a_vote_that_is_discarded_with_its_replica() {
     assert_fires_with("the vote fell", Invariant::KeptVote, options);
 }
 
+/// In most seeds a debug assertion of openraft finds this fault before the checker does, and aborts the process. So each
+/// seed gets a process of its own.
 #[test]
 fn detects_a_stale_source_that_an_empty_replica_elects() {
-    let options = planted(PlantedFault::NoFence, Variant::StaleSource);
-    assert_fires_with("two entries at one index", Invariant::Replicas, options);
+    let is_reported = |seed: u64| {
+        let output = Command::new(env!("CARGO_BIN_EXE_simulation"))
+            .args(["--seed", &seed.to_string()])
+            .args(["--sets", "--variant", "StaleSource", "--plant", "NoFence"])
+            .output()
+            .unwrap();
+        String::from_utf8_lossy(&output.stdout).contains("two entries at one index")
+    };
+    assert!((0..3 * SEEDS_PER_VARIANT).any(is_reported), "no seed violated the invariant");
 }
 
 #[test]
