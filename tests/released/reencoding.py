@@ -125,7 +125,8 @@ def growth(binary: str, scratch: str) -> None:
             shutil.rmtree(f"{machine.daemon.name}/meta")
         # The recovery waits for every disk that a server's settings name.
         settings = Path(survivor.daemon.name, "cairn.toml")
-        settings.write_text("\n\n".join(table for table in settings.read_text().split("\n\n") if "/disk10" not in table))
+        tables = settings.read_text().split("\n\n")
+        settings.write_text("\n\n".join(table for table in tables if "/disk10" not in table))
         survivor.cli("restore", backup, "--data", f"{survivor.daemon.name}/meta", "--address", addresses[1])
         for machine in others:
             machine.daemon.start(binary)
