@@ -282,7 +282,8 @@ def test_a_user_who_cannot_check_the_other_set_is_warned(cluster: SetCluster) ->
     cluster.root.cli("user", "create", "unchecked:lister", "--role", "member", "--out", lister.credentials)
     cluster.root.cli("iam", "policy", "put", "unchecked:list", "-", data=policy.encode())
     cluster.root.cli("iam", "user", "set", "unchecked:lister", "--attach", "list")
-    eventually_true(lambda: not lister.run("bucket", "list").returncode)
+    # A set that an earlier test has stopped may still count as absent, which delays the account's list.
+    eventually_true(lambda: lister.run("bucket", "list").stdout.count(b"unchecked") == NAMES)
     listed = lister.run("bucket", "list")
     assert listed.stdout.count(b"unchecked") == NAMES and b"without s3:GetBucketLocation" in listed.stderr
 
