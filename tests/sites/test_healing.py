@@ -147,6 +147,8 @@ def test_a_locked_appended_version_that_the_last_release_has_mirrored_comes_back
             site.stop()
             site.binary = binary()
             site.start()
+        # The first contact after the upgrade starts a comparison, which would replace that of `verify`.
+        a.catch_up()
 
         def is_equal():
             assert a.replication("verify", "--read-data")["equal"]
