@@ -91,6 +91,9 @@ fn excess_garbage_trips_the_circuit_breaker_and_no_live_chunk_is_lost() {
 
     // Further passes neither move more chunks to the trash nor purge it.
     let (file_count, trash) = (chunk_files(volume).len(), trash_count(volume));
+    // If the other volume was back first, its orphans may have been purged before the breaker tripped.
+    let files_of_other = || chunk_files(&volumes[2]).len() + trash_count(&volumes[2]);
+    let other_count = files_of_other();
     reconcile(store);
     reconcile_old_trash(store, Duration::from_secs(2));
     assert!(
@@ -98,11 +101,7 @@ fn excess_garbage_trips_the_circuit_breaker_and_no_live_chunk_is_lost() {
             && chunk_files(volume).len() == file_count
             && trash_count(volume) == trash
     );
-    assert_eq!(
-        chunk_files(&volumes[2]).len() + trash_count(&volumes[2]),
-        15,
-        "another volume is not purged either"
-    );
+    assert_eq!(files_of_other(), other_count, "another volume is not purged either");
     let trash_entries = run(store, &format!("garbage list {id} --json")).lines();
     assert!(
         trash_entries.len() >= 500
