@@ -2,7 +2,7 @@ apiVersion: v2
 name: cairn
 description: An object store with S3 and Swift APIs, as one server or as an erasure-coded cluster
 type: application
-version: 0.5.0
-appVersion: "0.5.0"
+version: 0.6.0
+appVersion: "0.6.0"
 kubeVersion: ">=1.27.0-0"
 keywords: [s3, swift, object-storage]

@@ -3,7 +3,7 @@
 image:
   # Required: where you pushed the image of deploy/Containerfile.
   repository: ""
-  # Default: the chart's appVersion. A digest may follow, as in 0.5.0@sha256:...
+  # Default: the chart's appVersion. A digest may follow, as in 0.6.0@sha256:...
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
