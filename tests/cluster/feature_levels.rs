@@ -17,7 +17,7 @@ fn new_cluster_is_at_the_latest_feature_level_and_upgrade_needs_every_node() {
         },
     );
     let level = &levels["known"];
-    assert_eq!(level, 14);
+    assert_eq!(level, 15);
     let upgraded = cluster.store.cli(&["cluster", "upgrade", "--json"]).json();
     assert_eq!([&upgraded["from"], &upgraded["to"]], [level, level]);
 

@@ -1,11 +1,11 @@
 //! The feature level that each feature needs. A partition uses a format only once an operator has upgraded it to that
 //! feature level, so older releases can read everything until then.
 //!
-//! Release 0.1 has feature level 1, 0.2 has 11, 0.3 has 12 and 0.4 has 13. Each release adds at most one. The levels 2
-//! to 10 remain because an operator can upgrade to any of them, with `Cluster::raise`.
+//! Release 0.1 has feature level 1, 0.2 has 11, 0.3 has 12, 0.4 has 13 and 0.5 has 14. Each release adds at most one.
+//! The levels 2 to 10 remain because an operator can upgrade to any of them, with `Cluster::raise`.
 
 /// The highest feature level that this build knows.
-pub const HIGHEST: u32 = 14;
+pub const HIGHEST: u32 = 15;
 
 /// The feature level from which the metadata nodes apply the versioning rules, and write records of format 2.
 pub const VERSIONS: u32 = 2;

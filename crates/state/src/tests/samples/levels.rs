@@ -104,6 +104,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::sites::commands_of_one_writer(),
         ]
         .concat(),
+        15 => Vec::new(),
         _ => panic!("level {level} needs samples"),
     }
 }
