@@ -1,57 +1,165 @@
-//! The model, the serial number, the kind and the counters of a disk, from sysfs.
+//! The whole disks below a path, with their model, serial number, kind and counters, from sysfs.
+//!
+//! A disk is known by its directory in sysfs. Serial numbers are only for display: all disks of a cloud machine or of a
+//! USB enclosure may report the same one, and many virtual disks report none.
 
+use crate::{Disk, mounts::Backing};
 use rustix::fs::{major, minor};
-use std::{fs, path::Path};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
 
 /// Maximum layers of partitions, RAID and device mapper that are followed down to a disk.
-const MAX_LAYERS: usize = 6;
+const MAX_LAYERS: usize = 16;
 
-/// A disk's identification, as on its label. Unknown fields are empty.
+/// How the kernel's names of virtual disks begin.
+const VIRTUAL_NAMES: [&str; 5] = ["vd", "xvd", "loop", "nbd", "rbd"];
+
+/// The first word of the vendor or the model of the SCSI and SATA disks of hypervisors and clouds.
+const VIRTUAL_MAKERS: [&str; 12] = [
+    "QEMU", "VMware", "Msft", "VBOX", "XENSRC", "BHYVE", "NUTANIX", "Google", "ORACLE", "DO", "HC",
+    "SCW",
+];
+
+/// What holds a path. Unknown fields are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DiskHardware {
-    /// The device's number, `major:minor`.
+    /// The number of the file system's device, `major:minor`.
     pub device: String,
-    /// The model name.
+    /// The whole disks below the path, by the kernel's names, such as `sda` or `nvme0n1`. Where sysfs knows none, as
+    /// with ZFS, tmpfs or NFS, the pool or the file system counts as the disk. The names hold on this machine until
+    /// it restarts.
+    pub disks: BTreeSet<String>,
+    /// The model name, if there is one disk.
     pub model: String,
-    /// The serial number.
+    /// The serial number, if there is one disk. It is only for display.
     pub serial: String,
-    /// Whether the disk is a hard disk; `None` if that is unknown.
+    /// Whether the disk is known to be a hard disk; `None` if sysfs says nothing.
     pub spins: Option<bool>,
 }
 
-/// Identifies the disk under a device. For a device that spans several disks, model and serial number are unknown.
-pub(crate) fn identify(sysfs: &Path, device: u64) -> DiskHardware {
-    let device = format!("{}:{}", major(device), minor(device));
-    let mut device_dir = sysfs.join("dev/block").join(&device);
-    for _ in 0..MAX_LAYERS {
-        let below: Vec<_> =
-            fs::read_dir(device_dir.join("slaves")).into_iter().flatten().flatten().collect();
-        device_dir = match &below[..] {
-            [only] => only.path(),
-            _ if device_dir.join("partition").exists() => device_dir.join(".."),
-            _ => break,
-        };
+impl DiskHardware {
+    /// Whether the loss of one disk can take both paths. An unknown disk is shared with nothing.
+    pub fn shares_disk_with(&self, other: &Self) -> bool {
+        !self.disks.is_disjoint(&other.disks)
     }
-    let read = |file: &str, skip: usize| {
-        let bytes = fs::read(device_dir.join(file)).ok()?;
-        let printable =
-            bytes.iter().skip(skip).take(128).filter(|byte| (b' '..=b'~').contains(byte));
-        let text: String = printable.map(|byte| char::from(*byte)).collect();
-        Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+}
+
+/// Groups `paths` so that no disk is below two groups, and returns each group's indices into `paths`. Both the groups
+/// and their indices ascend. A path whose disk is unknown is a group of its own. Blocks.
+pub fn independent_disks(disk: &dyn Disk, paths: &[impl AsRef<Path>]) -> Vec<Vec<usize>> {
+    group_overlapping(paths.iter().map(|path| disk.hardware(path.as_ref()).disks))
+}
+
+/// Like [`independent_disks`], for [sets of disks](DiskHardware::disks) that are already known.
+pub fn group_overlapping<T: Ord>(sets: impl IntoIterator<Item = BTreeSet<T>>) -> Vec<Vec<usize>> {
+    let mut groups: Vec<(Vec<usize>, BTreeSet<T>)> = Vec::new();
+    for (index, mut disks) in sets.into_iter().enumerate() {
+        let (joined, apart): (Vec<_>, Vec<_>) =
+            groups.into_iter().partition(|(_, others)| !others.is_disjoint(&disks));
+        let mut members = vec![index];
+        for (other_members, other_disks) in joined {
+            members.extend(other_members);
+            disks.extend(other_disks);
+        }
+        members.sort_unstable();
+        groups = apart;
+        groups.push((members, disks));
+    }
+    let mut groups: Vec<_> = groups.into_iter().map(|(members, _)| members).collect();
+    groups.sort();
+    groups
+}
+
+/// Identifies the disks under the file system with the number `device`.
+pub(crate) fn identify(sysfs: &Path, device: u64, backing: &Backing) -> DiskHardware {
+    let device = format!("{}:{}", major(device), minor(device));
+    let device_dir = sysfs.join("dev/block").join(&device);
+    let tops = match backing {
+        Backing::Btrfs { source } => btrfs_devices(sysfs, source),
+        _ => vec![device_dir.clone()],
     };
+    let whole: BTreeSet<_> = tops.iter().flat_map(|top| whole_disks(top, MAX_LAYERS)).collect();
+    let mut disks: BTreeSet<_> = whole.iter().map(|dir| name_of(dir)).collect();
+    if disks.is_empty() {
+        disks.insert(match backing {
+            Backing::Zfs { pool } => format!("ZFS pool {pool}"),
+            _ => format!("file system {device}"),
+        });
+    }
+    let only = whole.first().filter(|_| whole.len() == 1);
     // Where NVMe, virtio, and SCSI or SATA disks show their serial number, and the header bytes to skip.
     let serials = [("device/serial", 0), ("serial", 0), ("device/vpd_pg80", 4)];
-    let serial = serials.into_iter().find_map(|(file, skip)| read(file, skip));
-    // Virtio disks claim to rotate whatever is behind them, and loop devices repeat that claim.
-    let name = device_dir.canonicalize().unwrap_or_default();
-    let name = name.file_name().unwrap_or_default().to_string_lossy();
-    let is_virtual = name.starts_with("vd") || name.starts_with("loop");
+    let serial =
+        only.and_then(|dir| serials.into_iter().find_map(|(file, skip)| read(dir, file, skip)));
+    let model = only.and_then(|dir| read(dir, "device/model", 0));
+    // A device over several disks, such as a cache, has its own flag. That of a partition is in its parent.
+    let flagged = only.filter(|_| device_dir.exists()).unwrap_or(&device_dir);
+    let flag = read(flagged, "queue/rotational", 0);
+    let flag = flag.or_else(|| read(flagged, "../queue/rotational", 0));
+    let is_physical = whole.iter().any(|dir| !is_virtual(dir));
     DiskHardware {
         device,
-        spins: read("queue/rotational", 0).map(|flag| flag == "1" && !is_virtual),
-        model: read("device/model", 0).unwrap_or_default(),
+        disks,
+        model: model.unwrap_or_default(),
         serial: serial.unwrap_or_default(),
+        spins: flag.map(|flag| flag == "1" && is_physical),
     }
+}
+
+/// The directories of the whole disks below a block device; none if sysfs does not know the device.
+fn whole_disks(device_dir: &Path, layers: usize) -> Vec<PathBuf> {
+    let Ok(device_dir) = device_dir.canonicalize() else { return Vec::new() };
+    let below = if device_dir.join("partition").exists() {
+        vec![device_dir.join("..")]
+    } else {
+        entries(&device_dir.join("slaves"))
+    };
+    if below.is_empty() || layers == 0 {
+        return vec![device_dir];
+    }
+    below.iter().flat_map(|dir| whole_disks(dir, layers - 1)).collect()
+}
+
+/// The directories of all devices of the btrfs that was mounted from `source`, which is one of them.
+fn btrfs_devices(sysfs: &Path, source: &Path) -> Vec<PathBuf> {
+    // A container lacks the links in `/dev/mapper`, so the name that device mapper gave is compared too.
+    let name = name_of(&source.canonicalize().unwrap_or_else(|_| source.to_owned()));
+    let is_source =
+        |dir: &PathBuf| name_of(dir) == name || read(dir, "dm/name", 0).as_ref() == Some(&name);
+    let file_systems = entries(&sysfs.join("fs/btrfs"));
+    let mut devices = file_systems.iter().map(|dir| entries(&dir.join("devices")));
+    devices.find(|devices| devices.iter().any(is_source)).unwrap_or_default()
+}
+
+/// Whether a disk is virtual. Such disks claim to rotate, whatever is behind them.
+fn is_virtual(disk_dir: &Path) -> bool {
+    let name = name_of(disk_dir);
+    let names_virtual_maker = |file: &str| {
+        let text = read(disk_dir, file, 0).unwrap_or_default();
+        text.split(' ').next().is_some_and(|word| VIRTUAL_MAKERS.contains(&word))
+    };
+    VIRTUAL_NAMES.iter().any(|prefix| name.starts_with(prefix))
+        || names_virtual_maker("device/vendor")
+        || names_virtual_maker("device/model")
+}
+
+fn entries(dir: &Path) -> Vec<PathBuf> {
+    fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+}
+
+fn name_of(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+/// The printable text of a file in sysfs, after `skip` bytes.
+fn read(dir: &Path, file: &str, skip: usize) -> Option<String> {
+    let bytes = fs::read(dir.join(file)).ok()?;
+    let printable = bytes.iter().skip(skip).take(128).filter(|byte| (b' '..=b'~').contains(byte));
+    let text: String = printable.map(|byte| char::from(*byte)).collect();
+    Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
 
 /// The requests of all programs that a device has completed.
@@ -71,53 +179,4 @@ pub(crate) fn counters(sysfs: &Path, device: &str) -> Option<DeviceCounters> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use std::os::unix::fs::symlink;
-
-    #[test]
-    fn only_a_physical_disk_spins() {
-        let sysfs = tempfile::tempdir().unwrap();
-        let path = |name: String| sysfs.path().join(name);
-        fs::create_dir_all(path("dev/block".into())).unwrap();
-        let disks = [("sda", "1\n", true), ("nvme0n1", "0\n", false), ("vda", "1\n", false)];
-        for (major, (name, flag, spins)) in (1..).zip(disks) {
-            fs::create_dir_all(path(format!("{name}/queue"))).unwrap();
-            fs::write(path(format!("{name}/queue/rotational")), flag).unwrap();
-            symlink(path(name.into()), path(format!("dev/block/{major}:0"))).unwrap();
-            assert_eq!(identify(sysfs.path(), rustix::fs::makedev(major, 0)).spins, Some(spins));
-        }
-    }
-
-    #[test]
-    fn an_encrypted_partition_resolves_to_its_disk() {
-        let sysfs = tempfile::tempdir().unwrap();
-        let path = |name: &str| sysfs.path().join(name);
-        for dir in ["dev/block", "sdb/device", "sdb/sdb1", "dm-0/slaves"] {
-            fs::create_dir_all(path(dir)).unwrap();
-        }
-        fs::write(path("sdb/device/model"), "ST8000NM017B    \n").unwrap();
-        fs::write(path("sdb/device/vpd_pg80"), b"\0\x80\0\x2a    ZA1B2C3D").unwrap();
-        fs::write(path("sdb/sdb1/partition"), "1").unwrap();
-        symlink(path("sdb/sdb1"), path("dm-0/slaves/sdb1")).unwrap();
-        symlink(path("dm-0"), path("dev/block/254:0")).unwrap();
-        let hardware_of = |major| identify(sysfs.path(), rustix::fs::makedev(major, 0));
-        let DiskHardware { device, model, serial, .. } = hardware_of(254);
-        assert_eq!([device, model, serial], ["254:0", "ST8000NM017B", "ZA1B2C3D"]);
-        assert_eq!(
-            hardware_of(7),
-            DiskHardware { device: "7:0".into(), ..DiskHardware::default() }
-        );
-    }
-
-    #[test]
-    fn counters_are_the_completed_reads_and_writes() {
-        let sysfs = tempfile::tempdir().unwrap();
-        let device = sysfs.path().join("dev/block/8:1");
-        fs::create_dir_all(&device).unwrap();
-        fs::write(device.join("stat"), "   21   2  304   5   67   8  900  10  0  12  13\n")
-            .unwrap();
-        assert_eq!(counters(sysfs.path(), "8:1"), Some(DeviceCounters { reads: 21, writes: 67 }));
-        assert_eq!(counters(sysfs.path(), "0:45"), None);
-    }
-}
+mod tests;

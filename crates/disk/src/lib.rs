@@ -17,7 +17,7 @@ mod queue;
 pub mod testing;
 
 pub use foreign::{is_foreign, remove_own};
-pub use hardware::{DeviceCounters, DiskHardware};
+pub use hardware::{DeviceCounters, DiskHardware, group_overlapping, independent_disks};
 pub use os::OsDisk;
 pub use queue::{DiskQueue, WorkCounts, WorkKind, blocking_threads};
 
@@ -172,7 +172,7 @@ pub trait Disk: Send + Sync + 'static {
     fn file_system(&self, _path: &Path) -> io::Result<Option<u64>> {
         Ok(None)
     }
-    /// The device that holds `path`, as far as known.
+    /// The disks that hold `path`, as far as known. Nothing is known of a path that cannot be opened.
     fn hardware(&self, _path: &Path) -> DiskHardware {
         DiskHardware::default()
     }

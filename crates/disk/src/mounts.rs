@@ -1,9 +1,10 @@
-//! Determines which paths share the space of one file system.
+//! Determines which paths share the space of one file system, and what is behind it.
 //!
 //! Each subvolume of a btrfs and each dataset of a ZFS pool has its own device number, although they share disks and
 //! space. The mount table shows which belong together.
 
 use rustix::fs::makedev;
+use std::path::PathBuf;
 
 /// A line of `/proc/self/mountinfo`.
 struct MountLine<'a> {
@@ -11,6 +12,7 @@ struct MountLine<'a> {
     device: u64,
     kind: &'a str,
     source: &'a str,
+    options: &'a str,
 }
 
 impl<'a> MountLine<'a> {
@@ -20,7 +22,8 @@ impl<'a> MountLine<'a> {
         let id = mount.next()?.parse().ok()?;
         let (major, minor) = mount.nth(1)?.split_once(':')?;
         let device = makedev(major.parse().ok()?, minor.parse().ok()?);
-        Some(Self { id, device, kind: file_system.next()?, source: file_system.next()? })
+        let (kind, source) = (file_system.next()?, file_system.next()?);
+        Some(Self { id, device, kind, source, options: file_system.next().unwrap_or_default() })
     }
 
     fn zfs_pool(&self) -> Option<&'a str> {
@@ -39,6 +42,33 @@ pub(crate) fn pool_device(mountinfo: &str, mount: u64) -> Option<u64> {
     // A pool has no device number, so use that of its first mounted dataset.
     let pool = this.zfs_pool()?;
     mounts.find(|line| line.zfs_pool() == Some(pool)).map(|first| first.device)
+}
+
+/// Where a file system keeps its data.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Backing {
+    /// On the block device with the file system's number, if there is one.
+    Device,
+    /// On several devices, of which the mount table names one.
+    Btrfs { source: PathBuf },
+    /// In a pool, whose disks the kernel does not show.
+    Zfs { pool: String },
+    /// In a directory of another file system.
+    Overlay { upper: PathBuf },
+}
+
+/// What is behind a mount, from `/proc/self/mountinfo`.
+pub(crate) fn backing(mountinfo: &str, mount: u64) -> Option<Backing> {
+    let this = mountinfo.lines().filter_map(MountLine::parse).find(|line| line.id == mount)?;
+    Some(match this.kind {
+        "btrfs" => Backing::Btrfs { source: this.source.into() },
+        "zfs" => Backing::Zfs { pool: this.zfs_pool()?.to_owned() },
+        "overlay" => {
+            let upper = this.options.split(',').find_map(|option| option.strip_prefix("upperdir="));
+            Backing::Overlay { upper: upper?.replace("\\040", " ").into() }
+        }
+        _ => Backing::Device,
+    })
 }
 
 /// The mount of an open file, from `/proc/self/fdinfo`.
@@ -68,6 +98,22 @@ mod tests {
         assert_eq!(pool_device(mountinfo, 2), None);
         assert_eq!(mount_of("pos:\t0\nflags:\t0100000\nmnt_id:\t31\nino:\t256\n"), Some(31));
         assert_eq!(mount_of("pos:\t0\n"), None);
+    }
+
+    #[test]
+    fn the_mount_table_says_what_is_behind_a_file_system() {
+        let mountinfo = "\
+            26 1 0:24 /@ / rw - btrfs /dev/sda2 rw,subvolid=256\n\
+            27 26 0:41 / /tank/a rw - zfs tank/a rw,xattr\n\
+            28 26 0:42 / /merged rw - overlay overlay rw,lowerdir=/l,upperdir=/my\\040disk/u,workdir=/w\n\
+            29 26 8:33 /part /bound rw - ext4 /dev/sdc1 rw\n";
+        let expected = [
+            Backing::Btrfs { source: "/dev/sda2".into() },
+            Backing::Zfs { pool: "tank".into() },
+            Backing::Overlay { upper: "/my disk/u".into() },
+            Backing::Device,
+        ];
+        assert_eq!([26, 27, 28, 29].map(|mount| backing(mountinfo, mount).unwrap()), expected);
     }
 
     #[test]

@@ -1,6 +1,9 @@
 //! The operating system's file systems.
 
-use crate::{DirEntry, Disk, DiskSpace, File, FileSize, InodeCounts, OpenMode, mounts};
+use crate::{
+    DirEntry, Disk, DiskSpace, File, FileSize, InodeCounts, OpenMode,
+    mounts::{self, Backing},
+};
 use rustix::fs::{OFlags, StatVfs, StatVfsMountFlags};
 use std::{
     fs, io,
@@ -164,6 +167,17 @@ impl File for OsFile {
     }
 }
 
+/// The device number that all paths of the file system at `path` share, and what is behind that file system.
+fn file_system_of(path: &Path) -> io::Result<(u64, Backing)> {
+    let directory = fs::File::open(path)?;
+    let read = |file: &str| fs::read_to_string(format!("/proc/self/{file}")).unwrap_or_default();
+    let mount = mounts::mount_of(&read(&format!("fdinfo/{}", directory.as_raw_fd())));
+    let mountinfo = read("mountinfo");
+    let pool = mount.and_then(|mount| mounts::pool_device(&mountinfo, mount));
+    let backing = mount.and_then(|mount| mounts::backing(&mountinfo, mount));
+    Ok((pool.unwrap_or(directory.metadata()?.dev()), backing.unwrap_or(Backing::Device)))
+}
+
 impl Disk for OsDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let mut options = fs::OpenOptions::new();
@@ -300,17 +314,16 @@ impl Disk for OsDisk {
     }
 
     fn file_system(&self, path: &Path) -> io::Result<Option<u64>> {
-        let directory = fs::File::open(path)?;
-        let read = |file: &str| fs::read_to_string(format!("/proc/self/{file}")).ok();
-        let mount = read(&format!("fdinfo/{}", directory.as_raw_fd()));
-        let mount = mount.and_then(|fdinfo| mounts::mount_of(&fdinfo));
-        let pool = mount.and_then(|mount| mounts::pool_device(&read("mountinfo")?, mount));
-        Ok(Some(pool.unwrap_or(directory.metadata()?.dev())))
+        Ok(Some(file_system_of(path)?.0))
     }
 
     fn hardware(&self, path: &Path) -> crate::DiskHardware {
-        let identify_device = |device| crate::hardware::identify(Path::new("/sys"), device);
-        self.file_system(path).ok().flatten().map(identify_device).unwrap_or_default()
+        let Ok(mut found) = file_system_of(path) else { return crate::DiskHardware::default() };
+        // A container cannot see the upper directory of its own root, which then counts as a disk.
+        if let Backing::Overlay { upper } = &found.1 {
+            found = file_system_of(upper).unwrap_or((found.0, Backing::Device));
+        }
+        crate::hardware::identify(Path::new("/sys"), found.0, &found.1)
     }
 
     fn device_counters(&self, device: &str) -> Option<crate::DeviceCounters> {
