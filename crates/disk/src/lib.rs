@@ -105,9 +105,13 @@ pub trait File: Send + Sync {
     }
     /// Makes the data, and the size if it changed, survive a power loss (fdatasync).
     fn sync_data(&self) -> io::Result<()>;
-    /// Starts the writeback of a range, without waiting and without any guarantee. Clean pages are dropped from the
-    /// page cache, so if this follows [`File::sync_data`], the next reads come from the device.
+    /// Starts the writeback of a range, without waiting and without any guarantee, and drops its clean pages from the
+    /// page cache. A length of 0 reaches to the end of the file.
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()>;
+    /// Drops the synced bytes from the page cache, so that a verification reads the device.
+    fn uncache(&self) -> io::Result<()> {
+        self.start_writeback(0, 0)
+    }
     /// Reserves `len` bytes from the start and makes the file that long (zeros where unwritten). Some file systems, such as
     /// ZFS, reserve nothing.
     fn allocate(&self, len: u64) -> io::Result<()>;

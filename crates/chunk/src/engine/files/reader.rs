@@ -127,7 +127,7 @@ impl ChunkReader for FileReader {
 
     async fn uncache(&self) {
         let file = self.file.clone();
-        if let Err(error) = offload(&*self.shared.disk, move || file.start_writeback(0, 0)).await {
+        if let Err(error) = offload(&*self.shared.disk, move || file.uncache()).await {
             tracing::debug!(chunk = %self.name, %error, "cannot drop a chunk from the page cache");
         }
     }

@@ -366,7 +366,7 @@ impl SnapshotDir {
 /// Syncs a file, and drops it from the page cache: reading cached pages would not verify the disk.
 fn sync_for_verification(file: &dyn File) -> io::Result<()> {
     file.sync_data()?;
-    if let Err(error) = file.start_writeback(0, file.len()?) {
+    if let Err(error) = file.uncache() {
         tracing::debug!(%error, "cannot drop a snapshot from the page cache; it may be verified from memory");
     }
     Ok(())
