@@ -2,7 +2,7 @@
 """Compares Cairn with MinIO on six model hard disks: cold GETs and PUTs of 16 clients, and the rebuild of a disk.
 
 The disks are a model (tests/support/hard_disk.c), and the floors are calculated from it. Each store is one server with
-erasure coding 4+2 on new disks. Cairn's metadata is in memory, except for `put-4k`, and always has its copies on the
+erasure coding 4+2 on new disks. Cairn's metadata is in memory, except for 4 KiB, and always has its copies on the
 data disks. Every byte that is read is compared, and any failed request ends the run. The stores run one after the
 other. Each sample is printed to standard error, and the table has the medians.
 
@@ -53,8 +53,6 @@ READERS, WRITERS, PAUSE_SECONDS, REQUEST_BYTES = 4, 2, 0.1, 256 * KIB
 SEEK, FLUSH = SEEK_NS / 1e9, FLUSH_NS / 1e9
 # A file system writes the data, its journal, and the journal's commit record.
 COMMIT = 3 * SEEK + 2 * FLUSH
-# One half of the clients shares a commit, while the other half waits for the next.
-SHARING = CLIENTS // 2
 
 RANDOM = random.Random()
 Objects = dict[str, Body]
@@ -64,6 +62,7 @@ class Row(NamedTuple):
     title: str
     kind: str
     size: int
+    clients: int = CLIENTS
 
 
 ROWS = {
@@ -72,25 +71,28 @@ ROWS = {
     "get-4m": Row("cold GETs of 4 MiB a second", "get", 4 * MIB),
     "get-32m": Row("cold GETs of 32 MiB a second", "get", 32 * MIB),
     "put-4k": Row("PUTs of 4 KiB a second, metadata on a data disk", "small", 4 * KIB),
+    "put-4k-1": Row("the same with one client", "small", 4 * KIB, clients=1),
     "rebuild": Row("rebuild of objects of 32 MiB, MB/s", "rebuild", 32 * MIB),
     "rebuild-clients": Row("the same with clients", "rebuild", 32 * MIB),
 }
 
 # Rows that share one store, because planting files takes long.
-GROUPS = [("put-256k", "get-1m", "get-4m", "get-32m"), ("put-4k",), ("rebuild", "rebuild-clients")]
+GROUPS = [("put-256k", "get-1m", "get-4m", "get-32m"), ("put-4k-1", "put-4k"), ("rebuild", "rebuild-clients")]
 
 
 def floor(row: Row) -> float:
     """The rate that the model allows, in the row's unit."""
     chunk_bytes = row.size / DATA_CHUNKS
     transfer = chunk_bytes / (MB_PER_SECOND * 1e6)
+    # One half of the clients shares a commit, while the other half waits for the next.
+    sharing = max(row.clients // 2, 1)
     return {
         # One seek for each data chunk.
         "get": DISKS / (DATA_CHUNKS * (SEEK + transfer)),
         # One file on each disk.
-        "put": 1 / (COMMIT / SHARING + transfer),
+        "put": 1 / (COMMIT / sharing + transfer),
         # One write to a log on one disk.
-        "small": 1 / ((SEEK + FLUSH) / SHARING + DATA_CHUNKS * transfer),
+        "small": 1 / ((SEEK + FLUSH) / sharing + DATA_CHUNKS * transfer),
         # The new disk commits one chunk after another.
         "rebuild": chunk_bytes / 1e6 / (COMMIT + transfer),
     }[row.kind]
@@ -201,9 +203,9 @@ def fill(rig: Rig, size: int, count: int) -> Objects:
     return objects
 
 
-def time_requests(rig: Rig, calls: Iterator[traffic.Call], seconds: int) -> Sample:
+def time_requests(rig: Rig, calls: Iterator[traffic.Call], seconds: int, clients: int = CLIENTS) -> Sample:
     meter = Meter(rig)
-    return meter.sample(len(send_until(rig.store, calls, CLIENTS, lambda: time.monotonic() > meter.began + seconds)))
+    return meter.sample(len(send_until(rig.store, calls, clients, lambda: time.monotonic() > meter.began + seconds)))
 
 
 def sample_gets(rig: Rig, objects: Objects, seconds: int) -> Sample:
@@ -211,10 +213,10 @@ def sample_gets(rig: Rig, objects: Objects, seconds: int) -> Sample:
     return time_requests(rig, gets(rig.store, objects), seconds)
 
 
-def sample_puts(rig: Rig, size: int, seconds: int) -> Sample:
+def sample_puts(rig: Rig, row: Row, seconds: int) -> Sample:
     written: Objects = {}
     rig.prepare_sample(reads=False)
-    sample = time_requests(rig, puts(rig.store, size, written), seconds)
+    sample = time_requests(rig, puts(rig.store, row.size, written), seconds, row.clients)
     send_freely(rig, gets(rig.store, written))
     return sample
 
@@ -274,7 +276,7 @@ def measure(rig: Rig, label: str, names: list[str], options: argparse.Namespace)
             elif row.kind == "get":
                 sample = sample_gets(rig, stored[row.size], options.seconds)
             else:
-                sample = sample_puts(rig, row.size, options.seconds)
+                sample = sample_puts(rig, row, options.seconds)
             result.samples.append(sample)
             figures = ", ".join(f"{key} {value:.1f}" for key, value in sample._asdict().items())
             print(f"{label} {name}: {figures}", file=sys.stderr, flush=True)

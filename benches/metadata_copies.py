@@ -130,7 +130,7 @@ def count_idle_writes(binary: str, minutes: int) -> None:
 def compare_puts(binary: str, is_flash: bool, rounds: int, seconds: float) -> None:
     samples: Samples = collections.defaultdict(list)
     for _ in range(rounds):
-        for lag in ["off", "1s", "0s", "MinIO"] if is_flash else ["off", "1s"]:
+        for lag in ["off", "1s", "0s", "MinIO"] if is_flash else ["off", "1s", "0s"]:
             (on_flash if is_flash else on_hard_disks)(binary, lag, seconds, samples)
 
     print("| PUT | metadata_lag | per second | range | of `off` | CPU ms each |\n|---|---|---|---|---|---|")
