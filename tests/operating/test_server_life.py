@@ -4,6 +4,7 @@ CAIRN_TEST_LIFE_SEEDS=FIRST..END picks other seeds.
 """
 
 import hashlib
+import http.client
 import itertools
 import json
 import os
@@ -12,22 +13,62 @@ import re
 import shutil
 import signal
 import subprocess
-from datetime import timedelta
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
 
 from support.clocks import wrong_clock
-from support.mounted_disks import MountedDisks
+from support.mounted_disks import MountedDisks, SystemDisk
 from support.store import MIB, Store
 from support.waiting import TIMEOUT_SECONDS, wait_until
+from support.writers import SIZES, Unanswered, Writer
 
 SEEDS = range(*map(int, os.environ.get("CAIRN_TEST_LIFE_SEEDS", "1..2").split("..")))
 
 
+class EncryptingClient:
+    """Needs the secret twice: for its access key, and for its objects."""
+
+    def __init__(self, user, days_off):
+        self.user, self.ahead = user, timedelta(days=days_off)
+
+    def send(self, method, target, *more):
+        return self.user.send(method, target, *more, at=datetime.now(UTC) + self.ahead)
+
+    def put(self, bucket, name, content):
+        try:
+            if content is None:
+                response = self.send("DELETE", f"/{bucket}/{name}")
+            else:
+                response = self.send("PUT", f"/{bucket}/{name}", content, {"x-amz-server-side-encryption": "AES256"})
+        except (OSError, http.client.HTTPException) as error:
+            raise Unanswered(repr(error)) from error
+        if response.status >= 300:
+            raise Unanswered(str(response))
+
+    def get(self, bucket, name):
+        response = self.send("GET", f"/{bucket}/{name}")
+        assert response.status in (200, 404), response
+        return response.body if response.status == 200 else None
+
+
+class Overwriter(Writer):
+    """Overwrites and deletes a few objects, until a request fails."""
+
+    def step(self):
+        size = random.choice([*SIZES, 100, 100, None])
+        self.write(self.acknowledged % 4, size and os.urandom(size))
+
+    def work(self):
+        while self.attempt(self.step):
+            pass
+
+
 class Life:
-    def __init__(self, seed, store, disks):
-        self.random, self.store, self.disks = random.Random(seed), store, disks
+    def __init__(self, seed, store, disks, system):
+        self.random, self.store, self.disks, self.system = random.Random(seed), store, disks, system
         self.names = map(str, itertools.count())
         # The digest of each object that was acknowledged. Status was healthy after each.
         self.digests = {}
@@ -137,31 +178,50 @@ class Life:
         self.store.start()
         self.wait_until_noticed(1)
 
-    def kill_with_promise(self):
-        """Returns the number of data disks that may be lost too."""
+    def shift_mounts(self):
+        self.store.stop()
+        self.disks.destroy_and_shift(self.random.choice(self.disks.paths[:-1]))
+        self.store.start()
+        self.wait_until_noticed(1)
+
+    def wait_for_promise(self):
+        """Returns the number of data disks that may be lost with the system disk."""
         def promise():
             copies = [it for it in self.store.json("cluster", "health")["warnings"] if it["kind"] == "metadata_copies"]
             return next((it for it in copies if it["lag_millis"] == 0 and it["current"] >= it["needed"] > 0), None)
 
-        copies = wait_until("health promises to lose no change", promise)
-        self.store.daemon.kill()
-        return copies["further_disks"]
+        return wait_until("health promises to lose no change", promise)["further_disks"]
 
     def lose_system_disk(self):
-        lost = self.some_disks()[:self.kill_with_promise()]
-        shutil.move(f"{self.store.data}/secret", self.store.directory)
-        shutil.rmtree(self.store.data)
-        os.mkdir(self.store.data)
-        shutil.move(f"{self.store.directory}/secret", self.store.data)
+        """The disk fails while clients write, and takes the secret with it."""
+        lost = self.some_disks()[:self.wait_for_promise()]
+        client = EncryptingClient(self.store.user(), self.days_off)
+        assert client.send("PUT", "/encrypted").status == 200
+        writers = [Overwriter(f"writer{number}", client, ["encrypted"], 0) for number in range(8)]
+        with ThreadPoolExecutor(len(writers)) as pool:
+            tasks = [pool.submit(writer.work) for writer in writers]
+            try:
+                wait_until("the clients write", lambda: all(it.acknowledged >= 5 or it.errors for it in writers))
+                assert not [error for writer in writers for error in writer.errors]
+                self.system.fail()
+                wait_until("the server stops", lambda: self.store.process.poll() is not None)
+            finally:
+                self.store.daemon.kill()
+        for task in tasks:
+            task.result()
+        self.system.replace()
         for path in lost:
             self.disks.destroy(path)
         self.store.start()
+        for writer in writers:
+            writer.verify()
         self.wait_until_noticed(len(lost))
 
     def roll_back_system_disk(self):
-        self.kill_with_promise()
-        shutil.rmtree(self.store.data)
-        shutil.copytree(self.snapshot, self.store.data)
+        self.wait_for_promise()
+        self.store.daemon.kill()
+        self.system.replace()
+        shutil.copytree(self.snapshot, self.store.data, dirs_exist_ok=True)
         self.store.start()
 
     def stay_off(self):
@@ -173,18 +233,22 @@ class Life:
 
 @pytest.mark.needs("mounts", "faketime")
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_server_ends_healthy_with_every_object_if_its_operator_follows_status(tmp_path, seed):
-    with MountedDisks(tmp_path, 6, size="24m") as disks:
-        store = Store("--partitions", "2", "--volume-silence", "2s", "--delete-grace", "1s", "--pack-after", "1s",
-                      "--reserve", "4MiB")
-        life = Life(seed, store, disks)
+@pytest.mark.parametrize("count", [6, 24])
+def test_a_server_ends_healthy_with_every_object_if_its_operator_follows_status(tmp_path, count, seed):
+    store = Store("--partitions", "2", "--volume-silence", "2s", "--delete-grace", "1s", "--pack-after", "1s",
+                  "--reserve", "4MiB")
+    system = SystemDisk(tmp_path / "image", tmp_path / "data")
+    with system, MountedDisks(tmp_path, count, size="24m") as disks:
+        store.data = str(system.path)
+        store.command = ["server", "--data", store.data]
+        life = Life(seed, store, disks, system)
         with store:
             life.use()
             store.stop()
             shutil.copytree(store.data, life.snapshot, ignore=shutil.ignore_patterns("ballast"))
             store.start()
             events = [life.add_disk, life.fill, life.unmount_disks, life.lose_disks, life.replace_disk,
-                      life.lose_system_disk, life.roll_back_system_disk, life.stay_off]
+                      life.shift_mounts, life.lose_system_disk, life.roll_back_system_disk, life.stay_off]
             for event in life.random.sample(events, len(events)):
                 print(event.__name__)
                 event()

@@ -1,6 +1,8 @@
 """Disks in memory, each with a file system of its own. The test must declare that it needs `mounts`."""
 
+import itertools
 import subprocess
+import tempfile
 from pathlib import Path
 from typing import Self
 
@@ -39,8 +41,7 @@ class MountedDisks:
     def replace(self, path: Path) -> None:
         """Mounts an empty disk."""
         self.destroy(path)
-        device = self.root / f"device-of-{path.name}"
-        device.mkdir(exist_ok=True)
+        device = Path(tempfile.mkdtemp(prefix="device-", dir=self.root))
         # Private, or the unmount of one path would reach the other.
         options = ["--make-private", "-t", "tmpfs", "-o", f"size={self.size}"]
         subprocess.run(["mount", *options, "none", device], check=True)
@@ -51,6 +52,14 @@ class MountedDisks:
         self.unmount(path)
         if device := self._devices.pop(path, None):
             subprocess.run(["umount", "--lazy", device], check=True)
+
+    def destroy_and_shift(self, path: Path) -> None:
+        """Each later disk moves one path up, as after a reboot with device names in fstab."""
+        self.destroy(path)
+        for free, following in itertools.pairwise(self.paths[self.paths.index(path):]):
+            self.unmount(following)
+            self._devices[free] = self._devices.pop(following)
+            self.mount(free)
 
     def is_destroyed(self, path: Path) -> bool:
         return path not in self._devices
@@ -63,3 +72,32 @@ class MountedDisks:
         if path in self.mounted:
             subprocess.run(["umount", "--lazy", path], check=True)
             self.mounted.remove(path)
+
+
+class SystemDisk:
+    """An ext4 at `path`, which can fail under a running server."""
+
+    def __init__(self, image: Path, path: Path) -> None:
+        self.image, self.path = image, path
+
+    def __enter__(self) -> Self:
+        self.path.mkdir(exist_ok=True)
+        subprocess.run(["mkfs.ext4", "-q", "-J", "size=4", "-E", "nodiscard", self.image, "1G"], check=True)
+        subprocess.run(["mount", "-o", "loop,noinit_itable", self.image, self.path], check=True)
+        # The loop device keeps the file until the unmount.
+        self.image.unlink()
+        (self.path / "lost+found").rmdir()
+        self.path.chmod(0o700)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        subprocess.run(["umount", "--lazy", self.path], check=True)
+
+    def fail(self) -> None:
+        """From now on every read and write fails, also of the page cache."""
+        subprocess.run(["xfs_io", "-x", "-c", "shutdown", self.path], check=True)
+
+    def replace(self) -> None:
+        """Mounts an empty disk."""
+        self.__exit__()
+        self.__enter__()
