@@ -148,7 +148,7 @@ def away(disk: Path) -> Iterator[None]:
 
 
 def buckets_after_start(home: Path, new_bucket: str | None = None) -> list[str]:
-    with serve(home, "minio server disk{1...2}", KEY) as server:
+    with serve(home, "minio server disk{1...3}", KEY) as server:
         s3 = client(server)
         if new_bucket:
             s3.create_bucket(Bucket=new_bucket)
@@ -169,21 +169,56 @@ def test_the_newest_metadata_wins_whatever_the_times_of_its_files(home: Path) ->
     assert buckets_after_start(home) == ["early", "later"]
 
 
-def test_disks_that_have_each_served_alone_stop_the_start(home: Path) -> None:
-    buckets_after_start(home, "early")
-    with away(home / "disk1"):
-        buckets_after_start(home, "second")
-    with away(home / "disk2"):
-        assert buckets_after_start(home) == ["early"]
-    refused = run(home, "minio server disk{1...2}", SETTINGS | KEY)
-    assert refused.returncode and "disk1/_cairn/meta each have changes" in refused.stderr, refused.stderr
-    (home / "disk1/_cairn/meta").rename(home / "given-up")
-    assert buckets_after_start(home) == ["early", "second"]
+@contextlib.contextmanager
+def half_away(home: Path, *numbers: int) -> Iterator[None]:
+    for number in numbers:
+        (home / f"disk{number}").rename(home / f"away{number}")
+    yield
+    for number in numbers:
+        (home / f"away{number}").rename(home / f"disk{number}")
+
+
+def operator(home: Path, disk: int, command: str) -> subprocess.CompletedProcess[str]:
+    return run(home, f"cairn {command}", {"CAIRN_DATA": f"disk{disk}", "CAIRN_TIMEOUT": "50s"})
+
+
+def test_the_half_without_the_metadata_takes_no_change_and_leaves_no_trace(home: Path) -> None:
+    with serve(home, DISKS, KEY) as server:
+        fill(server)
+    with half_away(home, 3, 4), serve(home, DISKS, KEY) as server:
+        server.ready()
+        assert operator(home, 1, "user create main:first --role admin").returncode == 0
+    for _ in range(2):
+        with half_away(home, 1, 2), serve(home, DISKS, KEY) as server:
+            check(server)
+            s3 = client(server, config=Config(retries={"total_max_attempts": 1}))
+            with raises_s3_error(503):
+                s3.delete_object(Bucket="files", Key="plain")
+            assert "read-only" in operator(home, 3, "user create main:second --role admin --timeout 2s").stderr
+    with serve(home, DISKS, KEY) as server:
+        check(server)
+        users = operator(home, 1, "user list").stdout
+        assert "first" in users and "second" not in users
+        status = operator(home, 1, "cluster status --wait 50s")
+        assert status.returncode == 0 and "rolled back" not in status.stdout, status.stdout
+
+
+def test_halves_that_have_each_given_up_the_other_stop_the_start(home: Path) -> None:
+    with serve(home, DISKS, KEY) as server:
+        fill(server)
+    for own, others, bucket in ((3, (1, 2), "second"), (1, (3, 4), "first")):
+        with half_away(home, *others), serve(home, DISKS, KEY) as server:
+            server.ready()
+            eventually_true(lambda: operator(home, own, "volume list").stdout.count("down") == 2)
+            operator(home, own, "volume rebuild {} {} --no-wait".format(*others)).check_returncode()
+            client(server).create_bucket(Bucket=bucket)
+    refused = run(home, DISKS, SETTINGS | KEY)
+    assert refused.returncode and "each have changes" in refused.stderr, refused.stderr
 
 
 def test_half_of_the_disks_is_read_only_if_the_other_half_could_start(home: Path) -> None:
     def cairn(command: str) -> str:
-        return run(home, f"cairn {command}", {"CAIRN_DATA": "disk1", "CAIRN_TIMEOUT": "50s"}).stdout
+        return operator(home, 1, command).stdout
 
     variables = KEY | {"MINIO_DEFAULT_BUCKETS": "files"}
     with serve(home, DISKS, variables) as server:

@@ -74,7 +74,7 @@ def get(user, bucket, name):
 
 def test_the_ordinary_start_brings_everything_back_also_without_two_of_six_disks(tmp_path):
     with store_on_disks(tmp_path, 6) as (store, disks):
-        wait_for_note(store, "no acknowledged change, if you have the secret, even together with 2 data disks")
+        wait_for_note(store, "no acknowledged change, even together with 2 data disks")
         assert (disks.paths[0] / "metadata").stat().st_mode & 0o777 == 0o700
         user, leaver = store.user(), store.user("main:leaver")
         bucket = user.bucket(ObjectLockEnabledForBucket=True)
@@ -95,7 +95,7 @@ def test_the_ordinary_start_brings_everything_back_also_without_two_of_six_disks
             get(leaver, bucket, "large")
         # The empty mount point has not become a volume, and the command line has credentials again.
         assert not os.listdir(disks.paths[1])
-        wait_for_note(store, "if you have the secret and all data disks that work now")
+        wait_for_note(store, "if you have all data disks that work now")
         disks.mount(disks.paths[1])
         wait_for_note(store, "even together with 1 data disk")
 
@@ -180,7 +180,7 @@ def test_without_the_secret_one_printed_command_returns_what_is_not_encrypted(tm
 
 def test_too_few_copies_lead_to_a_rescue_of_the_newest(tmp_path):
     with store_on_disks(tmp_path, 3) as (store, disks):
-        wait_for_note(store, "no acknowledged change, if you have the secret, even together with 1 data disk")
+        wait_for_note(store, "no acknowledged change, even together with 1 data disk")
         bucket = store.user().bucket()
         store.cairn("worker", "run", "backup", "--wait", "60s")
         bodies = {"large": put(store, bucket, "large"), "small": put(store, bucket, "small", 2000)}
@@ -198,18 +198,64 @@ def test_too_few_copies_lead_to_a_rescue_of_the_newest(tmp_path):
         store.cairn("recovery", "show")
 
 
-def test_no_chunk_is_deleted_while_the_metadata_is_not_copied(tmp_path):
+def test_without_a_quorum_of_copies_objects_are_read_only_and_keys_can_be_revoked(tmp_path):
     with store_on_disks(tmp_path, 3, "--delete-grace", "1s") as (store, disks):
-        wait_for_note(store, "even together with 1 data disk")
-        bucket = store.user().bucket()
-        put(store, bucket, "a")
-        chunks = [file for file in (disks.paths[0] / "chunks").rglob("*") if file.is_file()]
+        user, leaver = store.user(), store.user("main:leaver")
+        bucket = user.bucket()
+        body = put(store, bucket, "a")
         for disk in disks.paths[1:]:
             disks.unmount(disk)
         wait_until("status fails", lambda: "metadata_not_copied" in store.json("cluster", "status")["problem_kinds"])
-        store.user().client().delete_object(Bucket=bucket, Key="a")
-        wait_until("the deletion was tried", lambda: "cannot be copied to the data disks" in store.log())
-        assert chunks and all(chunk.exists() for chunk in chunks)
+        with raises_s3_error(503):
+            user.client().delete_object(Bucket=bucket, Key="a")
+        store.cairn("key", "delete", leaver.access_key)
+
+        store.stop()
+        store.start()
+        assert "read-only" in store.cairn("cluster", "status").decode()
+        assert get(user, bucket, "a") == body
+        wait_until("the volumes are down", lambda: store.json("cluster", "status")["volumes"]["down"] == 2)
+        store.cairn("volume", "rebuild", 2, 3, "--no-wait")
+        user.client().delete_object(Bucket=bucket, Key="a")
+
+
+def test_a_store_on_the_system_disk_goes_on_without_its_only_data_disk_and_deletes_no_chunk(tmp_path):
+    with MountedDisks(tmp_path, 1) as disks:
+        volumes = f"{disks.paths[0]},data/a,data/b"
+        with Store("--volume", volumes, "--default-policy", "THREECOPIES", "--delete-grace", "1s") as store:
+            bucket = store.user().bucket()
+            put(store, bucket, "a")
+            chunks = [file for file in Path(store.data, "a/chunks").rglob("*") if file.is_file()]
+            disks.unmount(disks.paths[0])
+            store.user().client().delete_object(Bucket=bucket, Key="a")
+            wait_until("the deletion was tried", lambda: "cannot be copied to the data disks" in store.log())
+            assert chunks and all(chunk.exists() for chunk in chunks)
+
+
+def test_copies_are_spread_over_many_disks_and_those_of_dead_disks_are_made_again(tmp_path):
+    with store_on_disks(tmp_path, 12, "--volume-grace", "1s") as (store, disks):
+        def wait_for_copies(count):
+            def found():
+                paths = [path for path in disks.paths if any(path.glob("metadata/head*"))]
+                return len(paths) == count and paths
+
+            return wait_until(f"{count} disks have a copy", found)
+
+        bucket = store.user().bucket()
+        wait_until("the copies are spread", lambda: wait_for_copies(8) != disks.paths[:8])
+        for working in range(11, 6, -1):
+            disks.destroy(wait_for_copies(min(working + 1, 8))[0])
+            wait_for_copies(min(working, 8))
+
+        def members():
+            (copies,) = (it for it in store.json("cluster", "health")["warnings"] if it["kind"] == "metadata_copies")
+            return copies["current"], copies["needed"]
+
+        wait_until("the dead members are dropped", lambda: members() == (7, 4))
+        body = put(store, bucket, "small", 2000)
+        lose_system_disk(store)
+        store.start()
+        assert get(store.user(), bucket, "small") == body
 
 
 def test_copies_are_erased_when_they_are_switched_off_and_before_a_peer_joins(tmp_path):
@@ -238,7 +284,7 @@ def test_copies_are_erased_when_they_are_switched_off_and_before_a_peer_joins(tm
 
 def test_a_start_before_the_data_disks_are_mounted_harms_no_copy(tmp_path):
     with store_on_disks(tmp_path, 3) as (store, disks):
-        wait_for_note(store, "no acknowledged change, if you have the secret, even together with 1 data disk")
+        wait_for_note(store, "no acknowledged change, even together with 1 data disk")
         bucket = store.user().bucket()
         body = put(store, bucket, "a")
         lose_system_disk(store)

@@ -4559,6 +4559,9 @@ pub struct RegisterVolumeResponse {
     pub id: u32,
     #[prost(bytes = "vec", tag = "2")]
     pub cluster: ::prost::alloc::vec::Vec<u8>,
+    /// The metadata that answers may yet be given up for newer metadata, so this start must not count as acknowledged.
+    #[prost(bool, tag = "3")]
+    pub provisional: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HeartbeatRequest {

@@ -59,8 +59,8 @@ section! {
         /// a disk then counts as hung after 30 seconds, not 5 [default: never]
         #[arg(long, value_name = "TIME", variable = "CAIRN_DISK_SLEEP_AFTER")]
         disk_sleep_after: Option<TimeSpan>,
-        /// How far the copies of a single server's metadata on its data disks may be behind, up to
-        /// 1m; `off` erases them [default: 0s if all those disks are flash, else 1s]
+        /// The changes that a single server may lose with its system disk, up to 1m, in return for faster
+        /// replies; `off` erases the copies of the metadata on the data disks [default: 0s]
         #[arg(long, value_name = "TIME", variable = "CAIRN_METADATA_LAG")]
         metadata_lag: Option<MetadataLag>,
         /// Address of the Swift API; port 0 picks a free port, `none` disables it

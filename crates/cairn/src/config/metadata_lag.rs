@@ -21,7 +21,7 @@ impl FromStr for MetadataLag {
             return Ok(Self(Lag::Off));
         }
         match text.parse() {
-            Ok(TimeSpan(lag)) if lag <= MAX => Ok(Self(Lag::Fixed(lag))),
+            Ok(TimeSpan(lag)) if lag <= MAX => Ok(Self(Lag::AtMost(lag))),
             _ => Err(usage!("{text:?} is neither `off` nor a time from 0s to 1m")),
         }
     }

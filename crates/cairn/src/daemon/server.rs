@@ -273,6 +273,7 @@ pub async fn run(
         operator::save_urls(gateway_tasks.console_link_url(), endpoints.s3.clone(), &file);
         let apply = async |is_new| declared.apply(&client, &keys, &config.gateway, is_new).await;
         Box::pin(apply_declarations(&data, is_new_store, apply)).await?;
+        OptionFuture::from(node.map(Node::await_first_copies)).await;
         // Fetch the map after the upgrade: the gateway's client takes the inline size limit from it.
         let map = client.cluster().map().await;
         let seams = match node.filter(|node| !node.is_removed()) {

@@ -96,6 +96,8 @@ pub struct VolumeRegistration {
 pub struct RegistrationReply {
     pub id: VolumeId,
     pub cluster: ClusterId,
+    /// The metadata that answers may yet be given up for newer metadata, so this start must not count as acknowledged.
+    pub is_provisional: bool,
 }
 
 /// One volume's part of a heartbeat.
@@ -475,7 +477,7 @@ impl RegistrationState {
             _ => Ok(registered),
         });
         match result {
-            Ok(RegistrationReply { id, cluster }) => {
+            Ok(RegistrationReply { id, cluster, is_provisional }) => {
                 let before = std::mem::take(self);
                 self.location = before.location;
                 (self.score, self.volumes_on_file_system) =
@@ -484,7 +486,9 @@ impl RegistrationState {
                 (self.registered, self.was_registered) = (true, true);
                 match volume.assign_id(id, cluster).await {
                     Ok(()) => {
-                        volume.note_registered().await;
+                        if !is_provisional {
+                            volume.note_registered().await;
+                        }
                         tracing::info!(%path, volume = %id, %cluster, "the volume is registered");
                     }
                     Err(error @ (VolumeError::OutOfSpace { .. } | VolumeError::Hangs { .. })) => {

@@ -40,7 +40,9 @@ impl DirectoryApi for FakeDirectory {
         self.registrations.lock().push(registration);
         match self.rejections.lock().pop_front() {
             Some(error) => Err(error),
-            None => Ok(RegistrationReply { id: VolumeId(41), cluster: CLUSTER }),
+            None => {
+                Ok(RegistrationReply { id: VolumeId(41), cluster: CLUSTER, is_provisional: false })
+            }
         }
     }
 

@@ -428,7 +428,11 @@ impl DirectoryApi for DirectoryStub {
         let response = self.0.clone().register_volume(request).await;
         let response = response.map_err(|status| proto::from_status(&status))?.into_inner();
         let cluster = ClusterId::try_from(&response.cluster[..])?;
-        Ok(RegistrationReply { id: VolumeId(response.id), cluster })
+        Ok(RegistrationReply {
+            id: VolumeId(response.id),
+            cluster,
+            is_provisional: response.provisional,
+        })
     }
 
     async fn release_chunk(&self, volume: VolumeId, chunk: model::ChunkName) -> Result<(), Error> {

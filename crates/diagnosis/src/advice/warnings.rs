@@ -150,11 +150,8 @@ impl Warning {
             }
             Self::MetadataNotCopied { reason } => note(
                 "metadata",
-                format!(
-                    "the metadata is not copied to the data disks, so losing the system disk would cost \
-                     recent changes, and deletions may free no space: {reason}"
-                ),
-                "bring back those disks or free space on them; give up a dead one with `cairn volume rebuild VOLUME`".to_owned(),
+                format!("the metadata is not copied to enough data disks: {reason}"),
+                "bring back the disks that have failed, or free space on them; give up a dead data disk with `cairn volume rebuild VOLUME`".to_owned(),
             ),
             Self::AuditLogFailing { node, reason } => note(
                 "audit",

@@ -90,10 +90,10 @@ pub(crate) fn cost_of_loss(
              that a start needs are up to date"
         )
     } else if further_disks == 0 {
-        "if you have the secret and all data disks that work now".to_owned()
+        "if you have all data disks that work now".to_owned()
     } else {
         let disks = format_count(further_disks.unsigned_abs().into(), "data disk");
-        format!("if you have the secret, even together with {disks}")
+        format!("even together with {disks}")
     };
     format!("losing the system disk would cost {cost}, {condition}")
 }
@@ -106,14 +106,10 @@ mod tests {
     fn the_sentence_promises_only_what_copies_and_chunks_allow() {
         assert_eq!(
             cost_of_loss(false, 6, 4, 1000, 2),
-            "losing the system disk would cost at most the last 1 s of changes, if you have the \
-             secret, even together with 2 data disks"
+            "losing the system disk would cost at most the last 1 s of changes, even together with 2 data disks"
         );
         for (sentence, words) in [
-            (
-                cost_of_loss(false, 6, 4, 0, 0),
-                "no acknowledged change, if you have the secret and all",
-            ),
+            (cost_of_loss(false, 6, 4, 0, 0), "no acknowledged change, if you have all"),
             (cost_of_loss(false, 3, 4, 250, 0), "0.25 s of changes, but would need a rescue"),
             (cost_of_loss(false, 1, 1, 0, -4), "could cost objects"),
             (cost_of_loss(true, 0, 0, 0, 0), "since the last backup, because"),

@@ -5,13 +5,16 @@ use super::Node;
 use crate::{
     Error,
     storage::{
-        copies::{Copier, CopyOwner, CopySettings, CopySource, SourceFiles},
+        copies::{
+            Copier, CopyOwner, CopySettings, CopySource, KnownVolume, SourceFiles, VolumeState,
+        },
         identity::NodeIdentity,
     },
 };
+use boxed::boxed;
 use futures::FutureExt;
 use model::{Administrative, ClusterId};
-use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 use tokio::{sync::oneshot, task::JoinHandle};
 
 /// How long a stop waits for the last round of copying.
@@ -60,6 +63,13 @@ impl Node {
         });
         Ok(RunningCopies { stop, task })
     }
+
+    /// Call after [`Self::start_copies`], once the volumes are registered and the start has made its own changes, and
+    /// before clients are served. Waits for the first copies. Until then, changes of the directory need no copy.
+    #[boxed]
+    pub async fn await_first_copies(&self) {
+        self.copies.finish_start().await;
+    }
 }
 
 impl CopySource for Node {
@@ -77,11 +87,20 @@ impl CopySource for Node {
             || self.registry.layout().map_or(0, member_count) > 1
     }
 
-    /// The identities of the volumes that an operator has marked out.
-    fn given_up(&self) -> BTreeSet<String> {
-        let Ok(map) = self.registry.logged_map() else { return BTreeSet::new() };
-        let out = map.volumes.iter().filter(|volume| volume.administrative == Administrative::Out);
-        out.map(|volume| volume.identity.clone()).collect()
+    fn volumes(&self) -> BTreeMap<String, KnownVolume> {
+        let Ok(map) = self.registry.logged_map() else { return BTreeMap::new() };
+        let lost = self.repairs.losses.lost_volumes(self, &map, &[]);
+        let known = |volume: &model::Volume| {
+            let state = if volume.administrative == Administrative::Out {
+                VolumeState::GivenUp
+            } else if lost.contains(&volume.id) {
+                VolumeState::Lost
+            } else {
+                VolumeState::InService
+            };
+            (volume.identity.clone(), KnownVolume { id: volume.id, state })
+        };
+        map.volumes.iter().map(known).collect()
     }
 
     /// Opens what a copy needs besides the log: `node.json`, the `server_files` that lie beside the data directory, and

@@ -41,12 +41,16 @@ impl Node {
         let mut result = RollbackCheck::default();
         for check in join_all(checks).await.into_iter().flatten() {
             result.is_rolled_back |= !check.has_all;
+            if self.copies.is_provisional() {
+                // The metadata on the other disks will never have these entries, and may still be the newer.
+                continue;
+            }
             if !self.copies.is_copying() {
                 result.to_remember.extend(check.partition.entry_to_remember());
             } else if check.was_remembered {
                 // This single server keeps copies of its data directory on the volumes, and needs no remembered
                 // entries: a start replaces rolled-back metadata with the newest copy. That copy may lack the last
-                // second of changes, which a remembered entry would report as a rollback. So an entry of zeros makes
+                // entries of the log, which a remembered entry would report as a rollback. So an entry of zeros makes
                 // the volumes forget theirs.
                 let nothing =
                     CommittedEntry { partition: check.partition.id().0, term: 0, index: 0 };

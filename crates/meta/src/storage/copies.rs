@@ -1,5 +1,5 @@
-//! Copies of a single server's metadata on its data disks, so that the loss of the system disk costs at most a second
-//! of changes. `meta/DECISIONS.md` has the reasons.
+//! Copies of a single server's metadata on its data disks, so that the loss of the system disk costs no acknowledged
+//! change. `meta/DECISIONS.md` has the reasons.
 //!
 //! All partitions share one log, so every prefix of the log, with a snapshot of each partition, is a state that a crash
 //! could have left. A *cut* is such a state. A *round* appends the bytes of a cut that a volume lacks, and then writes
@@ -8,7 +8,7 @@
 //! The *members* are the volumes whose copies count. The invariants, each with the module that keeps it:
 //!
 //! 1. A node can start from the bytes that a head names. They are synced and never overwritten (`round`).
-//! 2. A reply waits while an uncopied change is older than the lag (`gate`).
+//! 2. A reply waits until its change is copied, and fails if that cannot be done (`gate`).
 //! 3. No chunk is deleted before the state that decided so is copied (`gate`).
 //! 4. The members that make a change *copied* overlap with those that allow a takeover, also while the members change
 //!    (`members`).
@@ -26,7 +26,7 @@ mod round;
 mod slot;
 mod takeover;
 
-pub(crate) use copier::{Copier, CopyOwner, CopySource};
+pub(crate) use copier::{Copier, CopyOwner, CopySource, KnownVolume, VolumeState};
 pub(crate) use cut::{SourceFile, SourceFiles, SourceSnapshot};
 pub(crate) use gate::{CopyGate, Urgency};
 pub(crate) use record::CopyRecord;
@@ -42,18 +42,17 @@ use std::{sync::Arc, time::Duration};
 pub const DIRECTORY: &str = "metadata";
 
 /// For how long an acknowledged change may be missing from the copies.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lag {
-    /// Zero if all copies are on flash, else [`Lag::ON_HARD_DISKS`].
-    #[default]
-    ByHardware,
-    Fixed(Duration),
+    AtMost(Duration),
     /// There are no copies.
     Off,
 }
 
-impl Lag {
-    pub const ON_HARD_DISKS: Duration = Duration::from_secs(1);
+impl Default for Lag {
+    fn default() -> Self {
+        Self::AtMost(Duration::ZERO)
+    }
 }
 
 /// A local volume that the server has open.
@@ -78,9 +77,8 @@ pub struct CopySettings {
     pub targets: Arc<dyn Fn() -> Vec<CopyTarget> + Send + Sync>,
     /// The names of the server's small files beside the node's directory, which a takeover must bring back too.
     pub server_files: &'static [&'static str],
-    /// Whether the node's directory is on one of the data disks, so that a start without that disk takes a copy over
-    /// and needs no operator. Buckets and objects are then read-only while the absent disks would be enough for a
-    /// takeover, because a later start from those disks would lose the changes made meanwhile.
+    /// Whether the node's directory is on one of the data disks, whose volume is the only one that is no declared disk.
+    /// The store then takes changes only with more than half of the disks that have the metadata.
     pub is_on_data_disk: bool,
 }
 
@@ -101,6 +99,7 @@ pub(crate) enum CopyFault {
     HeadWithoutSnapshot,
     UnsyncedFile,
     NoReplyWait,
+    SuccessWithoutCopy,
     NoDeletionWait,
     TakeoverWithoutQuorum,
     ForgetOldMembers,

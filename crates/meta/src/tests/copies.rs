@@ -42,6 +42,11 @@ fn the_checker_finds_a_reply_that_did_not_wait() {
 }
 
 #[test]
+fn the_checker_finds_a_success_after_the_system_disk_has_failed() {
+    assert_found(CopyFault::SuccessWithoutCopy, "promised changes");
+}
+
+#[test]
 fn the_checker_finds_a_deletion_that_did_not_wait() {
     assert_found(CopyFault::NoDeletionWait, "promised changes");
 }

@@ -298,6 +298,7 @@ impl DirectoryApi for DirectoryConnection {
         Ok(RegistrationReply {
             id: VolumeId(response.id),
             cluster: ClusterId::try_from(&response.cluster[..])?,
+            is_provisional: response.provisional,
         })
     }
 

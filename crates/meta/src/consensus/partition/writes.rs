@@ -2,9 +2,8 @@
 //!
 //! A single server keeps *copies* of its metadata on its data disks, and starts from the newest copy if the original is
 //! lost. So a proposal has three steps: check that the copies can be written, append the command to the log and apply
-//! it, and wait for the copies as long as the command's `Urgency` requires. `Idle` and `Background` commands never
-//! wait. A `WithinLag` command waits only while the copies are too far behind, and a `BeforeReply` command until it is
-//! copied.
+//! it, and wait for the copies as long as the command's `Urgency` requires. A rejection waits too, since
+//! it may tell the caller that an earlier attempt has succeeded.
 
 use super::{DEADLINE, Partition, RequestError, stopping_error, unknown_outcome};
 use crate::{
@@ -15,7 +14,7 @@ use crate::{
     storage::copies::Urgency,
 };
 use bytes::Bytes;
-use model::{ErrorKind, PartitionId, RequestId, level};
+use model::{Administrative, ErrorKind, PartitionId, RequestId, level};
 use std::sync::atomic::Ordering;
 use tokio::{
     sync::{mpsc::error::SendTimeoutError, oneshot},
@@ -47,30 +46,26 @@ impl Partition {
         self.inner.admission.check_log()?;
         let copies = &self.inner.replica.copies;
         let urgency = self.urgency_of_copy(&command);
-        copies.note_proposal(urgency);
-        // Only changes of buckets and objects (`WithinLag`) need a majority of the disks with copies. Without that
-        // majority, an operator must still be able to give disks up, and to revoke a key.
-        if urgency == Urgency::WithinLag && !is_startup_command(&command) {
-            copies.check_majority()?;
-        }
+        copies.admit(urgency)?;
         // The clone counts this command as waiting, for the detection of stalls.
         let waiting = self.inner.progress.commands.clone();
         let appending = self.append(clock, lifetime, writer, request, command);
-        let response = self.await_unless_disk_hangs(true, appending).await?;
+        let reply = self.await_unless_disk_hangs(true, appending).await?;
         // The wait for the copies must not count as a stall of the partition: a disk may have to spin up.
         drop(waiting);
-        let is_acknowledged_change = matches!(urgency, Urgency::WithinLag | Urgency::BeforeReply);
-        if is_acknowledged_change {
+        let is_acknowledged_change = !matches!(urgency, Urgency::Idle | Urgency::Background);
+        if is_acknowledged_change && reply.is_ok() {
             let applied = *self.inner.replica.applied.borrow();
             self.inner.last_change.fetch_max(applied, Ordering::Relaxed);
         }
-        copies.wait_before_reply(urgency).await;
-        Ok(response)
+        copies.wait_before_reply(urgency).await?;
+        Ok(reply?)
     }
 
     /// How soon a command must reach the copies that a single server keeps of its metadata on the data disks.
     fn urgency_of_copy(&self, command: &state::Command) -> Urgency {
         use state::Command;
+        let is_directory = self.id() == PartitionId::DIRECTORY;
         match command {
             // These occur even if nobody writes, and must not wake the disks. They record the date, the workers'
             // passes, and the use of access keys.
@@ -82,8 +77,14 @@ impl Partition {
             | Command::OpenVolume(_)
             | Command::OpenKind { .. }
             | Command::SetLiveness { .. } => Urgency::Background,
+            // Without a quorum of copies, a server must still start, and an operator must be able to give disks up.
+            Command::SetAdministrative { administrative: Administrative::Out, .. } => {
+                Urgency::IfPossible
+            }
+            _ if is_startup_command(command) => Urgency::IfPossible,
+            _ if is_directory && self.inner.replica.copies.is_starting() => Urgency::IfPossible,
             // A start from a copy must bring back no deleted user or key.
-            _ if self.id() == PartitionId::DIRECTORY => Urgency::BeforeReply,
+            _ if is_directory => Urgency::BeforeReply,
             _ => Urgency::WithinLag,
         }
     }
@@ -96,7 +97,7 @@ impl Partition {
         writer: Option<model::Writer>,
         request: Option<RequestId>,
         command: state::Command,
-    ) -> Result<state::CommandResponse, RequestError> {
+    ) -> Result<state::Reply, RequestError> {
         self.inner.admission.check_clock()?;
         if !is_startup_command(&command) {
             self.inner.space.check().await?;
@@ -154,7 +155,7 @@ async fn submit(
     pending: PendingCommand,
     receiver: oneshot::Receiver<Result<state::Reply, RequestError>>,
     timeout_error: impl FnOnce(ErrorKind) -> RequestError,
-) -> Result<state::CommandResponse, RequestError> {
+) -> Result<state::Reply, RequestError> {
     let deadline = Instant::now() + DEADLINE;
     match sender.send(pending, DEADLINE).await {
         Ok(()) => {}
@@ -162,7 +163,7 @@ async fn submit(
         Err(SendTimeoutError::Timeout(_)) => return Err(timeout_error(ErrorKind::Unavailable)),
     }
     match timeout_at(deadline, receiver).await {
-        Ok(Ok(reply)) => Ok(reply??),
+        Ok(Ok(reply)) => reply,
         // The command was dropped without a reply. Before the deadline, that is reported as a stop of the partition.
         // Afterwards it counts as a timeout, because a batch that times out also drops its commands.
         Ok(Err(_)) if Instant::now() < deadline => {

@@ -39,6 +39,17 @@ impl LossTracker {
     pub fn assess(&self, node: &Node, already_lost: &[VolumeId]) -> Result<RepairOutlook, Error> {
         let map = node.registry.map_for_repairs()?;
         let logged = node.registry.logged_map()?;
+        let lost = self.lost_volumes(node, &logged, already_lost);
+        Ok(RepairOutlook { map, lost, paused: pause_reason(&logged) })
+    }
+
+    /// The volumes of the map in the log that are out, or have been down for longer than their grace.
+    pub fn lost_volumes(
+        &self,
+        node: &Node,
+        logged: &ClusterMap,
+        already_lost: &[VolumeId],
+    ) -> BTreeSet<VolumeId> {
         let is_down = |id| logged.volume(id).is_some_and(|v| v.liveness == Liveness::Down);
         let mut since = self.since.lock();
         since.retain(|id, _| is_down(*id));
@@ -56,8 +67,7 @@ impl LossTracker {
                 lost.insert(id);
             }
         }
-        let paused = pause_reason(&logged);
-        Ok(RepairOutlook { map, lost, paused })
+        lost
     }
 }
 

@@ -112,7 +112,11 @@ impl Services {
             vitals: Vitals { trouble, ..Vitals::default() },
         };
         self.node.registry.record_heartbeat(report, Duration::ZERO);
-        Ok(v1::RegisterVolumeResponse { id: id.0, cluster: map.cluster.0.to_vec() })
+        Ok(v1::RegisterVolumeResponse {
+            id: id.0,
+            cluster: map.cluster.0.to_vec(),
+            provisional: self.node.copies.is_provisional(),
+        })
     }
 
     /// Rejects a volume of another cluster or generation, or with a malformed identity.

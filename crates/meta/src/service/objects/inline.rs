@@ -102,7 +102,7 @@ impl Services {
                 }
                 Err(_) if !may_decline => continue,
                 // An earlier attempt may have stored the object, and then its result counts.
-                Err(declined) => match age::recorded_result(&*view, &request_id)? {
+                Err(declined) => match self.recorded_result(&*view, &request_id).await? {
                     Some(reply) => reply,
                     None => return self.decline(partition, declined),
                 },
@@ -167,9 +167,12 @@ impl Services {
                     ImportBody::Bytes { content: entry.content, hash, md5: entry.md5, bytes };
                 self.import_body(id, version, entry, body, quota_account).await?;
             }
-            // An earlier attempt has imported the version.
-            Err(_) if age::recorded_result(&*view, &version.request_id)?.is_some() => {}
-            Err(declined) => return self.decline(partition, declined),
+            Err(declined) => {
+                // An earlier attempt may have imported the version.
+                if self.recorded_result(&*view, &version.request_id).await?.is_none() {
+                    return self.decline(partition, declined);
+                }
+            }
         }
         Ok(self.respond(partition, Outcome::Imported(v1::Empty {})))
     }

@@ -18,17 +18,17 @@ use super::{
     head::CutLabel,
     history::Position,
     record::CopyRecord,
-    slot::{Job, Outcome, Slot, disk_name},
+    slot::{Job, Outcome, Slot},
 };
 use crate::{Error, Seams};
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use model::{ClusterId, NodeId};
+use model::{ClusterId, NodeId, VolumeId};
 use std::{
     cmp::Ordering,
     collections::{BTreeMap, BTreeSet},
     io,
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 use tokio::time::{Instant, sleep_until};
@@ -43,10 +43,26 @@ pub trait CopySource: Send + Sync + 'static {
     fn cluster(&self) -> Option<ClusterId>;
     /// Whether the node has peers, or the cluster has decided to add one.
     fn has_peers(&self) -> bool;
-    /// The identities of the volumes that are marked out or removed.
-    fn given_up(&self) -> BTreeSet<String>;
+    /// The cluster's volumes, by their identities.
+    fn volumes(&self) -> BTreeMap<String, KnownVolume>;
     /// Opens everything of a cut but the log. Blocks.
     fn open_files(&self, server_files: &[&str]) -> io::Result<SourceFiles>;
+}
+
+/// What the cluster knows of a volume.
+pub struct KnownVolume {
+    pub id: VolumeId,
+    pub state: VolumeState,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum VolumeState {
+    /// Up, or not yet down for long.
+    InService,
+    /// Down for so long that its chunks are rebuilt.
+    Lost,
+    /// Marked out or removed.
+    GivenUp,
 }
 
 /// The node whose directory is copied.
@@ -64,8 +80,8 @@ pub struct Copier {
     settings: CopySettings,
     seams: Seams,
     dir: PathBuf,
-    /// Identifies the disk that holds `dir`. See [`disk_name`].
-    disk_name: Option<String>,
+    /// The whole disks below `dir`.
+    own_disks: BTreeSet<String>,
     node: NodeId,
     fingerprints: Vec<String>,
     /// The members, and the history of boots by which the directory is compared with its copies.
@@ -86,10 +102,10 @@ pub struct Copier {
     members_version: u64,
     /// Whether no copies are wanted: the setting says so, or the node has peers or is about to get one.
     is_off: bool,
-    /// [`CopySource::given_up`] at the last review.
-    given_up: BTreeSet<String>,
+    /// [`CopySource::volumes`] at the last review.
+    volumes: BTreeMap<String, KnownVolume>,
     has_peers: bool,
-    /// The log sequence up to which replies did not wait, for lack of a quorum.
+    /// The log sequence up to which replies did not wait for a quorum.
     unawaited_until: u64,
 }
 
@@ -106,9 +122,10 @@ impl Copier {
         let mut record = CopyRecord::read(&*seams.disk, &dir)?.unwrap_or_default();
         record.history.generation = Some(generation);
         let mut copier = Self {
-            disk_name: disk_name(&*seams.disk, &dir).ok().flatten(),
+            own_disks: seams.disk.hardware(&dir).disks,
             is_off: settings.lag == Lag::Off,
             has_peers: source.has_peers(),
+            volumes: source.volumes(),
             // The last process may have run without a quorum.
             unawaited_until: gate.wal.synced(),
             source,
@@ -121,14 +138,14 @@ impl Copier {
             record,
             has_recorded_boot: false,
             slots: BTreeMap::new(),
-            given_up: BTreeSet::new(),
             jobs: FuturesUnordered::new(),
             files: None,
             node_dir_error: None,
             version: 0,
             members_version: 0,
         };
-        if copier.record.history.has_boots() {
+        copier.update_slots(false);
+        if copier.record.history.has_boots() && !copier.is_provisional() {
             let record = copier.record_with_this_boot();
             match record.save(&*copier.seams.disk, &copier.dir) {
                 Ok(()) => copier.adopt_saved_record(record),
@@ -137,7 +154,7 @@ impl Copier {
                 Err(error) => return Err(error),
             }
         }
-        copier.update_slots(false);
+        copier.gate.is_starting.store(true, Relaxed);
         copier.publish();
         Ok(copier)
     }
@@ -271,7 +288,7 @@ impl Copier {
         let members = self.next_members();
         let needs_boot = !self.has_recorded_boot && self.slots.values().any(|slot| slot.is_wanted);
         let needs_saving = members != self.record.members || needs_boot;
-        if !needs_saving || self.node_dir_error.is_some() {
+        if !needs_saving || self.node_dir_error.is_some() || self.is_provisional() {
             return;
         }
         let record = CopyRecord { members, ..self.record_with_this_boot() };
@@ -286,7 +303,8 @@ impl Copier {
 
     /// Whether the slots of a quorum of the members pass a test.
     fn has_quorum_where(&self, passes: impl Fn(&Slot) -> bool) -> bool {
-        self.record.members.has_quorum(|identity| self.slots.get(identity).is_some_and(&passes))
+        let passes = |identity: &str| self.slots.get(identity).is_some_and(&passes);
+        self.record.members.has_quorum(passes, |identity| self.may_have_head(identity))
     }
 
     fn has_working_quorum(&self) -> bool {
@@ -301,6 +319,16 @@ impl Copier {
             sequence,
             copied_to: Vec::new(),
         }
+    }
+
+    /// The position to compare with the copies. What a boot writes before it is recorded does not count, or a newer
+    /// copy could pass for an older one.
+    fn served_position(&self) -> Position {
+        let wal = &self.gate.wal;
+        if self.has_recorded_boot || !self.record.history.has_boots() {
+            return self.position(wal.synced_log().sequence);
+        }
+        self.position(self.record.ended_at.unwrap_or(wal.recovered_sequence()))
     }
 
     /// Returns the log sequence that the rounds are to reach. If a round is due, that is now the end of the log.
@@ -321,22 +349,24 @@ impl Copier {
         if !replies_wait {
             self.unawaited_until = self.gate.wal.synced();
         }
+        let is_provisional = self.is_provisional();
         let mut cut = None;
         let mut slots = std::mem::take(&mut self.slots);
         for (identity, slot) in &mut slots {
-            let job = if self.must_erase(identity, slot, has_quorum) {
+            let job = if is_provisional {
+                None
+            } else if self.must_erase(identity, slot, has_quorum) {
                 slot.erase_job()
             } else if slot.needs_round(target, self.version, is_review) {
                 // The rounds that start together share one cut.
                 if cut.is_none() {
                     cut = self.take_cut();
                 }
-                let detects_flash = self.settings.lag == Lag::ByHardware;
-                cut.clone().and_then(|cut| slot.round_job(cut, detects_flash))
+                cut.clone().and_then(|cut| slot.round_job(cut))
             } else {
                 None
             };
-            let node_position = || self.position(self.gate.wal.synced_log().sequence);
+            let node_position = || self.served_position();
             if let Some(job) = job.or_else(|| slot.open_job(node_position)) {
                 self.spawn(identity.clone(), slot, job);
             }
@@ -396,7 +426,7 @@ impl Copier {
     /// Records the outcome of a job. Fails if the job has opened a copy that knows more than the node's directory.
     fn finish_job(&mut self, identity: &str, outcome: io::Result<Outcome>) -> Result<(), Error> {
         let was_opened = matches!(outcome, Ok(Outcome::Opened { .. }));
-        let node_position = self.position(self.gate.wal.synced_log().sequence);
+        let node_position = self.served_position();
         let Some(slot) = self.slots.get_mut(identity) else { return Ok(()) };
         slot.finish(outcome);
         if !was_opened {
@@ -423,9 +453,10 @@ impl Drop for Copier {
     /// Nobody may wait for a copier that has ended.
     fn drop(&mut self) {
         self.gate.progress.send_modify(|progress| {
-            if progress.mode == Mode::Copying {
-                progress.mode = Mode::NoQuorum;
+            if matches!(progress.mode, Mode::Copying | Mode::NoQuorum) {
+                progress.mode = Mode::SourceFailed;
             }
+            progress.is_complete = true;
             if let Some(status) = &mut progress.status {
                 status.trouble = Some("the copying has stopped: restart the server".to_owned());
             }

@@ -5,6 +5,7 @@ use super::head::CutLabel;
 use disk::File;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io::{self, ErrorKind},
     path::Path,
     sync::Arc,
 };
@@ -14,7 +15,7 @@ use std::{
 pub struct SourceFile {
     /// The path in the node's directory.
     pub(super) path: String,
-    pub(super) file: Arc<dyn File>,
+    file: Arc<dyn File>,
     pub(super) length: u64,
 }
 
@@ -28,6 +29,28 @@ impl SourceFile {
     pub fn name(dir: &Path, path: &Path) -> String {
         path.strip_prefix(dir).unwrap_or(path).to_string_lossy().into_owned()
     }
+
+    /// An error contains a [`SourceError`].
+    pub(super) fn read(&self, offset: u64, bytes: u64) -> io::Result<Vec<u8>> {
+        read(&*self.file, offset, bytes)
+            .map_err(|error| io::Error::other(SourceError { path: self.path.clone(), error }))
+    }
+}
+
+/// A failure of the node's own disk, for which no copy is to blame.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot read {path} in the metadata's directory: {error}")]
+pub struct SourceError {
+    path: String,
+    error: io::Error,
+}
+
+pub(super) fn read(file: &dyn File, offset: u64, bytes: u64) -> io::Result<Vec<u8>> {
+    let mut buffer = vec![0; bytes as usize];
+    if file.read_at(&mut buffer, offset)? < buffer.len() {
+        return Err(io::Error::new(ErrorKind::UnexpectedEof, "a file is shorter than recorded"));
+    }
+    Ok(buffer)
 }
 
 /// The newest snapshot of a partition.

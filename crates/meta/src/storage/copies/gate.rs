@@ -1,8 +1,8 @@
 //! Makes replies, deletions of chunks and purges of the log wait for the copies that a single server keeps of its
 //! metadata on its data disks.
 //!
-//! The *members* are the volumes whose copies count, and a change is *copied* once a quorum of them has it. A reply may
-//! precede that by a set time, the *lag*. After the loss of the system disk, a *takeover* starts the node from the
+//! The *members* are the volumes whose copies count, and a change is *copied* once a quorum of them has it. An operator may
+//! allow a reply to precede that by a set time, the *lag*. After the loss of the system disk, a *takeover* starts the node from the
 //! newest copy.
 //!
 //! Callers state what they need in the [`Demand`]. The copier task writes to the copies in *rounds*, looks for new
@@ -14,7 +14,7 @@ use model::{Error, PartitionId, error_condition::volumes_stay_down};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 use tokio::{
@@ -32,6 +32,9 @@ const ACTIVE_TIME: Duration = Duration::from_secs(15);
 /// How long a node that wants to join waits for the copies to be erased. Its request is repeated.
 const ERASE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// How long a start waits for the first copies. Those of a large store take longer, and status says so meanwhile.
+const FIRST_COPIES_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// How soon a command must be copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Urgency {
@@ -39,13 +42,15 @@ pub enum Urgency {
     Idle,
     /// Within the lag, but the reply never waits.
     Background,
-    /// Within the lag. The reply waits only while an uncopied change is older than that.
-    WithinLag,
-    /// The reply waits until the command is copied.
+    /// Before the reply if a quorum works. Without one the command succeeds too, because it may lead to a quorum.
+    IfPossible,
+    /// Before the reply. Without a quorum, any one copy will do: an operator must still be able to revoke a key.
     BeforeReply,
+    /// By a quorum, within the lag. With a lag, the reply waits only while an uncopied change is older than that.
+    WithinLag,
 }
 
-/// Whether the copies protect the metadata now.
+/// Whether the copies protect the metadata now. While a takeover is possible, only `Copying` lets chunks be deleted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Mode {
     /// No volume has a copy, and none is to get one.
@@ -55,8 +60,15 @@ pub enum Mode {
     NoMembers,
     /// A quorum of the members follows the log.
     Copying,
-    /// Too few members work. Replies do not wait, and no chunk is deleted.
+    /// Replies do not wait: the copies are about to be erased, or the only disk beside the system disk has failed.
+    NotAwaited,
+    /// Too few members work, so buckets and objects are read-only.
     NoQuorum,
+    /// The node's own files cannot be read or written, or the copier has ended. The store is read-only.
+    SourceFailed,
+    /// The node has taken its directory over from exactly half of the disks, and the other half may know more. The
+    /// store is read-only, and this boot leaves no trace that would count against the other half.
+    Provisional,
 }
 
 /// What the copier tells those who wait.
@@ -66,13 +78,49 @@ pub struct Progress {
     pub lag: Duration,
     /// The log sequence up to which a quorum has all changes.
     pub copied: u64,
+    /// The log sequence up to which some copy has all changes.
+    pub copied_once: u64,
+    /// Whether any copy follows the log.
+    pub has_working_copy: bool,
     /// For each partition, the index of the oldest snapshot among the working copies. `None` without such copies.
     pub snapshots: Option<BTreeMap<u32, u64>>,
     /// Whether the copier has honoured a [`CopyPause`].
     pub is_paused: bool,
-    /// Whether the absent disks could start the store by themselves. They would then lack the changes made now.
-    pub is_minority: bool,
+    /// Whether a quorum needs disks that do not work now.
+    pub lacks_disks: bool,
+    /// Whether every volume that is to get a copy has become a member, or has failed.
+    pub is_complete: bool,
     pub status: Option<CopyStatus>,
+}
+
+impl Progress {
+    /// Whether a command can be copied as far as its reply needs.
+    fn can_copy(&self, urgency: Urgency) -> bool {
+        match (self.mode, urgency) {
+            (Mode::Unused | Mode::NoMembers | Mode::Copying | Mode::NotAwaited, _) => true,
+            (_, Urgency::Idle | Urgency::Background | Urgency::IfPossible) => true,
+            (Mode::NoQuorum, Urgency::BeforeReply) => self.has_working_copy,
+            (Mode::NoQuorum | Mode::SourceFailed | Mode::Provisional, _) => false,
+        }
+    }
+
+    /// Whether a reply that needs the log up to `sequence` may be sent now. Fails if waiting would not help.
+    fn allows_reply(&self, urgency: Urgency, sequence: u64) -> Result<bool, Error> {
+        if self.copied >= sequence {
+            return Ok(true);
+        }
+        if !self.can_copy(urgency) && !CopyFault::SuccessWithoutCopy.is_planted() {
+            return Err(Error::indeterminate(
+                "the change could not be copied to the data disks, so it may or may not last: see \
+                 `cairn status`",
+            ));
+        }
+        Ok(match (self.mode, urgency) {
+            (Mode::Copying, _) => false,
+            (Mode::NoQuorum, Urgency::BeforeReply) => self.copied_once >= sequence,
+            _ => true,
+        })
+    }
 }
 
 /// What those who wait tell the copier.
@@ -125,6 +173,8 @@ pub struct CopyGate {
     pub(super) wake_copier: Notify,
     /// The copied sequence when a deletion was last refused, so that each outage is logged once.
     refused_at: AtomicU64,
+    /// Whether the server is starting, which it must be able to do without a quorum, to serve reads.
+    pub(super) is_starting: AtomicBool,
 }
 
 impl CopyGate {
@@ -135,6 +185,7 @@ impl CopyGate {
             demand: Default::default(),
             wake_copier: Notify::new(),
             refused_at: AtomicU64::new(u64::MAX),
+            is_starting: AtomicBool::new(false),
         }
     }
 
@@ -145,6 +196,15 @@ impl CopyGate {
     /// Whether a quorum of copies follows the log.
     pub fn is_copying(&self) -> bool {
         self.mode() == Mode::Copying
+    }
+
+    /// See [`Mode::Provisional`].
+    pub fn is_provisional(&self) -> bool {
+        self.mode() == Mode::Provisional
+    }
+
+    pub fn is_starting(&self) -> bool {
+        self.is_starting.load(Relaxed)
     }
 
     fn mode(&self) -> Mode {
@@ -166,35 +226,58 @@ impl CopyGate {
         self.wake_copier.notify_one();
     }
 
-    /// Refuses a change that the disks which are away would lose, if they were started alone.
-    pub fn check_majority(&self) -> Result<(), Error> {
-        if !self.progress.borrow().is_minority {
-            return Ok(());
+    /// Ends the server's start. Waits for the first copies, so that the first reply has copies to wait for.
+    pub async fn finish_start(&self) {
+        if matches!(self.mode(), Mode::Unused | Mode::NoMembers) {
+            self.request_review();
         }
-        Err(volumes_stay_down("the store is read-only while half of its disks are away"))
+        let mut progress = self.progress.subscribe();
+        let copying = async {
+            let _ = progress.wait_for(|progress| progress.is_complete).await;
+            let _ = self.wait_before_reply(Urgency::IfPossible).await;
+        };
+        let _ = tokio::time::timeout(FIRST_COPIES_TIMEOUT, copying).await;
+        self.is_starting.store(false, Relaxed);
     }
 
     /// Call before a command is proposed.
-    pub fn note_proposal(&self, urgency: Urgency) {
-        if urgency == Urgency::Idle || self.mode() == Mode::Unused {
-            return;
+    ///
+    /// # Errors
+    /// The command could not be copied.
+    pub fn admit(&self, urgency: Urgency) -> Result<(), Error> {
+        let progress = self.progress.borrow();
+        if urgency == Urgency::Idle || progress.mode == Mode::Unused {
+            return Ok(());
         }
+        if !progress.can_copy(urgency) {
+            const READ_ONLY: &str =
+                "the store is read-only while its metadata cannot be copied to the data disks";
+            return Err(match progress.lacks_disks {
+                true => volumes_stay_down(READ_ONLY),
+                false => Error::unavailable(format!("{READ_ONLY}: see `cairn status`")),
+            });
+        }
+        drop(progress);
         let now = Instant::now();
         let previous = self.demand.lock().active_until.replace(now + ACTIVE_TIME);
         let was_idle = previous.is_none_or(|until| until <= now);
         if was_idle {
             self.wake_copier.notify_one();
         }
+        Ok(())
     }
 
-    /// Call when a command has been applied. Returns when its reply may be sent.
-    pub async fn wait_before_reply(&self, urgency: Urgency) {
-        if matches!(urgency, Urgency::Background | Urgency::BeforeReply) {
+    /// Call when a command has been applied or rejected. Returns when its reply may be sent.
+    ///
+    /// # Errors
+    /// The command cannot be copied. It has taken effect, but the loss of the system disk would undo it.
+    pub async fn wait_before_reply(&self, urgency: Urgency) -> Result<(), Error> {
+        if !matches!(urgency, Urgency::Idle | Urgency::WithinLag) {
             // The command may have added or given up a volume.
             self.request_review();
         }
         if urgency == Urgency::Idle || self.mode() == Mode::Unused {
-            return;
+            return Ok(());
         }
         let sequence = self.wal.synced();
         let mut progress = self.progress.subscribe();
@@ -202,15 +285,14 @@ impl CopyGate {
         self.demand.lock().add_change(sequence, Instant::now() + lag);
         self.request_round(sequence, Instant::now() + lag / 2);
         if urgency == Urgency::Background || CopyFault::NoReplyWait.is_planted() {
-            return;
+            return Ok(());
         }
         let may_lag = urgency == Urgency::WithinLag && !lag.is_zero();
         loop {
             let needed =
                 if may_lag { self.demand.lock().overdue().min(sequence) } else { sequence };
-            let Progress { mode, copied, .. } = *progress.borrow_and_update();
-            if mode != Mode::Copying || copied >= needed {
-                return;
+            if progress.borrow_and_update().allows_reply(urgency, needed)? {
+                return Ok(());
             }
             self.request_round(needed, Instant::now());
             let _ = progress.changed().await;
@@ -235,7 +317,7 @@ impl CopyGate {
             match mode {
                 Mode::Unused | Mode::NoMembers => return Ok(()),
                 Mode::Copying => self.request_round(needed, Instant::now()),
-                Mode::NoQuorum => {
+                Mode::NotAwaited | Mode::NoQuorum | Mode::SourceFailed | Mode::Provisional => {
                     let why = "no chunk is deleted while the metadata cannot be copied to the data \
                                disks: see `cairn cluster status`";
                     if self.refused_at.swap(copied, Relaxed) != copied {
@@ -267,8 +349,10 @@ impl CopyGate {
     /// node with peers must have no copies, because after a takeover it would have forgotten its latest Raft votes.
     ///
     /// # Errors
-    /// So many copies cannot be erased that a takeover stays possible.
+    /// The store is read-only, or so many copies cannot be erased that a takeover stays possible.
     pub async fn pause(&self) -> Result<CopyPause<'_>, Error> {
+        // Replies do not wait during a pause, so it must not lift a refusal.
+        self.admit(Urgency::WithinLag)?;
         self.demand.lock().pauses += 1;
         let pause = CopyPause(self);
         self.request_review();

@@ -5,8 +5,9 @@
 //! the states have *forked*.
 //!
 //! The exception is a *takeover*: a start that replaces the directory with the newest copy on the *members*, the
-//! volumes that keep copies. The copies lag by up to about a second, so a takeover knowingly *gives up* the directory's
-//! last changes. If that directory turns up again, it counts as older although it has those changes.
+//! volumes that keep copies. The copies lack the changes whose replies were still waiting, and those within the lag, so a
+//! takeover knowingly *gives up* the directory's last changes. If that directory turns up again, it counts as older
+//! although it has those changes.
 
 use model::NodeId;
 use serde::{Deserialize, Serialize};

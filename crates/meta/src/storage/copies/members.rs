@@ -36,13 +36,20 @@ impl MemberLists {
         self.current().len() / 2 + 1
     }
 
-    /// Whether at least half of every list passes a test. A volume that is no longer in the current list counts as
-    /// passing: no takeover will use its copy, which is erased or was given up by an operator.
-    pub fn has_quorum(&self, passes: impl Fn(&str) -> bool) -> bool {
-        self.0.iter().all(|list| {
-            let passes_or_has_left = |member: &&String| passes(member) || !self.contains(member);
-            list.iter().filter(passes_or_has_left).count() >= list.len().div_ceil(2)
-        })
+    /// Whether a volume is in any list, and so may be needed for a quorum.
+    pub fn lists(&self, identity: &str) -> bool {
+        self.0.iter().flatten().any(|member| member == identity)
+    }
+
+    /// Whether at least half of every list passes a test. A former member also passes unless it `may_have_head`, since
+    /// no takeover can then use it. One that was only dropped for being away may return with its head.
+    pub fn has_quorum(
+        &self,
+        passes: impl Fn(&str) -> bool,
+        may_have_head: impl Fn(&str) -> bool,
+    ) -> bool {
+        let counts = |id: &&String| passes(id) || (!self.contains(id) && !may_have_head(id));
+        self.0.iter().all(|list| list.iter().filter(counts).count() >= list.len().div_ceil(2))
     }
 
     /// Whether a takeover may be possible with the members that pass a test.
@@ -80,35 +87,36 @@ mod tests {
         (0..VOLUMES).filter(|bit| bits >> bit & 1 == 1).map(|bit| bit.to_string()).collect()
     }
 
-    /// Whether some takeover by the old list misses a change that is copied while volumes are added.
+    /// Whether some takeover by the old list misses a change that is copied while the members change.
     fn can_miss_a_change() -> bool {
         let all = 1..1 << VOLUMES;
-        let additions = all.clone().flat_map(|old| [(old, old), (old, (1 << VOLUMES) - 1)]);
-        additions.into_iter().any(|(old, new)| {
+        let mut changes = all.clone().flat_map(|old| all.clone().map(move |new| (old, new)));
+        changes.any(|(old, new)| {
             let mut lists = MemberLists::default();
             lists.change_to(list(old));
-            let needed = lists.heads_needed();
+            let needed = lists.heads_needed() as u32;
             lists.change_to(list(new));
             all.clone().any(|holders| {
-                let is_copied = lists.has_quorum(|id| list(holders).iter().any(|it| it == id));
-                is_copied && list(old & !holders).len() >= needed
+                let holds = |id: &str| holders >> id.parse::<u32>().unwrap() & 1 == 1;
+                (old & !holders).count_ones() >= needed && lists.has_quorum(holds, |_| true)
             })
         })
     }
 
     #[test]
-    fn a_takeover_finds_each_copied_change_while_members_are_added() {
+    fn a_takeover_finds_each_copied_change_while_members_are_added_and_dropped() {
         assert!(!can_miss_a_change());
         super::super::PLANTED.set(Some(CopyFault::ForgetOldMembers));
         assert!(can_miss_a_change());
     }
 
     #[test]
-    fn a_change_needs_no_member_that_has_left() {
+    fn a_change_needs_no_former_member_whose_copy_is_gone() {
         let mut lists = MemberLists::default();
         lists.change_to(list(0b111111));
-        assert!(!lists.has_quorum(|id| id == "0"));
+        assert!(!lists.has_quorum(|id| id == "0", |_| false));
         lists.change_to(list(0b11));
-        assert!(lists.has_quorum(|id| id == "0"));
+        assert!(lists.has_quorum(|id| id == "0", |_| false));
+        assert!(!lists.has_quorum(|id| id == "0", |_| true));
     }
 }

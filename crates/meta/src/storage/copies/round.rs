@@ -5,11 +5,11 @@
 
 use super::{
     CopyFault, DIRECTORY, VolumeDir,
-    cut::{Cut, SourceFile},
+    cut::{Cut, SourceFile, read},
     head::{Head, StoredFile, StoredSnapshot},
     history::Position,
 };
-use disk::{Disk, File, OpenMode};
+use disk::{Disk, OpenMode};
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{self, ErrorKind, IoSlice},
@@ -25,6 +25,10 @@ const BUFFER_BYTES: u64 = 1 << 20;
 
 /// A file is synced after this many bytes, because other syncs on the disk would wait for a large one.
 const SYNC_BYTES: u64 = 8 << 20;
+
+/// The log's copy is extended by up to this many zeros. The next rounds then overwrite blocks, which takes a hard disk
+/// one seek, and not the three of a commit of the file system's journal.
+const ZEROS_BYTES: u64 = if cfg!(test) { 2 << 10 } else { 512 << 10 };
 
 /// Snapshot files, and each section of a base file, end with a hash and less than 4 KiB of padding. So two files that
 /// share this many bytes up to the end of a section are equal up to there.
@@ -66,7 +70,7 @@ pub struct VolumeCopy {
 struct UnverifiedFile {
     expected: StoredFile,
     /// The length and the checksum of the bytes that were read so far.
-    read: StoredFile,
+    checked: StoredFile,
 }
 
 impl VolumeCopy {
@@ -210,7 +214,7 @@ impl VolumeCopy {
                 self.forget_if_replaced(file)?;
                 let bytes = self.missing_bytes(file).min(budget);
                 budget -= bytes;
-                let stored = self.append(file, bytes)?;
+                let stored = self.append(file, bytes, 0)?;
                 if stored.length < file.length {
                     return Ok(false);
                 }
@@ -229,30 +233,36 @@ impl VolumeCopy {
         let offset = stored.length - bytes;
         let file = self.disk.open(&stored.path_in(&self.dir), OpenMode::Read)?;
         let is_prefix = stored.length <= source.length
-            && read(&*file, offset, bytes)? == read(&*source.file, offset, bytes)?;
+            && read(&*file, offset, bytes)? == source.read(offset, bytes)?;
         if !is_prefix {
             self.files.remove(&source.path);
         }
         Ok(())
     }
 
-    /// Appends the next bytes of a file, and syncs them.
-    fn append(&mut self, source: &SourceFile, bytes: u64) -> io::Result<StoredFile> {
+    /// Appends the next bytes of a file, and syncs them. If that extends the file, `zeros` more bytes follow.
+    fn append(&mut self, source: &SourceFile, bytes: u64, zeros: u64) -> io::Result<StoredFile> {
         let (mut stored, mode) = match self.files.get(&source.path) {
             Some(stored) if bytes == 0 => return Ok(stored.clone()),
             Some(stored) => (stored.clone(), OpenMode::ReadWrite),
             None => (self.new_file(source), OpenMode::CreateNew),
         };
         let file = self.disk.open(&stored.path_in(&self.dir), mode)?;
-        if file.len()? < stored.length {
+        let file_length = file.len()?;
+        if file_length < stored.length {
             return Err(io::Error::other("a file of the copy was truncated"));
         }
         let end = stored.length + bytes;
         while stored.length < end {
             let piece_end = end.min(stored.length + SYNC_BYTES);
-            read_and_extend(&*source.file, &mut stored, piece_end, &mut |bytes, offset| {
+            let read_source = |offset, bytes| source.read(offset, bytes);
+            read_and_extend(&read_source, &mut stored, piece_end, &mut |bytes, offset| {
                 file.write_all_at(&[IoSlice::new(bytes)], offset)
             })?;
+            if piece_end == end && end > file_length && zeros > 0 {
+                // The zeros only save time, so a disk without space for them is no failure.
+                let _ = file.write_all_at(&[IoSlice::new(&vec![0; zeros as usize])], end);
+            }
             if !CopyFault::UnsyncedFile.is_planted() {
                 file.sync_data()?;
             }
@@ -272,7 +282,11 @@ impl VolumeCopy {
     fn copy_log_and_write_head(&mut self, cut: &Cut) -> io::Result<()> {
         let mut log = Vec::new();
         for segment in &cut.log {
-            log.push(self.append(segment, self.missing_bytes(segment))?);
+            let bytes = self.missing_bytes(segment);
+            let is_last = log.len() + 1 == cut.log.len();
+            let grows_slowly = is_last && bytes < ZEROS_BYTES / 2;
+            let zeros = if grows_slowly { ZEROS_BYTES.min(segment.length) } else { 0 };
+            log.push(self.append(segment, bytes, zeros)?);
         }
         if !self.is_dir_synced {
             self.disk.sync_dir(&self.dir)?;
@@ -317,22 +331,25 @@ impl VolumeCopy {
         }
         let mut budget = PIECE_BYTES;
         while budget > 0
-            && let Some(UnverifiedFile { expected, mut read }) = self.unverified.pop()
+            && let Some(UnverifiedFile { expected, mut checked }) = self.unverified.pop()
         {
             let is_removed = !self.file_numbers.contains(&expected.number);
             if is_removed {
                 continue;
             }
-            let bytes = budget.min(expected.length - read.length);
-            let end = read.length + bytes;
+            let bytes = budget.min(expected.length - checked.length);
+            let end = checked.length + bytes;
             budget -= bytes;
             let file = self.disk.open(&expected.path_in(&self.dir), OpenMode::Read);
-            let outcome =
-                file.and_then(|file| read_and_extend(&*file, &mut read, end, &mut |_, _| Ok(())));
+            let outcome = file.and_then(|file| {
+                let _ = file.uncache();
+                let read_file = |offset, bytes| read(&*file, offset, bytes);
+                read_and_extend(&read_file, &mut checked, end, &mut |_, _| Ok(()))
+            });
             if outcome.is_ok() && end < expected.length {
-                self.unverified.push(UnverifiedFile { expected, read });
-            } else if read != expected {
-                // A failed read ends here too, because it leaves `read` too short.
+                self.unverified.push(UnverifiedFile { expected, checked });
+            } else if checked != expected {
+                // A failed read ends here too, because it leaves `checked` too short.
                 tracing::warn!(path = %self.dir.display(), "a copy of the metadata is damaged: writing it again");
                 self.files.clear();
                 self.snapshots.clear();
@@ -351,7 +368,7 @@ impl VolumeCopy {
             BTreeMap::from_iter(self.files_in_use().map(|file| ((file.number, file.length), file)));
         let unverified = distinct.into_values().map(|file| UnverifiedFile {
             expected: file.clone(),
-            read: StoredFile { length: 0, crc: 0, ..file.clone() },
+            checked: StoredFile { length: 0, crc: 0, ..file.clone() },
         });
         unverified.collect()
     }
@@ -382,24 +399,16 @@ fn remove_if_present(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     }
 }
 
-fn read(file: &dyn File, offset: u64, bytes: u64) -> io::Result<Vec<u8>> {
-    let mut buffer = vec![0; bytes as usize];
-    if file.read_at(&mut buffer, offset)? < buffer.len() {
-        return Err(io::Error::new(ErrorKind::UnexpectedEof, "a file is shorter than recorded"));
-    }
-    Ok(buffer)
-}
-
 /// Reads a file from the end of `part` up to `end`, and adds the bytes to the length and the checksum of `part`. `each`
-/// gets the bytes with their offsets.
+/// gets the bytes with their offsets. `read` takes an offset and a length.
 pub(super) fn read_and_extend(
-    file: &dyn File,
+    read: &dyn Fn(u64, u64) -> io::Result<Vec<u8>>,
     part: &mut StoredFile,
     end: u64,
     each: &mut dyn FnMut(&[u8], u64) -> io::Result<()>,
 ) -> io::Result<()> {
     while part.length < end {
-        let bytes = read(file, part.length, BUFFER_BYTES.min(end - part.length))?;
+        let bytes = read(part.length, BUFFER_BYTES.min(end - part.length))?;
         each(&bytes, part.length)?;
         let mut hasher = crc32fast::Hasher::new_with_initial(part.crc);
         hasher.update(&bytes);

@@ -9,31 +9,27 @@
 
 use super::{
     CopyTarget,
-    cut::Cut,
+    cut::{Cut, SourceError},
     head::Head,
     history::Position,
     round::{RoundResult, VolumeCopy},
 };
-use disk::{Disk, OpenMode};
 use std::{
-    collections::BTreeMap,
-    io::{self, IoSlice},
-    path::Path,
+    collections::{BTreeMap, BTreeSet},
+    io,
     sync::Arc,
     time::Duration,
 };
 use tokio::time::Instant;
 
-/// Replies stop waiting for a copy whose job takes longer than this, which exceeds a disk's spin-up.
+/// A copy is behind once its job takes longer than this, which exceeds a disk's spin-up.
 const MAX_ROUND_TIME: Duration = Duration::from_secs(35);
 
-const RETRY_DELAY: Duration = Duration::from_secs(5);
+/// The store may be read-only until the next attempt.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Each attempt on a full disk may write a part of a copy, and erase it.
 const FULL_RETRY_DELAY: Duration = Duration::from_secs(30);
-
-/// A hard disk needs a rotation to rewrite a block: 4 ms at 15,000 rpm.
-const FLASH_SYNC_TIME: Duration = Duration::from_millis(3);
 
 /// The last head that this process wrote to a volume.
 pub struct WrittenHead {
@@ -48,8 +44,8 @@ pub struct WrittenHead {
 pub type Job = Box<dyn FnOnce() -> io::Result<Outcome> + Send>;
 
 pub enum Outcome {
-    Opened { copy: Box<VolumeCopy>, disk_name: Option<String> },
-    Copied { copy: Box<VolumeCopy>, cut: Arc<Cut>, result: RoundResult, is_flash: Option<bool> },
+    Opened { copy: Box<VolumeCopy>, disks: BTreeSet<String> },
+    Copied { copy: Box<VolumeCopy>, cut: Arc<Cut>, result: RoundResult },
     Erased,
 }
 
@@ -60,10 +56,13 @@ pub struct Slot {
     copy: Option<Box<VolumeCopy>>,
     busy_since: Option<Instant>,
     retry_at: Option<Instant>,
-    /// Whether the volume was examined, so that `disk_name` is known.
+    /// Whether the volume was examined, so that `disks` is known.
     pub is_examined: bool,
-    pub disk_name: Option<String>,
-    /// Whether the volume is to have a copy.
+    /// The whole disks below the volume. Empty if they are unknown, or if the volume is declared to be a disk apart.
+    pub disks: BTreeSet<String>,
+    /// Whether the volume is to be a member.
+    pub is_chosen: bool,
+    /// Whether the volume is to have a copy: it is chosen, or has yet to be replaced.
     pub is_wanted: bool,
     /// Whether the volume is known to have no head.
     pub is_erased: bool,
@@ -72,8 +71,6 @@ pub struct Slot {
     /// Whether a round has work even if nothing changes, such as the rest of a snapshot.
     has_unfinished_work: bool,
     pub written_head: Option<WrittenHead>,
-    /// `None` until a round has measured the disk.
-    pub is_flash: Option<bool>,
     /// The error of the last job, until a round succeeds.
     pub error: Option<io::Error>,
 }
@@ -87,13 +84,13 @@ impl Slot {
             busy_since: None,
             retry_at: None,
             is_examined: false,
-            disk_name: None,
+            disks: BTreeSet::new(),
+            is_chosen: false,
             is_wanted: false,
             is_erased: false,
             is_behind: is_late,
             has_unfinished_work: false,
             written_head: None,
-            is_flash: None,
             error: None,
         }
     }
@@ -104,9 +101,23 @@ impl Slot {
 
     /// Whether the copy follows the log.
     pub fn is_following(&self) -> bool {
+        self.target.is_working && !self.is_behind && !self.is_stuck()
+    }
+
+    /// Whether a job hangs although the volume works. The node's own disk may be the cause.
+    pub fn is_stuck(&self) -> bool {
         self.target.is_working
-            && !self.is_behind
-            && self.busy_since.is_none_or(|since| since.elapsed() < MAX_ROUND_TIME)
+            && self.busy_since.is_some_and(|since| since.elapsed() >= MAX_ROUND_TIME)
+    }
+
+    /// The error of the last job, if it was the node's own disk that failed.
+    pub fn source_error(&self) -> Option<&SourceError> {
+        self.error.as_ref()?.get_ref()?.downcast_ref()
+    }
+
+    /// The error of the last job, if it was this volume that failed.
+    pub fn volume_error(&self) -> Option<&io::Error> {
+        if self.source_error().is_some() { None } else { self.error.as_ref() }
     }
 
     pub fn is_full(&self) -> bool {
@@ -172,26 +183,23 @@ impl Slot {
         let target = self.target.clone();
         let node_position = node_position();
         Some(Box::new(move || {
-            let disk_name = disk_name(&*target.dir.disk, &target.dir.path)?;
             let copy = VolumeCopy::open(&target.dir, &target.identity, &node_position)?;
-            Ok(Outcome::Opened { copy: Box::new(copy), disk_name })
+            let disks = match target.is_declared_disk {
+                true => BTreeSet::new(),
+                false => target.dir.disk.hardware(&target.dir.path).disks,
+            };
+            Ok(Outcome::Opened { copy: Box::new(copy), disks })
         }))
     }
 
-    /// The job that brings the copy up to `cut`. The caller has checked [`Self::needs_round`]. With `detects_flash`,
-    /// the first such job also measures the disk.
-    pub fn round_job(&mut self, cut: Arc<Cut>, detects_flash: bool) -> Option<Job> {
+    /// The job that brings the copy up to `cut`. The caller has checked [`Self::needs_round`].
+    pub fn round_job(&mut self, cut: Arc<Cut>) -> Option<Job> {
         let mut copy = self.copy.take()?;
         self.busy_since = Some(Instant::now());
         self.is_erased = false;
-        let needs_measuring = detects_flash && self.is_flash.is_none();
-        let volume_to_measure = needs_measuring.then(|| self.target.dir.clone());
         Some(Box::new(move || {
             let result = copy.round(&cut)?;
-            let is_flash = volume_to_measure.map(|volume| {
-                is_flash(&*volume.disk, &volume.path.join(super::DIRECTORY)).unwrap_or(false)
-            });
-            Ok(Outcome::Copied { copy, cut, result, is_flash })
+            Ok(Outcome::Copied { copy, cut, result })
         }))
     }
 
@@ -211,18 +219,17 @@ impl Slot {
     pub fn finish(&mut self, outcome: io::Result<Outcome>) {
         self.busy_since = None;
         match outcome {
-            Ok(Outcome::Opened { copy, disk_name }) => {
+            Ok(Outcome::Opened { copy, disks }) => {
                 self.is_erased = copy.is_empty();
                 self.is_behind |= copy.head().is_none();
                 self.has_unfinished_work = true;
                 self.copy = Some(copy);
-                self.disk_name = disk_name;
+                self.disks = disks;
                 self.is_examined = true;
             }
-            Ok(Outcome::Copied { copy, cut, result, is_flash }) => {
+            Ok(Outcome::Copied { copy, cut, result }) => {
                 self.copy = Some(copy);
                 self.error = None;
-                self.is_flash = self.is_flash.or(is_flash);
                 self.has_unfinished_work = result.has_more;
                 self.is_behind = result.snapshots.is_none();
                 if let Some(snapshots) = result.snapshots {
@@ -248,34 +255,4 @@ impl Slot {
             }
         }
     }
-}
-
-/// A name that is equal for paths that fail together: the serial number of their disk, or else their file system.
-pub fn disk_name(disk: &dyn Disk, path: &Path) -> io::Result<Option<String>> {
-    let hardware = disk.hardware(path);
-    if !hardware.serial.is_empty() {
-        return Ok(Some(format!("{} {}", hardware.model, hardware.serial)));
-    }
-    Ok(disk.file_system(path)?.map(|id| id.to_string()))
-}
-
-/// Whether a disk is flash. Virtual disks often deny that they rotate, so the time of a sync decides.
-fn is_flash(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
-    if disk.hardware(dir).spins == Some(true) {
-        return Ok(false);
-    }
-    let path = dir.join("probe");
-    let mode = if disk.exists(&path)? { OpenMode::ReadWrite } else { OpenMode::CreateNew };
-    let file = disk.open(&path, mode)?;
-    let mut times = [Duration::ZERO; 5];
-    for time in &mut times {
-        let began = std::time::Instant::now();
-        file.write_all_at(&[IoSlice::new(&[1; 4096])], 0)?;
-        file.sync_data()?;
-        *time = began.elapsed();
-    }
-    disk.remove_file(&path)?;
-    times.sort();
-    let median = times[times.len() / 2];
-    Ok(median < FLASH_SYNC_TIME)
 }

@@ -9,7 +9,7 @@
 //! says so, [`Takeover::run`].
 
 use super::{
-    CopyFault, DIRECTORY, beside_queue,
+    CopyFault, DIRECTORY, beside_queue, cut,
     head::{Head, StoredFile},
     history::Position,
     record::CopyRecord,
@@ -88,11 +88,6 @@ impl FoundCopy {
         self.head.label.time
     }
 
-    #[cfg(test)]
-    pub fn has_member(&self, identity: &str) -> bool {
-        self.head.label.members.contains(identity)
-    }
-
     /// The fingerprints of the secret with which the server ran.
     pub fn fingerprints(&self) -> &[String] {
         &self.head.label.fingerprints
@@ -164,7 +159,8 @@ impl FoundCopy {
         let mut written = Ok(());
         let path = stored.path_in(&self.volume.path.join(DIRECTORY));
         let read = self.volume.disk.open(&path, OpenMode::Read).and_then(|source| {
-            read_and_extend(&*source, &mut extracted, stored.length, &mut |bytes, offset| {
+            let read = |offset, bytes| cut::read(&*source, offset, bytes);
+            read_and_extend(&read, &mut extracted, stored.length, &mut |bytes, offset| {
                 written = target.write_all_at(&[IoSlice::new(bytes)], offset);
                 match &written {
                     Ok(()) => Ok(()),
@@ -269,7 +265,15 @@ pub fn newest_directory<'a>(
         }
     }
     found.sort_by_key(|(_, position)| Reverse(position.rank()));
-    let Some((newest, newest_position)) = found.first() else { return Ok(None) };
+    // A takeover raises the rank. But until it has served, it knows no more than the directory that it has replaced.
+    let newest = found.iter().reduce(|newest, next| {
+        if next.1.compare_directories(&newest.1).is_some_and(Ordering::is_ge) {
+            next
+        } else {
+            newest
+        }
+    });
+    let Some((newest, newest_position)) = newest else { return Ok(None) };
     let forked =
         found.iter().filter(|(_, other)| other.compare_directories(newest_position).is_none());
     let other_side = Vec::from_iter(forked.map(|(dir, _)| PathBuf::clone(dir)));

@@ -10,14 +10,14 @@ use disk::{
     Disk,
     testing::{DiskCopy, DiskDevice, Rng},
 };
-use model::{AccountName, Administrative, Properties, level};
+use model::{AccountName, Administrative, ErrorKind, Liveness, Properties, level};
 use parking_lot::Mutex;
 use state::{Command, CommandResponse, RegisterVolume, read};
 use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
 const BOOTS: u64 = 6;
-const MAX_DISKS: usize = 10;
+const MAX_DISKS: usize = 12;
 
 /// Returns the number of takeovers, or the violation.
 pub fn run(seed: u64) -> Result<u32, String> {
@@ -59,20 +59,23 @@ struct Life {
     /// With how many data disks the system disk may be lost, by the last status before the crash.
     spare_disks: Option<u32>,
     has_peers: bool,
+    /// Whether the system disk has died under the running node.
+    is_system_dead: bool,
     may_have_forked: bool,
     takeovers: u32,
 }
 
 impl Life {
     fn new(mut rng: Rng) -> Self {
-        let disks = (0..1 + rng.below(8)).map(|_| DataDisk::new(&mut rng)).collect();
+        let count = if rng.one_in(4) { 9 + rng.below(3) } else { 1 + rng.below(8) };
+        let disks = (0..count).map(|_| DataDisk::new(&mut rng)).collect();
         Self {
             system: DiskDevice::new(Rng(rng.next())),
             image: None,
             disks: Arc::new(Mutex::new(disks)),
             dead: Vec::new(),
             replaced: 0,
-            lag: Duration::from_secs(rng.below(3).min(1)),
+            lag: Duration::from_secs(rng.below(3) / 2),
             is_incremental: rng.one_in(2),
             day: 20_000,
             changes: Vec::new(),
@@ -81,6 +84,7 @@ impl Life {
             acknowledged: Vec::new(),
             spare_disks: None,
             has_peers: false,
+            is_system_dead: false,
             may_have_forked: false,
             takeovers: 0,
             rng,
@@ -97,7 +101,7 @@ impl Life {
         let disks = self.disks.clone();
         let targets = Arc::new(move || disks.lock().iter().filter_map(DataDisk::target).collect());
         let settings = CopySettings {
-            lag: Lag::Fixed(self.lag),
+            lag: Lag::AtMost(self.lag),
             targets,
             server_files: &[],
             is_on_data_disk: false,
@@ -113,10 +117,15 @@ impl Life {
             let command = Command::RaiseFeatureLevel { level: level::HIGHEST };
             partition.propose(node.now(), None, command).await.unwrap();
         }
+        self.disks.lock().iter_mut().for_each(|disk| disk.was_hung = false);
         self.register_disks(&node).await;
+        node.await_first_copies().await;
         for _ in 0..10 + self.rng.below(50) {
             let step = timeout(Duration::from_secs(120), self.step(&node)).await;
             step.map_err(|_| "the node is stalled")?;
+        }
+        if self.rng.one_in(4) {
+            self.heal_disks(&node).await?;
         }
         if self.rng.one_in(12) {
             self.disks.lock().iter_mut().for_each(|disk| disk.must_have_head = false);
@@ -126,7 +135,72 @@ impl Life {
         }
         let status = node.copies.status().filter(|it| it.trouble.is_none() && it.needed > 0);
         self.spare_disks = status.and_then(|status| status.current.checked_sub(status.needed));
-        fatal.try_recv().map_or(Ok(()), |error| self.move_forked_copies_away(&error))
+        if let Ok(error) = fatal.try_recv() {
+            return self.move_forked_copies_away(&error);
+        }
+        if !self.has_peers && self.rng.one_in(4) {
+            self.lose_system_disk_under_load(&node).await;
+        }
+        Ok(())
+    }
+
+    /// The system disk fails every read, while the node goes on taking changes.
+    async fn lose_system_disk_under_load(&mut self, node: &Node) {
+        // Data disks with a fault that has not shown yet may fail too, and with them the promise of a takeover.
+        let has_fault = |disk: &DataDisk| {
+            let faults = disk.device.faults();
+            faults.full || faults.changes_left.is_some() || faults.failing_writes > 0
+        };
+        if self.disks.lock().iter().any(has_fault) {
+            self.spare_disks = None;
+        }
+        self.is_system_dead = true;
+        self.system.faults_mut().failing_reads = u32::MAX;
+        for _ in 0..4 {
+            self.change(node).await;
+            sleep(Duration::from_millis(self.rng.below(800))).await;
+        }
+        self.system.faults_mut().failing_reads = 0;
+    }
+
+    /// All mounted disks work again. While a quorum works too, they must come to have all the copies.
+    async fn heal_disks(&mut self, node: &Node) -> Result<(), String> {
+        let mut working = 0;
+        for disk in self.disks.lock().iter_mut() {
+            // A job that began on a hung disk may take an hour.
+            if disk.was_hung {
+                disk.unplug();
+            }
+            disk.device.set_faults(Default::default());
+            working += u32::from(disk.mount.is_some());
+        }
+        self.report_liveness(node).await;
+        for _ in 0..40 {
+            sleep(Duration::from_secs(3)).await;
+            let Some(status) = node.copies.status() else { return Ok(()) };
+            let members = working.min(8);
+            let is_healed = status.current == members && status.needed == members / 2 + 1;
+            if is_healed || status.trouble.is_some() {
+                return Ok(());
+            }
+        }
+        Err(format!("{working} disks work, but the copies stay at {:?}", node.copies.status()))
+    }
+
+    /// Marks the volumes up or down, as their heartbeats would.
+    async fn report_liveness(&self, node: &Node) {
+        let map = node.registry.logged_map().unwrap();
+        for volume in &map.volumes {
+            let is_up = |disk: &DataDisk| {
+                disk.identity == volume.identity && disk.mount.is_some() && !disk.is_hung
+            };
+            let is_up = self.disks.lock().iter().any(is_up);
+            let liveness = if is_up { Liveness::Up } else { Liveness::Down };
+            if liveness != volume.liveness {
+                let command = Command::SetLiveness { volume: volume.id, liveness };
+                node.directory().propose(node.now(), None, command).await.unwrap();
+            }
+        }
     }
 
     /// A disk that was away at a takeover may have changes that were never promised. The operator gives them up.
@@ -187,7 +261,12 @@ impl Life {
 
     async fn register_disks(&mut self, node: &Node) {
         let cluster = node.identity.lock().cluster;
-        let new = |disk: &DataDisk| disk.cluster.is_none().then(|| disk.identity.clone());
+        // A takeover may have lost the last registrations.
+        let map = node.registry.logged_map().unwrap();
+        let new = |disk: &DataDisk| {
+            let is_known = map.volumes.iter().any(|volume| volume.identity == disk.identity);
+            (!is_known).then(|| disk.identity.clone())
+        };
         let identities = Vec::from_iter(self.disks.lock().iter().filter_map(new));
         for identity in identities {
             Self::register(node, &identity).await;
@@ -196,7 +275,7 @@ impl Life {
     }
 
     async fn step(&mut self, node: &Node) {
-        match self.rng.below(40) {
+        match self.rng.below(42) {
             0..20 => self.change(node).await,
             20..25 => sleep(Duration::from_millis(self.rng.below(1500))).await,
             25..29 => {
@@ -225,6 +304,7 @@ impl Life {
                 self.disks.lock().push(DataDisk::new(&mut self.rng));
                 self.register_disks(node).await;
             }
+            34..36 => self.report_liveness(node).await,
             _ => self.disturb_disks(),
         }
     }
@@ -239,11 +319,18 @@ impl Life {
             partition.propose(node.now(), None, Command::CreateAccount { account, properties });
         let patience = Duration::from_millis(if self.rng.one_in(8) { 50 } else { 100_000 });
         let Ok(reply) = timeout(patience, proposing).await else { return };
-        reply.unwrap();
+        match reply.map_err(model::Error::from) {
+            Ok(_) => {}
+            Err(error) if error.kind == ErrorKind::Indeterminate => return,
+            Err(error) => {
+                assert_eq!(error.kind, ErrorKind::Unavailable, "{error}");
+                self.changes.pop();
+                return;
+            }
+        }
         let now = Instant::now();
         self.acknowledged.push((now, self.changes.len()));
-        if has_members(node) && node.copies.status().is_some_and(|status| status.trouble.is_none())
-        {
+        if has_members(node) {
             let old = self.acknowledged.iter().filter(|(at, _)| *at + self.lag <= now);
             self.promised = old.map(|(_, count)| *count).fold(self.promised, usize::max);
         }
@@ -263,6 +350,7 @@ impl Life {
                 3 => {
                     disk.device.faults_mut().max_latency = Duration::from_secs(3600);
                     disk.is_hung = true;
+                    disk.was_hung = true;
                 }
                 4 => {
                     disk.device.faults_mut().full = true;
@@ -302,13 +390,9 @@ impl Life {
         let has_too_many_disks = self.disks.lock().len() + self.replaced > 8;
         for disk in self.disks.lock().iter_mut() {
             let has_head = copies.iter().any(|copy| copy.volume() == disk.path());
-            // A copy that does not count yet may lose its place to a disk that was added meanwhile.
-            let may_be_displaced = has_too_many_disks && !disk.was_member;
-            if disk.must_have_head && !has_head && !may_be_displaced {
+            if disk.must_have_head && !has_head && !has_too_many_disks {
                 return Err("a power cut has left no head".to_owned());
             }
-            disk.was_member =
-                copies.first().is_some_and(|newest| newest.has_member(&disk.identity));
             // Beyond eight disks, the copies may move.
             disk.must_have_head = has_head && copies.len() + self.dead.len() < 8;
         }
@@ -318,7 +402,8 @@ impl Life {
     /// Returns whether the server can start again.
     async fn lose_disks_and_start(&mut self) -> Result<bool, String> {
         self.required = self.changes.len();
-        let fate = if self.has_peers { 0 } else { self.rng.below(5) };
+        let is_system_dead = std::mem::take(&mut self.is_system_dead);
+        let fate = if self.has_peers || is_system_dead { 0 } else { self.rng.below(5) };
         let mut missing = 0;
         match (fate, self.spare_disks) {
             (0..2, _) => {

@@ -43,10 +43,10 @@ pub struct DataDisk {
     pub mount: Option<Arc<dyn Disk>>,
     pub cluster: Option<ClusterId>,
     pub is_hung: bool,
+    /// Whether the disk has hung since the server started.
+    pub was_hung: bool,
     /// Whether the disk had a head at the last start, and no reason to lose it since.
     pub must_have_head: bool,
-    /// Whether the newest head at the last start counted its copy.
-    pub was_member: bool,
 }
 
 impl DataDisk {
@@ -59,8 +59,8 @@ impl DataDisk {
             mount: None,
             cluster: None,
             is_hung: false,
+            was_hung: false,
             must_have_head: false,
-            was_member: false,
         };
         let files = disk.device.boot();
         files.create_dir_all(&disk.path()).unwrap();
@@ -111,6 +111,7 @@ pub async fn open_node(
 ) -> Result<(Node, UnboundedReceiver<Error>), Error> {
     let mut config = Config::new(META.into(), "node:1".into(), "EC42".parse().unwrap());
     config.partitions = 2;
+    config.volume_grace = Duration::from_secs(1);
     config.snapshot_log_bytes = 1 << 10;
     config.log_segment_bytes = 8 << 10;
     if is_incremental {

@@ -38,7 +38,7 @@ impl File for RecordingFile {
     }
 
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {
-        assert_eq!((offset, len), (0, self.len()?));
+        assert_eq!((offset, len), (0, 0), "the whole file");
         self.note("drop from memory");
         self.file.start_writeback(offset, len)
     }

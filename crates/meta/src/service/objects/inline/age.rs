@@ -12,6 +12,7 @@
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::Services,
+    storage::copies::Urgency,
 };
 use kvstore::Read;
 use model::{Error, RequestId};
@@ -25,16 +26,21 @@ pub(crate) fn is_timely(first_sent: u64, log_time: u64) -> bool {
     (earliest..=log_time.saturating_add(MAX_AHEAD_MICROS)).contains(&first_sent)
 }
 
-/// The result of an earlier attempt, while it is still recorded.
-pub(super) fn recorded_result(
-    view: &dyn Read,
-    request_id: &[u8],
-) -> Result<Option<CommandResponse>, RequestError> {
-    let reply = state::read::recorded_reply(view, &RequestId::try_from(request_id)?);
-    Ok(reply?.transpose()?)
-}
-
 impl Services {
+    /// The result of an earlier attempt, while it is still recorded. That attempt may have failed to be copied to the
+    /// data disks, so this one waits for the copies as a proposal would.
+    pub(super) async fn recorded_result(
+        &self,
+        view: &dyn Read,
+        request_id: &[u8],
+    ) -> Result<Option<CommandResponse>, RequestError> {
+        let reply = state::read::recorded_reply(view, &RequestId::try_from(request_id)?)?;
+        if reply.is_some() {
+            self.node.copies.wait_before_reply(Urgency::WithinLag).await?;
+        }
+        Ok(reply.transpose()?)
+    }
+
     /// The log time of a command proposed now. Get a view of the partition first: before that, a new leader's log time
     /// is not reliable.
     pub(crate) fn log_time(&self, partition: &Partition) -> Result<u64, Error> {
@@ -62,7 +68,7 @@ impl Services {
         }
         let why = "an earlier attempt to store the object is too old for its outcome to be known: \
          check the object, or store it again";
-        match recorded_result(&*view, request_id)? {
+        match self.recorded_result(&*view, request_id).await? {
             Some(result) => Ok(Some(result)),
             None => Err(Error::indeterminate(why).into()),
         }

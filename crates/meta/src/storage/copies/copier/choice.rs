@@ -3,19 +3,21 @@
 //!
 //! A copy is usable once it has a *head*, the file that lists its contents. A start that finds heads on more than half
 //! of the members may replace lost metadata with the newest copy: a *takeover*. A *slot* is the copier's state for one
-//! volume. A volume is *given up* if it is marked out or removed.
+//! volume. A volume is *given up* if it is marked out or removed. A member that is down for so long that its chunks are
+//! rebuilt is dropped too, but only while a quorum works: it may return with its head.
 //!
 //! The members change in two phases, because a takeover may find only heads with the old list:
 //!
 //! 1. `change_to` adds the new list beside the old one. A quorum is now needed in each list.
 //! 2. Once a quorum has written heads with the new list, `settle` drops the old one.
 
-use super::Copier;
+use super::{Copier, VolumeState};
 use crate::storage::copies::{
     CopyFault, Lag,
     members::{MAX_MEMBERS, MemberLists},
     slot::Slot,
 };
+use model::VolumeId;
 use std::{collections::BTreeSet, sync::Arc};
 
 impl Copier {
@@ -40,7 +42,7 @@ impl Copier {
         }
     }
 
-    /// Decides which volumes get a copy: one on each disk but the metadata's own, and the members first.
+    /// Decides which volumes get a copy: at most one on each disk, and none on the metadata's own.
     pub(super) fn choose_volumes(&mut self) {
         let is_paused = self.gate.demand.lock().pauses > 0;
         self.has_peers = self.source.has_peers();
@@ -49,29 +51,46 @@ impl Copier {
         let has_to_erase =
             (is_paused || self.has_peers) && !CopyFault::CopiesBesidePeers.is_planted();
         self.is_off = self.settings.lag == Lag::Off || has_to_erase;
-        let cluster = self.source.cluster();
-        self.given_up = self.source.given_up();
-        let given_up = &self.given_up;
+        self.volumes = self.source.volumes();
         let members = &self.record.members;
         // A member that is away, or whose copy has not been opened (examined) yet, keeps its place.
         let is_awaited = |id: &&String| {
             let is_examined = self.slots.get(*id).is_some_and(|slot| slot.is_examined);
-            !is_examined && !given_up.contains(*id)
+            !is_examined && !self.is_given_up(id) && !self.is_dead(id)
         };
         let awaited_members = members.current().iter().filter(is_awaited).count();
-        let mut free_places = MAX_MEMBERS.saturating_sub(awaited_members);
-        let mut used_disks = BTreeSet::from_iter(self.disk_name.clone());
-        let mut slots = Vec::from_iter(self.slots.iter_mut().filter(|(_, slot)| slot.is_examined));
-        // False sorts first: members come before others, then volumes with space, then those chosen last time.
-        slots.sort_by_key(|(id, slot)| (!members.contains(id), slot.is_full(), !slot.is_wanted));
-        for (identity, slot) in slots {
-            let is_in_cluster = cluster.is_some() && slot.target.cluster == cluster;
-            let is_eligible = !self.is_off && is_in_cluster && !given_up.contains(identity);
-            slot.is_wanted = is_eligible && free_places > 0 && claim_disk(slot, &mut used_disks);
-            if slot.is_wanted {
-                free_places -= 1;
-            }
+        let free_places = MAX_MEMBERS.saturating_sub(awaited_members);
+        let candidates = self.candidates();
+        for (identity, slot) in &mut self.slots {
+            let place = candidates.iter().position(|candidate| candidate == identity);
+            slot.is_chosen = place.is_some_and(|place| place < free_places);
+            slot.is_wanted = slot.is_chosen || (place.is_some() && members.lists(identity));
         }
+    }
+
+    /// One volume of each disk that may have a copy, the best first.
+    fn candidates(&self) -> Vec<String> {
+        let cluster = self.source.cluster();
+        let members = &self.record.members;
+        let is_eligible = |(id, slot): &(&String, &Slot)| {
+            let is_in_cluster = cluster.is_some() && slot.target.cluster == cluster;
+            !self.is_off && slot.is_examined && is_in_cluster && !self.is_given_up(id)
+        };
+        // A volume whose copy has failed gets another try before one that is down.
+        let failures = |id: &str, slot: &Slot| {
+            let is_down = !slot.target.is_working && !members.contains(id);
+            (is_down || self.is_dead(id), slot.volume_error().is_some())
+        };
+        let mut slots = Vec::from_iter(self.slots.iter().filter(is_eligible));
+        // False sorts first. Within one disk, a copy stays where it is.
+        slots.sort_by_key(|(id, slot)| (!members.lists(id), failures(id, slot), !slot.is_wanted));
+        let mut used_disks = self.own_disks.clone();
+        slots.retain(|(_, slot)| claim_disks(slot, &mut used_disks));
+        slots.sort_by_key(|(id, slot)| {
+            let rank = self.volumes.get(*id).map_or(u32::MAX, |volume| spread_rank(volume.id));
+            (failures(id, slot), rank)
+        });
+        slots.into_iter().map(|(id, _)| id.clone()).collect()
     }
 
     /// The lists of members as they should be now. Begins a change of the members, or ends one, where that is due.
@@ -86,13 +105,24 @@ impl Copier {
         }
         let mut members = lists.current().to_vec();
         members.retain(|id| !self.has_left(id));
-        // Members are added only between changes, so the lists stay few.
+        if self.has_lost_only_other_disk() && !members.is_empty() {
+            // A change of the list would need that disk. Once it is dead, a new list begins, as in a new store.
+            let has_successor = self.slots.values().any(|slot| slot.is_chosen && slot.is_current());
+            if has_successor && members.iter().all(|id| self.is_dead(id)) {
+                lists.change_to(Vec::new());
+            }
+            return lists;
+        }
+        // Members are added and replaced only between changes, so the lists stay few.
         if !lists.is_changing() {
             for (id, slot) in &self.slots {
-                let has_complete_copy = slot.is_wanted && slot.is_current();
+                let has_complete_copy = slot.is_chosen && slot.is_current();
                 if has_complete_copy && !lists.contains(id) && !self.has_left(id) {
                     members.push(id.clone());
                 }
+            }
+            if self.has_working_quorum() {
+                self.drop_replaced(&mut members);
             }
         }
         // Every head since `members_version` contains the current list.
@@ -105,27 +135,89 @@ impl Copier {
         lists
     }
 
+    /// Drops the dead members, and those whose places others have taken.
+    fn drop_replaced(&self, members: &mut Vec<String>) {
+        members.retain(|id| !self.is_dead(id));
+        let is_displaced =
+            |id: &String| self.slots.get(id).is_some_and(|it| it.is_examined && !it.is_chosen);
+        while members.len() > MAX_MEMBERS
+            && let Some(index) = members.iter().position(is_displaced)
+        {
+            members.remove(index);
+        }
+    }
+
+    /// See [`Mode::Provisional`](crate::storage::copies::gate::Mode::Provisional).
+    pub(super) fn is_provisional(&self) -> bool {
+        if !self.settings.is_on_data_disk || self.has_recorded_boot || self.is_off {
+            return false;
+        }
+        let members = &self.record.members;
+        let present = Vec::from_iter(members.current().iter().filter_map(|id| self.slots.get(id)));
+        // Only a takeover puts the directory on a member's disk, and that member leaves once the boot is recorded.
+        let is_taken_over = present.iter().any(|slot| !slot.target.is_declared_disk);
+        let has_former_directory =
+            self.volumes.keys().any(|id| !members.contains(id) && !self.is_given_up(id));
+        let copies = members.current().iter().filter(|id| !self.is_given_up(id)).count();
+        // A copy that is not examined yet may be newer than the directory.
+        let agreeing = present.iter().filter(|slot| slot.is_examined).count();
+        is_taken_over && 2 * agreeing <= copies + usize::from(has_former_directory)
+    }
+
     /// Whether a takeover might still find a head on a volume.
-    fn may_have_head(&self, identity: &str) -> bool {
+    pub(super) fn may_have_head(&self, identity: &str) -> bool {
         let is_erased = self.slots.get(identity).is_some_and(|slot| slot.is_erased);
-        !is_erased && !self.given_up.contains(identity)
+        !is_erased && !self.is_given_up(identity)
     }
 
     /// Whether a volume is given up, or has no copy and is not about to get one.
     fn has_left(&self, identity: &str) -> bool {
         let stays_erased = |slot: &Slot| slot.is_erased && (slot.is_full() || !slot.is_wanted);
-        self.given_up.contains(identity) || self.slots.get(identity).is_some_and(stays_erased)
+        self.is_given_up(identity) || self.slots.get(identity).is_some_and(stays_erased)
+    }
+
+    pub(super) fn is_given_up(&self, identity: &str) -> bool {
+        self.volumes.get(identity).is_some_and(|volume| volume.state == VolumeState::GivenUp)
+    }
+
+    /// Whether a volume is lost, and has not just returned.
+    fn is_dead(&self, identity: &str) -> bool {
+        let is_lost = self.volumes.get(identity).is_some_and(|it| it.state == VolumeState::Lost);
+        is_lost && !self.slots.get(identity).is_some_and(|slot| slot.target.is_working)
     }
 }
 
-/// Adds a volume's disk to `used_disks`. Returns false if the disk is known to hold the metadata or a copy already. A
-/// volume that the operator has declared to be a disk of its own passes, whatever its device.
-fn claim_disk(slot: &Slot, used_disks: &mut BTreeSet<String>) -> bool {
-    if slot.target.is_declared_disk {
-        return true;
+/// Adds a volume's disks to `used_disks`. Returns false if one of them holds the metadata or a copy already.
+fn claim_disks(slot: &Slot, used_disks: &mut BTreeSet<String>) -> bool {
+    let is_free = slot.disks.is_disjoint(used_disks);
+    if is_free {
+        used_disks.extend(slot.disks.iter().cloned());
     }
-    match &slot.disk_name {
-        Some(name) => used_disks.insert(name.clone()),
-        None => true,
+    is_free
+}
+
+/// Orders the volumes by Fibonacci hashing. The first few are then spread evenly over the list of disks, whose
+/// neighbours often share a controller, and a disk that comes or goes does not change the order of the others.
+fn spread_rank(volume: VolumeId) -> u32 {
+    const GOLDEN_RATIO: u32 = 0x9E37_79B9;
+    volume.0.wrapping_sub(1).wrapping_mul(GOLDEN_RATIO)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_third_of_the_disks_has_more_than_half_of_the_members() {
+        for disks in 9..=120 {
+            let mut members = Vec::from_iter(1..=disks);
+            members.sort_by_key(|id| spread_rank(VolumeId(*id)));
+            members.truncate(MAX_MEMBERS);
+            for first in 1..=disks {
+                let neighbours = first..first + disks / 3;
+                let count = members.iter().filter(|id| neighbours.contains(*id)).count();
+                assert!(count <= MAX_MEMBERS / 2, "{members:?} of {disks}");
+            }
+        }
     }
 }

@@ -17,32 +17,38 @@ use std::{collections::BTreeMap, time::Duration};
 impl Copier {
     /// For how long an acknowledged change may be missing from the copies.
     pub(super) fn lag(&self) -> Duration {
-        if let Lag::Fixed(lag) = self.settings.lag {
-            return lag;
+        match self.settings.lag {
+            Lag::AtMost(lag) => lag,
+            Lag::Off => Duration::ZERO,
         }
-        let has_flash = self.wanted_slots().any(|slot| slot.is_flash == Some(true));
-        let has_hard_disk = self.wanted_slots().any(|slot| slot.is_flash == Some(false));
-        if has_flash && !has_hard_disk { Duration::ZERO } else { Lag::ON_HARD_DISKS }
     }
 
     /// Updates the gate's [`Progress`], and wakes those who wait if it has changed.
     pub(super) fn publish(&self) {
         let has_members = !self.record.members.current().is_empty();
-        let has_other_disk =
-            self.slots.values().any(|slot| slot.is_examined && !self.is_on_own_disk(slot));
         let mode = self.mode();
         let copied = if mode == Mode::NoMembers { 0 } else { self.copied_sequence() };
-        // A node with peers, or with only one disk, is not expected to have copies.
-        let has_status = !self.has_peers && (has_other_disk || has_members);
+        let heads = self.slots.values().filter_map(|slot| slot.written_head.as_ref());
+        let copied_once = heads.map(|head| head.sequence).max().unwrap_or(0);
+        // A node with peers, or with all volumes inside the server's data directory, is not expected to have copies.
+        let is_apart = |slot: &Slot| {
+            let is_inside =
+                self.dir.parent().is_some_and(|it| slot.target.dir.path.starts_with(it));
+            slot.is_examined && !(is_inside && self.is_on_own_disk(slot))
+        };
+        let has_status = !self.has_peers && (has_members || self.slots.values().any(is_apart));
         let status = has_status.then(|| self.status(mode));
         self.gate.progress.send_if_modified(|progress| {
             let next = Progress {
                 mode,
                 lag: self.lag(),
                 copied: progress.copied.max(copied),
+                copied_once,
+                has_working_copy: self.wanted_slots().any(Slot::is_following),
                 snapshots: self.oldest_snapshots(),
                 is_paused: self.is_off,
-                is_minority: self.is_minority(),
+                lacks_disks: self.lacks_disks(),
+                is_complete: progress.is_complete || self.is_complete(),
                 status,
             };
             let has_changed = next != *progress;
@@ -58,11 +64,49 @@ impl Copier {
             let may_have_head =
                 |slot: &Slot| slot.is_wanted || (slot.is_examined && !slot.is_erased);
             if self.slots.values().any(may_have_head) { Mode::NoMembers } else { Mode::Unused }
-        } else if !self.is_off && self.has_working_quorum() {
+        } else if self.is_off {
+            Mode::NotAwaited
+        } else if self.is_provisional() {
+            Mode::Provisional
+        } else if self.has_working_quorum() {
             Mode::Copying
+        } else if self.source_error().is_some() {
+            Mode::SourceFailed
+        } else if self.has_lost_only_other_disk() {
+            Mode::NotAwaited
         } else {
             Mode::NoQuorum
         }
+    }
+
+    /// Why the node's own files cannot be read or written.
+    fn source_error(&self) -> Option<String> {
+        let of_rounds = || self.wanted_slots().find_map(Slot::source_error);
+        self.node_dir_error.clone().or_else(|| of_rounds().map(ToString::to_string))
+    }
+
+    /// Whether the only member has failed, and the store has volumes on the system disk too. The loss of that one disk
+    /// must not stop the store.
+    pub(super) fn has_lost_only_other_disk(&self) -> bool {
+        !self.settings.is_on_data_disk
+            && self.record.members.current().len() == 1
+            && !self.has_quorum_where(Slot::is_following)
+            && self.slots.values().any(|slot| self.is_on_own_disk(slot))
+            && !self.slots.values().any(Slot::is_stuck)
+    }
+
+    /// See [`Progress::is_complete`].
+    fn is_complete(&self) -> bool {
+        let is_pending = |(id, slot): (&String, &Slot)| {
+            let is_undecided = !slot.is_examined || slot.target.cluster.is_none();
+            let is_joining = slot.is_chosen && !self.record.members.contains(id);
+            let is_usable = slot.target.is_working && slot.error.is_none() && !self.is_given_up(id);
+            is_usable && (is_undecided || is_joining)
+        };
+        let cannot_change = self.is_off || self.has_peers || self.node_dir_error.is_some();
+        let is_read_only = matches!(self.mode(), Mode::NoQuorum | Mode::Provisional);
+        let is_examined = self.slots.values().all(|slot| slot.is_examined || slot.error.is_some());
+        cannot_change || (is_read_only && is_examined) || !self.slots.iter().any(is_pending)
     }
 
     /// The highest log sequence that a quorum of the members has, or 0.
@@ -72,12 +116,8 @@ impl Copier {
         heads.map(|head| head.sequence).filter(is_copied).max().unwrap_or(0)
     }
 
-    /// Whether so many members are away that they could start the store by themselves, without the changes made here.
-    /// That is a danger only if the node's directory is on a data disk, because such a start then needs no operator.
-    fn is_minority(&self) -> bool {
-        self.settings.is_on_data_disk
-            && !self.is_off
-            && !self.has_quorum_where(|slot| slot.target.is_working)
+    fn lacks_disks(&self) -> bool {
+        self.is_provisional() || !self.has_quorum_where(|slot| slot.target.is_working)
     }
 
     fn wanted_slots(&self) -> impl Iterator<Item = &Slot> {
@@ -86,7 +126,7 @@ impl Copier {
 
     /// Whether a volume shares its disk with the node's directory.
     fn is_on_own_disk(&self, slot: &Slot) -> bool {
-        slot.disk_name.is_some() && slot.disk_name == self.disk_name
+        !slot.disks.is_disjoint(&self.own_disks)
     }
 
     /// For each partition, the lowest snapshot index among the current copies. The log may be purged only up to there.
@@ -123,28 +163,34 @@ impl Copier {
 
     /// Why changes are not being copied, if that is due to a failure.
     fn trouble(&self, mode: Mode) -> Option<String> {
-        let mut errors = Vec::from_iter(self.node_dir_error.clone());
+        let mut errors = Vec::from_iter(self.source_error());
         for slot in self.wanted_slots() {
-            if let Some(error) = &slot.error {
+            if let Some(error) = slot.volume_error() {
                 errors.push(format!("{}: {error}", slot.target.dir.path.display()));
             }
         }
         let have_all_volumes_failed =
             !errors.is_empty() && self.wanted_slots().all(|slot| slot.error.is_some());
-        let has_failed = match mode {
-            Mode::NoQuorum => true,
-            Mode::NoMembers => self.node_dir_error.is_some() || have_all_volumes_failed,
-            Mode::Unused | Mode::Copying => false,
-        };
-        if !has_failed {
-            None
-        } else if self.is_minority() {
-            Some("half of the disks are away, so the store is read-only".to_owned())
-        } else if errors.is_empty() {
+        let cause = if errors.is_empty() {
             let members = self.record.members.current().len();
-            Some(format!("too few of the {members} disks with copies are up to date"))
+            format!("too few of the {members} disks with copies are up to date")
         } else {
-            Some(errors.join("; "))
+            errors.join("; ")
+        };
+        match mode {
+            Mode::Unused | Mode::Copying => None,
+            Mode::NoMembers if self.node_dir_error.is_none() && !have_all_volumes_failed => None,
+            Mode::NoMembers | Mode::NotAwaited => {
+                Some(format!("{cause}, so losing the system disk would cost recent changes"))
+            }
+            Mode::NoQuorum | Mode::SourceFailed => {
+                Some(format!("{cause}, so the store is read-only"))
+            }
+            Mode::Provisional => Some(
+                "half of the disks are away, and may have newer changes, so the store is read-only. \
+                 Restart the server once they are back"
+                    .to_owned(),
+            ),
         }
     }
 }
