@@ -228,20 +228,15 @@ pub enum VolumeOpenError {
         /// The directory.
         path: PathBuf,
     },
-    /// The volume that was at this path is missing.
+    /// A path that had a volume has none now.
     #[error(
-        "{path} held the volume {identity}, which is not there now; mount its disk. If the disk \
-         is permanently lost, run `cairn volume rebuild VOLUME` and \
-         mount a new one there; if the path is not a mount point, remove it from {record_file} and \
-         reload the server"
+        "no volume is at {path}: mount its disk. If a disk is dead, give up its volume with `cairn \
+         volume rebuild VOLUME`, and {}",
+        model::absence::new_disk_step(path)
     )]
     Vanished {
         /// The directory.
         path: PathBuf,
-        /// The volume that was there.
-        identity: String,
-        /// The file in which the server records its volumes.
-        record_file: PathBuf,
     },
     /// The volume belongs to another cluster.
     #[error(

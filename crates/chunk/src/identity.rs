@@ -80,14 +80,17 @@ impl VolumeIdentity {
     }
 }
 
-/// The volumes that a server has served, by path. The record is in its data directory, and keeps an empty mount point
-/// where a volume used to be from becoming a new volume.
+/// The paths at which a server has had volumes, and the volumes that it expects. The record is in its data directory,
+/// and keeps an empty mount point where a volume used to be from becoming a new volume.
+///
+/// A volume is its identity. When volumes turn up at other paths, the paths that they have left are handed to the
+/// volumes that they have displaced. So an empty path never names a volume that is served.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KnownVolumes {
     /// The cluster, once it is known.
     pub cluster: Option<ClusterId>,
-    /// The identity last seen at each path.
+    /// The identity at each path, or the missing volume for which the path is kept free. Empty if there is neither.
     pub volumes: BTreeMap<PathBuf, String>,
 }
 
@@ -105,6 +108,38 @@ impl KnownVolumes {
     /// Writes the record atomically and durably.
     pub fn write(&self, disk: &dyn Disk, data_dir: &Path) -> Result<(), VolumeOpenError> {
         write_json(disk, &Self::path(data_dir), self)
+    }
+
+    /// The volume that is at a path, or for which the path is kept free.
+    pub fn expected_at(&self, path: &Path) -> Option<&str> {
+        self.volumes.get(path).map(String::as_str).filter(|identity| !identity.is_empty())
+    }
+
+    /// Records the identities that were `found` at some of the `configured` paths.
+    pub fn record_found(&mut self, configured: &[PathBuf], found: &[(PathBuf, String)]) {
+        let is_found = |identity: &String| found.iter().any(|(_, other)| other == identity);
+        let mut displaced = BTreeSet::new();
+        for (path, identity) in found {
+            displaced.extend(self.volumes.insert(path.clone(), identity.clone()));
+        }
+        displaced.retain(|old| !old.is_empty() && self.volumes.values().all(|other| other != old));
+        self.volumes.retain(|path, identity| {
+            let is_vacated = is_found(identity) && found.iter().all(|(other, _)| other != path);
+            if is_vacated {
+                let is_free = configured.contains(path);
+                *identity = is_free.then(|| displaced.pop_first()).flatten().unwrap_or_default();
+            }
+            !identity.is_empty() || configured.contains(path)
+        });
+    }
+
+    /// Drops the volume that is expected at `replaced`, for a new disk at `path`. If these differ, the volume that is
+    /// expected at `path` gets the other path.
+    pub(crate) fn give_way(&mut self, path: &Path, replaced: &Path) {
+        let expected = self.volumes.remove(path).unwrap_or_default();
+        if replaced != path {
+            self.volumes.insert(replaced.into(), expected);
+        }
     }
 
     /// Updates the record for volumes whose directories were moved or renamed. `identities` lists the volumes found at
@@ -177,4 +212,49 @@ fn write_json<T: Serialize>(
     let mut text = serde_json::to_vec_pretty(value).map_err(|e| io(e.into()))?;
     text.push(b'\n');
     replace_file(disk, path, &text).map_err(io)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
+
+    #[test]
+    fn however_disks_move_the_empty_paths_are_kept_for_the_missing_volumes() {
+        let paths = Vec::from_iter((0..8).map(|number| PathBuf::from(format!("/disks/{number}"))));
+        let identities = Vec::from_iter((0..8).map(|number| number.to_string()));
+        for seed in 0..200 {
+            let mut random = StdRng::seed_from_u64(seed);
+            let volumes = paths.iter().cloned().zip(identities.clone()).collect();
+            let mut known = KnownVolumes { cluster: None, volumes };
+            let mut shuffled = identities.clone();
+            shuffled.shuffle(&mut random);
+            let mut found = Vec::from_iter(paths.iter().cloned().zip(shuffled));
+            found.shuffle(&mut random);
+            found.truncate(random.random_range(1..=8));
+            // A start finds all volumes at once, and a running server one by one.
+            for batch in found.chunks(random.random_range(1..=8)) {
+                known.record_found(&paths, batch);
+            }
+            assert!(found.iter().all(|(path, id)| known.volumes[path] == *id), "seed {seed}");
+            let mut expected = Vec::from_iter(known.volumes.into_values());
+            expected.sort();
+            assert_eq!(expected, identities, "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn a_path_whose_volume_is_served_elsewhere_stays_known_and_expects_none() {
+        let [a, b] = ["/a", "/b"].map(PathBuf::from);
+        let found = [(b.clone(), "1".to_owned())];
+        // Earlier releases have recorded both paths.
+        for before in [vec![&a], vec![&a, &b]] {
+            let volumes = before.into_iter().map(|path| (path.clone(), "1".to_owned())).collect();
+            let mut known = KnownVolumes { cluster: None, volumes };
+            known.record_found(&[a.clone(), b.clone()], &found);
+            assert!(known.volumes.contains_key(&a) && known.expected_at(&a).is_none());
+            known.record_found(std::slice::from_ref(&b), &found);
+            assert_eq!(known.volumes, found.clone().into());
+        }
+    }
 }

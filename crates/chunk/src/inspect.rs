@@ -10,9 +10,6 @@ use std::{
     sync::Arc,
 };
 
-/// The name of a volume that shares the top directory of its disk with other files.
-pub const DISK_VOLUME: &str = "_cairn-volume";
-
 /// The contents of a path.
 pub(crate) enum PathContents {
     Volume(VolumeIdentity),
@@ -78,7 +75,7 @@ pub(crate) fn is_new_disk(disk: &dyn Disk, path: &Path) -> bool {
 
 /// Whether a disk is mounted for the volume at a path.
 pub(crate) fn is_mount_point(disk: &dyn Disk, path: &Path) -> bool {
-    let path = path.parent().filter(|_| path.ends_with(DISK_VOLUME)).unwrap_or(path);
+    let path = model::absence::mount_point(path);
     match (disk.file_system(path), disk.file_system(&path.join(".."))) {
         (Ok(own), Ok(above)) => own.is_none() || own != above,
         _ => false,

@@ -35,7 +35,6 @@ pub use api::{grpc, http};
 pub use config::{ChunkDependencies, Config, RemoteConfig, VolumeConfig};
 pub use engine::{files, health};
 pub use error::{VolumeError, VolumeOpenError};
-pub use inspect::DISK_VOLUME;
 pub use jobs::{
     heartbeat::{
         DirectoryApi, DirectoryConnection, HeartbeatReply, RegistrationReply, VolumeHeartbeat,
@@ -43,6 +42,7 @@ pub use jobs::{
     },
     rebuild,
 };
+pub use model::absence::DISK_VOLUME;
 pub use server::ChunkServer;
 pub use state_file::CommittedEntry;
 pub use volume::{set::VolumeSet, wipe::OfflineVolume};

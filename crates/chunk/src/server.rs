@@ -72,6 +72,7 @@ impl ChunkServer {
             });
         }
         let reloader = VolumeSetReloader::new(volumes.clone(), context.clone(), config.volumes);
+        reloader.report_vanished().await?;
         let (reloader, time) = (Arc::new(reloader.into()), ClusterTime::default());
         let (address, context) = (config.address, Arc::new(context));
         Ok(Self {
@@ -86,8 +87,8 @@ impl ChunkServer {
     }
 
     /// Switches to this list of volumes. Healthy volumes are not disturbed; failed or unserved ones are reopened. An
-    /// empty mount point where a volume was becomes a new volume if the old identity is in `abandoned`, the volumes
-    /// that the cluster no longer expects back.
+    /// empty mount point where a volume was becomes a new volume only in place of one in `abandoned`, the identities
+    /// of the volumes that the cluster no longer expects back.
     ///
     /// # Errors
     /// The server's record of its volumes cannot be read or written.
@@ -121,8 +122,8 @@ impl ChunkServer {
             || self.volumes.all().iter().any(|volume| volume.health().problem().is_some())
     }
 
-    /// Opens the volumes whose disks are back, and formats each empty file system that is mounted at the path of a
-    /// volume whose identity is in `abandoned`.
+    /// Opens the volumes whose disks are back, and formats an empty file system for each missing volume whose
+    /// identity is in `abandoned`.
     ///
     /// # Errors
     /// The server's record of its volumes cannot be read or written.

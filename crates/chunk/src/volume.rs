@@ -133,14 +133,9 @@ impl Volume {
         timeout(SPACE_TIMEOUT, self.engine.space()).await.ok()?.ok()
     }
 
-    /// The ID of the volume's file system, unless the query times out.
-    pub async fn file_system(&self) -> Option<u64> {
-        if self.remote.is_some() {
-            return None;
-        }
-        let (disk, path) = (self.disk.clone(), self.config.path.clone());
-        let query = offload(&*self.disk, move || disk.file_system(&path));
-        timeout(SPACE_TIMEOUT, query).await.ok()?.ok().flatten()
+    /// The device number of the volume's file system, if that is known.
+    pub(crate) fn file_system(&self) -> Option<&str> {
+        Some(self.drive.device.as_str()).filter(|device| !device.is_empty())
     }
 
     /// Checks the disk's progress, and closes expired cached files. Called once a second.

@@ -1,6 +1,7 @@
 //! Renders verdicts, plans and next steps as text. All front ends use this module, so they agree.
 
 mod brief;
+pub(crate) mod disks;
 mod findings;
 mod goals;
 mod headline;
@@ -373,15 +374,4 @@ fn volume_arguments(volumes: &[VolumeId]) -> String {
 /// Formats a volume, as in `volume 12 (paris.r2.chunk4.c)`.
 fn volume_label(volume: &VolumeName) -> String {
     format!("volume {} ({})", volume.id, volume.location)
-}
-
-/// Describes a volume's disk with the details that are known, as in `the disk ST8000 with serial number ZA1 (/disks/c
-/// on paris.r2.chunk4)`.
-fn disk_label(volume: &VolumeName) -> String {
-    let Some(drive) = &volume.drive else { return format!("the disk of {}", volume_label(volume)) };
-    let part = |before: &str, text: &str| {
-        if text.is_empty() { String::new() } else { format!("{before}{text}") }
-    };
-    let (model, serial) = (part(" ", &drive.model), part(" with serial number ", &drive.serial));
-    format!("the disk{model}{serial} ({} on {})", drive.path, volume.location.host())
 }

@@ -1,30 +1,13 @@
 //! Findings: conditions in a cluster that need an operator's attention.
 
-use crate::{Kind, Room, Survey, WorkerHealth, health::is_target, successor};
-use model::{Administrative, Drive, Liveness, Location, PolicyName, Volume, VolumeId, Worker};
+mod volume_name;
+
+pub use volume_name::{Vacancy, VolumeName};
+
+use crate::{Kind, Room, Survey, WorkerHealth, health::is_target, rules::unserved, successor};
+use model::{Administrative, Class, Liveness, PolicyName, Volume, VolumeId, Worker};
 use serde::Serialize;
 use std::collections::BTreeMap;
-
-/// A volume, with everything that helps to find its disk.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct VolumeName {
-    /// The volume's ID.
-    pub id: VolumeId,
-    /// Its location.
-    pub location: Location,
-    /// The disk, if the chunk server reported it.
-    pub drive: Option<Drive>,
-}
-
-impl From<&Volume> for VolumeName {
-    fn from(volume: &Volume) -> Self {
-        Self {
-            id: volume.id,
-            location: volume.location.clone(),
-            drive: volume.standing.drive.clone(),
-        }
-    }
-}
 
 macro_rules! findings {
     ($($(#[$doc:meta])* $kind:ident = $name:literal { $($field:ident: $type:ty),* })*) => {
@@ -105,11 +88,14 @@ impl Survey {
     pub(crate) fn findings(&self, headroom: &Room, workers: &[WorkerHealth]) -> Vec<Finding> {
         let mut findings = Vec::new();
         for problem in &self.problems {
-            // A volume that is down has a finding of its own, which names the disk.
-            if problem.kind != Kind::VolumeDown {
+            // A volume that is down or missing has a finding of its own, which names the disk.
+            if !matches!(problem.kind, Kind::VolumeDown | Kind::VolumeLeftOut) {
                 let text = problem.text.clone();
                 findings.push(Finding::Problem { problem: problem.kind, text });
             }
+        }
+        for text in unserved::reports(&self.nodes) {
+            findings.push(Finding::Problem { problem: Kind::VolumeLeftOut, text });
         }
         for volume in self.volumes() {
             self.add_volume_findings(volume, &mut findings);
@@ -123,7 +109,8 @@ impl Survey {
         for (host, until) in self.pause_ends_by_host() {
             findings.push(Finding::HostPaused { host, until });
         }
-        self.add_needed_disks(&mut findings);
+        findings
+            .extend(self.map.volume_classes().into_iter().filter_map(|it| self.needed_disks(it)));
         let crowded = self.crowded();
         if crowded > 0 {
             findings.push(Finding::Crowded { metachunks: crowded });
@@ -162,20 +149,19 @@ impl Survey {
         ends
     }
 
-    fn add_needed_disks(&self, findings: &mut Vec<Finding>) {
+    fn needed_disks(&self, class: Option<&Class>) -> Option<Finding> {
         let is_in_service = |volume: &&Volume| {
             is_target(volume)
                 || volume.is_paused(self.time)
                 || volume.administrative == Administrative::Locked
         };
-        for class in self.map.volume_classes() {
-            let Some((policy, method)) = self.widest_policy(class) else { continue };
-            let in_service = self.pool(class).filter(is_in_service).count();
-            let lacking = method.width().saturating_sub(in_service);
-            if lacking > 0 {
-                findings.push(Finding::DiskNeeded { policy, lacking });
-            }
-        }
+        let (policy, method) = self.widest_policy(class)?;
+        let lacking = method.width().saturating_sub(self.pool(class).filter(is_in_service).count());
+        (lacking > 0).then_some(Finding::DiskNeeded { policy, lacking })
+    }
+
+    pub(crate) fn name_of(&self, volume: &Volume) -> VolumeName {
+        VolumeName::new(&self.map, volume)
     }
 
     fn add_volume_findings(&self, volume: &Volume, findings: &mut Vec<Finding>) {
@@ -184,20 +170,20 @@ impl Survey {
         }
         let comparisons = || self.partitions.values().map(|report| &report.comparison);
         if comparisons().any(|comparison| comparison.is_alarmed_by(volume)) {
-            findings.push(Finding::NamedInTrash { volume: volume.into() });
+            findings.push(Finding::NamedInTrash { volume: self.name_of(volume) });
         }
         if comparisons().any(|comparison| comparison.doubts(volume)) {
-            findings.push(Finding::OlderCopy { volume: volume.into() });
+            findings.push(Finding::OlderCopy { volume: self.name_of(volume) });
         }
         let last_passes = comparisons().filter_map(|comparison| comparison.last.as_ref());
         let unapproved = last_passes.filter(|pass| pass.epoch >= volume.standing.garbage_allowed);
         let held: u64 = unapproved.filter_map(|pass| pass.held.get(&volume.id)).sum();
         if held > 0 {
-            findings.push(Finding::GarbageHeld { volume: volume.into(), chunks: held });
+            findings.push(Finding::GarbageHeld { volume: self.name_of(volume), chunks: held });
         }
         if volume.vitals.slow {
             let latency_micros = volume.vitals.latency_micros;
-            findings.push(Finding::SlowVolume { volume: volume.into(), latency_micros });
+            findings.push(Finding::SlowVolume { volume: self.name_of(volume), latency_micros });
         }
     }
 
@@ -212,15 +198,27 @@ impl Survey {
             return None;
         }
         if (out || is_draining) && !is_replaced && self.can_spare(volume.id) && self.is_exact() {
-            return Some(Finding::VolumeEmpty { volume: volume.into(), out });
+            let name = self.name_of(volume);
+            let is_gone = out && volume.liveness == Liveness::Down;
+            let has_disk_to_pull = !name.shares_disk && !volume.is_unlisted();
+            let needs_successor =
+                name.vacancy.is_some() && self.needed_disks(volume.class()).is_some();
+            let has_step = !is_gone || has_disk_to_pull || needs_successor;
+            return has_step.then_some(Finding::VolumeEmpty { volume: name, out });
         }
         if volume.liveness == Liveness::Down && !volume.is_paused(self.time) {
             let since = volume.standing.down_since;
             let why = volume.trouble.clone();
-            return Some(Finding::VolumeDown { volume: volume.into(), out, since, chunks, why });
+            return Some(Finding::VolumeDown {
+                volume: self.name_of(volume),
+                out,
+                since,
+                chunks,
+                why,
+            });
         }
         if is_draining {
-            return Some(Finding::Draining { volume: volume.into(), chunks });
+            return Some(Finding::Draining { volume: self.name_of(volume), chunks });
         }
         None
     }

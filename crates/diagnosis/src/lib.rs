@@ -73,7 +73,7 @@ pub use advice::{
     pass_counts, problem_lines, recovery_problem, volume_state,
 };
 pub use explain::{Explanation, UsableChunks};
-pub use finding::{Finding, VolumeName};
+pub use finding::{Finding, Vacancy, VolumeName};
 pub use gateway_workers::GatewayWorker;
 pub use goal::{GoalPlan, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
@@ -84,7 +84,7 @@ pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::stall::{STALL_SECONDS, StallDetector, listing_stall_trouble, stall_trouble};
-pub use rules::unserved::unopened_volumes;
+pub use rules::unserved::{unopened_volumes, unused_path_text};
 pub use rules::writable::{
     MAX_NAMED_BUCKETS, PolicyUse, reached_quota, unwritable_after_lock, unwritable_policy,
 };

@@ -118,7 +118,7 @@ impl Survey {
         let others =
             self.pool(volume.class()).filter(|other| is_target(other) && other.id != volume.id);
         RebuildPlan {
-            volume: volume.into(),
+            volume: self.name_of(volume),
             load,
             is_up: volume.liveness == Liveness::Up,
             rate: self.settings.rate(Worker::Repair),
@@ -179,7 +179,7 @@ impl Survey {
         // The rate limit applies to each source and each target separately.
         let largest = selected().map(|volume| self.load(volume.id).bytes).max().unwrap_or(0);
         DrainPlan {
-            volumes: selected().map(Into::into).collect(),
+            volumes: selected().map(|volume| self.name_of(volume)).collect(),
             load,
             rate,
             seconds: largest.max(load.bytes / others().count().max(1) as u64).checked_div(rate),

@@ -15,7 +15,6 @@ use model::{
     Administrative, ClusterMap, Liveness, NodeId, PartitionId, Policy, PolicyName, Volume,
 };
 use std::collections::BTreeSet;
-use unserved::MissingVolume;
 use writable::PolicyUse;
 
 /// A metadata node's response to a status request.
@@ -174,14 +173,14 @@ impl ProblemFinder<'_> {
 
     /// Finds configured volumes that their chunk server does not serve ("left out", unrelated to the state "out").
     fn check_unserved_volumes(&mut self) {
-        let reported = self.nodes.iter().flat_map(|n| n.left_out.iter().cloned());
-        for why in reported.collect::<BTreeSet<String>>() {
-            let text = match MissingVolume::of(self.map, &why) {
-                // The cluster has done with that disk, as it would have without a restart of the server.
-                Some(missing) if missing.is_out() && self.is_rebuilt(missing.volume) => continue,
-                Some(missing) => missing.text(),
-                None => why.clone(),
-            };
+        let map = self.map;
+        for volume in &map.volumes {
+            let Some(empty) = volume.empty_path() else { continue };
+            if volume.administrative != Administrative::Out || !self.is_rebuilt(volume) {
+                self.report(Kind::VolumeLeftOut, unserved::missing_volume_text(map, volume, empty));
+            }
+        }
+        for text in unserved::reports(self.nodes.iter().copied()) {
             self.report(Kind::VolumeLeftOut, text);
         }
     }

@@ -187,8 +187,8 @@ pub(crate) fn is_in(volume: &Volume, domain: &str) -> bool {
     volume.location.host() == domain || volume.location.domains().any(|name| name == domain)
 }
 
-/// The volume that replaced a down volume at its path or location. Callers then give no advice about the old volume's
-/// disk, because that advice would point to the new disk.
+/// The volume that is now at the path or the location of a down volume, unless the server still keeps a path free for
+/// the old one.
 pub fn successor<'a>(map: &'a ClusterMap, old: &Volume) -> Option<&'a Volume> {
     let path = |volume: &Volume| volume.standing.drive.as_ref().map(|drive| drive.path.clone());
     let is_at_same_place = |volume: &Volume| {
@@ -196,8 +196,10 @@ pub fn successor<'a>(map: &'a ClusterMap, old: &Volume) -> Option<&'a Volume> {
             || (volume.location.host() == old.location.host()
                 && path(volume).is_some_and(|new| !new.is_empty() && Some(new) == path(old)))
     };
-    let candidates = map.volumes.iter().filter(|_| old.liveness == Liveness::Down);
-    candidates.rev().find(|volume| {
+    if old.liveness == Liveness::Up || old.empty_path().is_some() {
+        return None;
+    }
+    map.volumes.iter().rev().find(|volume| {
         volume.administrative != Administrative::Out
             && (volume.id > old.id || volume.liveness == Liveness::Up)
             && is_at_same_place(volume)

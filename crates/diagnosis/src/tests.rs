@@ -1,5 +1,6 @@
 //! Tests of the problem rules, on synthetic cluster maps and reports.
 
+mod disks;
 mod goals;
 mod health;
 mod hosts;
@@ -187,33 +188,6 @@ fn a_default_policy_that_cannot_be_written_is_a_problem() {
     assert!(reported[0].text.contains("needs 6 volumes, and has 1"), "{reported:?}");
     map.volumes.clear();
     assert_eq!(kinds(&map, &nodes()), [NoVolumes]);
-}
-
-#[test]
-fn a_missing_disk_is_named_by_its_volume() {
-    let mut map = map();
-    map.volumes[2].liveness = Liveness::Down;
-    let report = format!(
-        "chunk server 10.0.0.3:7000 is not serving a volume: /c held the volume {:032x}, which is \
-         not there now; mount its disk",
-        3
-    );
-    let mut nodes = nodes();
-    nodes[0].left_out = vec![report.clone()];
-    let text = |map: &ClusterMap| {
-        let mut found = problems(map, &reports(&nodes)).into_iter();
-        found.find(|problem| problem.kind == VolumeLeftOut).map(|problem| problem.text)
-    };
-    assert!(text(&map).unwrap().ends_with("`cairn volume rebuild 3 --no-wait`"));
-    let left_out = [report].into();
-    assert_eq!(unopened_volumes(&map, &left_out), [VolumeId(3)]);
-
-    // Another volume of the server may still be registering.
-    map.volumes[3] = Volume { id: VolumeId(4), identity: "4".into(), ..map.volumes[2].clone() };
-    assert_eq!(unopened_volumes(&map, &left_out), []);
-    map.volumes[2].administrative = Administrative::Out;
-    assert_eq!(unopened_volumes(&map, &left_out), []);
-    assert!(text(&map).unwrap().contains("To add a disk"));
 }
 
 #[test]

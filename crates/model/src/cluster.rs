@@ -1,6 +1,8 @@
 //! The layout of a cluster: the cluster map, its metadata nodes, and its volumes with their locations, classes and
 //! status.
 
+pub mod absence;
+pub(crate) mod capacity;
 pub(crate) mod class;
 pub(crate) mod goal;
 pub(crate) mod location;

@@ -44,6 +44,8 @@ pub use auth::token::TokenKind;
 pub use auth::user::{KeyHash, Right, Role, User, UserKey, UserName};
 pub use backoff::Backoff;
 pub use clock_and_random::{Clock, Random};
+pub use cluster::absence::{self, Absence, EmptyPath};
+pub use cluster::capacity::Capacity;
 pub use cluster::class::{Class, VolumeKind, most_common};
 pub use cluster::goal::{Failures, Goal, Goals, Spread};
 pub use cluster::location::Location;

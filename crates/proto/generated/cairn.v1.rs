@@ -700,6 +700,9 @@ pub struct Vitals {
     /// The exhausted resource, if the volume is full.
     #[prost(string, optional, tag = "10")]
     pub shortage: ::core::option::Option<::prost::alloc::string::String>,
+    /// Metadata nodes set this if the volume's server runs without the volume.
+    #[prost(message, optional, tag = "20")]
+    pub absence: ::core::option::Option<Absence>,
 }
 /// Nested message and enum types in `Vitals`.
 pub mod vitals {
@@ -721,6 +724,31 @@ pub mod vitals {
         #[prost(string, optional, tag = "7")]
         pub trouble: ::core::option::Option<::prost::alloc::string::String>,
     }
+}
+/// What is known of a volume whose server runs without it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Absence {
+    /// The path that the server keeps free for the volume, or for its replacement.
+    #[prost(message, optional, tag = "1")]
+    pub empty_path: ::core::option::Option<EmptyPath>,
+    /// The number of the server's paths that fail to open.
+    #[prost(uint32, tag = "2")]
+    pub unopened_paths: u32,
+}
+/// A configured path that had a volume, and has none now.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EmptyPath {
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    /// The missing volume for which the path is kept free; empty if there is none.
+    #[prost(string, tag = "2")]
+    pub identity: ::prost::alloc::string::String,
+    /// Whether an empty file system is mounted there.
+    #[prost(bool, tag = "3")]
+    pub has_new_disk: bool,
+    /// Whether the path is on the file system of a working volume.
+    #[prost(bool, tag = "4")]
+    pub is_beside_volumes: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WorkerSetting {
@@ -4581,6 +4609,9 @@ pub struct HeartbeatRequest {
     /// What these volumes remember of the partitions' logs.
     #[prost(message, repeated, tag = "6")]
     pub remembered: ::prost::alloc::vec::Vec<CommittedEntry>,
+    /// The paths that have lost their volume. `left_out` does not repeat them.
+    #[prost(message, repeated, tag = "20")]
+    pub empty_paths: ::prost::alloc::vec::Vec<EmptyPath>,
 }
 /// Nested message and enum types in `HeartbeatRequest`.
 pub mod heartbeat_request {

@@ -112,7 +112,8 @@ fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
     server.wait_for_problem("mount");
     wait_for_state(store, id, "down, in");
     let notes = run(store, &format!("volume rebuild {id} --no-wait")).ok().stderr;
-    assert!(notes.contains("not a mount point"), "{notes}");
+    let directory_step = format!("touch {}/wiped", volumes[2].display());
+    assert!(notes.contains(&directory_step), "{notes}");
     eventually("the unused path is logged", TIMEOUT, || {
         server.daemon.log().contains("stays unused").then_some(())
     });
@@ -120,10 +121,7 @@ fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
     put(&scene, store, "THREECOPIES", 10..20);
     let health = wait_for_verdict(store, "reduced");
     assert!(has_finding(&health, "disk_needed"), "{health}");
-    assert!(
-        health["advice"].to_string().contains(&format!("({} on host)", volumes[2].display())),
-        "{health}"
-    );
+    assert!(health["advice"].to_string().contains(&directory_step), "{health}");
     server.reload(&volumes);
     assert_eq!(
         std::fs::read_dir(&volumes[2]).unwrap().count(),

@@ -63,7 +63,7 @@ def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_pa
         tab.check("rebuild")
         tab.press_by_keyboard("Start the rebuild")
         tab.says("nothing on it is needed")
-        tab.says(f"Mount the new one at {tmp_path / places[0]}")
+        tab.says(f"touch {tmp_path / places[0]}/wiped")
 
         # The old path would have to be a mount point.
         (tmp_path / "new").mkdir()
@@ -78,7 +78,8 @@ def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_pa
         tab.check("volume")
         tab.press_by_keyboard("Start the drain")
         tab.press_by_keyboard("Remove the volume")
-        tab.says("You can pull the disk")
+        tab.says("nothing on it is needed")
+        tab.says("Leave the disk in host")
         assert server.cli("volume", "show", str(old))["load"]["chunks"] == 0
         tab.press_by_keyboard("Health")
         shows_the_verdict("with no known damage")

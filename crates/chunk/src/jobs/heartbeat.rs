@@ -167,8 +167,6 @@ struct RegistrationState {
     score: ScoreTracker,
     /// The last known space of the volume's file system.
     file_system_space: Option<DiskSpace>,
-    /// How many volumes of this server are on that file system.
-    volumes_on_file_system: u64,
     /// The volume's share of that space.
     space: Option<DiskSpace>,
     registered: bool,
@@ -194,7 +192,7 @@ impl HeartbeatSender {
     pub(crate) async fn run(&mut self) -> Error {
         let mut pause = HEARTBEAT_INTERVAL;
         loop {
-            self.sync_states().await;
+            self.sync_states();
             if self.volumes.generation.switch_if_due(&self.volumes.all()).await {
                 for (_, state) in &mut self.states {
                     (state.registered, state.request, state.retry_at) = (false, None, None);
@@ -234,7 +232,7 @@ impl HeartbeatSender {
     }
 
     /// Updates `states` to match the volumes that are served now.
-    async fn sync_states(&mut self) {
+    fn sync_states(&mut self) {
         let volumes = self.volumes.all();
         if volumes
             .iter()
@@ -243,13 +241,14 @@ impl HeartbeatSender {
         {
             return;
         }
-        let sharers = count_volumes_per_file_system(&volumes).await;
         let mut before = std::mem::take(&mut self.states);
-        for (volume, sharers) in volumes.into_iter().zip(sharers) {
+        for volume in volumes {
             let known = before.iter().position(|(old, _)| Arc::ptr_eq(old, &volume));
             let state = known.map(|at| before.swap_remove(at).1).unwrap_or_default();
-            self.states
-                .push((volume, RegistrationState { volumes_on_file_system: sharers, ..state }));
+            self.states.push((volume, state));
+        }
+        for (closed, _) in before {
+            publish_space(&closed, DiskSpace::default());
         }
     }
 
@@ -296,17 +295,20 @@ impl HeartbeatSender {
             async move { if is_due { volume.space().await } else { None } }
         });
         let spaces = join_all(queries.collect::<Vec<_>>()).await;
+        let volumes = Vec::from_iter(self.states.iter().map(|(volume, _)| volume.clone()));
         let states = self.states.iter_mut().zip(spaces);
         states
             .map(|((volume, state), space)| {
-                let sharers = state.volumes_on_file_system;
+                let sharers = sharers_of(volume, &volumes);
+                let has_share = sharers.iter().any(|other| Arc::ptr_eq(other, volume));
+                let sharers = sharers.len().max(1) as u64;
                 state.file_system_space = space.or(state.file_system_space);
                 let measured = state.file_system_space.unwrap_or_default();
                 // Volumes that share a file system divide its space, so that it is counted once.
                 let DiskSpace { total, free, .. } = measured;
                 state.space =
                     Some(DiskSpace { total: total / sharers, free: free / sharers, ..measured });
-                let space = state.space();
+                publish_space(volume, if has_share { state.space() } else { DiskSpace::default() });
                 let health = volume.health();
                 let inputs = ScoreInputs {
                     space: measured,
@@ -323,8 +325,6 @@ impl HeartbeatSender {
                 health.set_full_reason(state.score.full_reason());
                 let path = volume.path().display().to_string();
                 let gauge = |name: &'static str| metrics::gauge!(name, "volume" => path.clone());
-                gauge("cairn_volume_free_bytes").set(space.free as f64);
-                gauge("cairn_volume_capacity_bytes").set(space.total as f64);
                 gauge("cairn_volume_score").set(f64::from(score));
                 gauge("cairn_volume_chunks").set(volume.chunks() as f64);
                 score
@@ -480,8 +480,7 @@ impl RegistrationState {
             Ok(RegistrationReply { id, cluster, is_provisional }) => {
                 let before = std::mem::take(self);
                 self.location = before.location;
-                (self.score, self.volumes_on_file_system) =
-                    (before.score, before.volumes_on_file_system);
+                self.score = before.score;
                 (self.file_system_space, self.space) = (before.file_system_space, before.space);
                 (self.registered, self.was_registered) = (true, true);
                 match volume.assign_id(id, cluster).await {
@@ -532,19 +531,23 @@ fn is_unauthenticated(error: &Error) -> bool {
     error.kind == ErrorKind::Unauthenticated
 }
 
-/// For each volume, the number of volumes that share its file system.
-async fn count_volumes_per_file_system(volumes: &[Arc<Volume>]) -> Vec<u64> {
-    let file_systems = join_all(volumes.iter().map(|v| v.file_system())).await;
-    let sharers = file_systems.iter().map(|this| match this {
-        Some(_) => file_systems.iter().filter(|other| *other == this).count() as u64,
-        None => 1,
-    });
-    let sharers: Vec<u64> = sharers.collect();
-    for (volume, sharers) in volumes.iter().zip(&sharers).filter(|(_, n)| **n > 1) {
-        let path = volume.path().display();
-        tracing::info!(%path, sharers, "the volume shares its file system with others; each reports its share of the space");
+/// The volumes that divide the space of a volume's file system: those that work, or all if none does.
+fn sharers_of<'a>(volume: &Arc<Volume>, volumes: &'a [Arc<Volume>]) -> Vec<&'a Arc<Volume>> {
+    let mut sharers = Vec::from_iter(volumes.iter().filter(|other| match volume.file_system() {
+        Some(_) => other.file_system() == volume.file_system(),
+        None => Arc::ptr_eq(other, volume),
+    }));
+    let works = |other: &&Arc<Volume>| other.health().problem().is_none();
+    if sharers.iter().any(works) {
+        sharers.retain(works);
     }
     sharers
+}
+
+fn publish_space(volume: &Volume, space: DiskSpace) {
+    let path = volume.path().display().to_string();
+    metrics::gauge!("cairn_volume_free_bytes", "volume" => path.clone()).set(space.free as f64);
+    metrics::gauge!("cairn_volume_capacity_bytes", "volume" => path).set(space.total as f64);
 }
 
 /// Applies the timeout to a call to the directory.

@@ -1,22 +1,25 @@
 //! Changes the volumes of a running server.
 
+mod replacements;
 mod returns;
 
-use super::probe::{VOLUME_MISSING, VOLUME_REPLACED, VOLUME_UNREADABLE};
+use super::probe::{VOLUME_MISSING, VOLUME_REPLACED, VOLUME_UNREADABLE, check_identity};
 use crate::{
     VolumeConfig, VolumeOpenError,
     identity::KnownVolumes,
-    inspect::{PathContents, inspect_path, is_mount_point},
+    inspect::{PathContents, inspect_path},
     volume::{
         Volume,
         open::OpenContext,
         set::VolumeSet,
-        startup::{FORMAT_TIMEOUT, OPEN_TIMEOUT, SLOW_DISK_ADVICE, slow_disk_error},
+        startup::{FORMAT_TIMEOUT, OPEN_TIMEOUT, SLOW_DISK_ADVICE, paths_of, slow_disk_error},
     },
 };
 use disk::offload;
 use futures::future::join_all;
+use model::{EmptyPath, absence::new_disk_step};
 use parking_lot::Mutex;
+use replacements::IdlePath;
 use returns::{PathState, ReturnTracker};
 use std::{
     collections::BTreeSet,
@@ -56,13 +59,14 @@ impl VolumeSetReloader {
 
     /// Closes the volumes that are no longer configured, have failed or were unmounted, and opens those that are not
     /// served. A volume that fails to open is skipped, whatever the reason. `abandoned` has the identities of the
-    /// volumes that are marked out or moved to another server, whose paths may get a new disk.
+    /// volumes that are marked out or moved to another server, which new disks may replace.
     pub(crate) async fn reload(
         &mut self,
         configured: &[VolumeConfig],
         abandoned: &BTreeSet<String>,
     ) -> Result<(), VolumeOpenError> {
-        let context = self.current_context().await?;
+        let mut context = self.current_context().await?;
+        let stored = context.known.clone();
         self.configured = configured.to_vec();
         self.returns = ReturnTracker::default();
         let (volumes, served) = (&self.volumes, self.volumes.all());
@@ -80,7 +84,16 @@ impl VolumeSetReloader {
                 *volume.location.lock() = config.location.clone();
             }
         }
-        self.open_missing(context, configured, abandoned).await
+        let idle = self.look_at_idle_paths().await;
+        let found = idle.iter().filter_map(|idle| match &idle.state {
+            PathState::Volume(identity) => Some((idle.config.path.clone(), identity.clone())),
+            _ => None,
+        });
+        context.known.follow_moves(&paths_of(configured), &Vec::from_iter(found));
+        for config in configured {
+            self.open_and_record(&mut context, config).await;
+        }
+        self.settle(context, &stored, idle, abandoned).await
     }
 
     pub(crate) fn configured(&self) -> &[VolumeConfig] {
@@ -90,7 +103,7 @@ impl VolumeSetReloader {
     /// Stops serving a path, and drops it from the server's record of its volumes.
     pub(crate) async fn forget(&mut self, path: &Path) -> Result<(), VolumeOpenError> {
         let OpenContext { mut known, dependencies, data_dir, .. } = self.current_context().await?;
-        let identity = known.volumes.remove(path);
+        let identity = known.volumes.remove(path).filter(|identity| !identity.is_empty());
         known.volumes.retain(|_, other| Some(&*other) != identity.as_ref());
         let disk = dependencies.disk.clone();
         offload(&*dependencies.disk, move || known.write(&*disk, &data_dir)).await?;
@@ -98,75 +111,145 @@ impl VolumeSetReloader {
         for volume in self.volumes.all().iter().filter(|volume| volume.path() == path) {
             self.volumes.release(volume, None, OPEN_TIMEOUT).await;
         }
-        self.volumes.change(|opened| opened.unserved.retain(|(other, _)| other != path));
+        self.volumes.change(|opened| {
+            opened.unserved.retain(|(other, _)| other != path);
+            opened.empty_paths.retain(|empty| Path::new(&empty.path) != path);
+        });
         Ok(())
     }
 
-    /// Opens the volumes whose disks are back, and adds the replacement disks at the paths of `abandoned` volumes.
-    /// Touches no other volume.
+    /// Opens the volumes whose disks are back, and the new disks that replace `abandoned` volumes. Touches no other
+    /// volume.
     pub(crate) async fn open_mounted_disks(
         &mut self,
         abandoned: &BTreeSet<String>,
     ) -> Result<(), VolumeOpenError> {
-        let context = self.current_context().await?;
-        let mut mounted = Vec::new();
-        for config in self.configured.iter().filter(|other| other.remote.is_none()) {
+        let mut context = self.current_context().await?;
+        let stored = context.known.clone();
+        for volume in self.volumes.all() {
+            self.returns.record_opened(volume.path());
+        }
+        let idle = self.look_at_idle_paths().await;
+        for IdlePath { config, state, .. } in &idle {
             let path = &config.path;
-            let old = self.volumes.all().into_iter().find(|volume| volume.path() == path);
-            if old.is_some() {
-                self.returns.record_opened(path);
-            }
-            // Keep a volume that has not failed: repairs may need the last copies on a disk that is read-only, or
-            // hangs for a while.
-            if old.as_ref().is_some_and(|volume| volume.health().failed().is_none()) {
-                continue;
-            }
-            let Some(state) = self.look_at(path).await else { continue };
-            let at_failure = self.state_at_failure(path, old.as_deref());
-            let has_returned = self.returns.has_returned(path, at_failure, &state);
-            let abandoned_here =
-                context.known.volumes.get(path).filter(|identity| abandoned.contains(*identity));
-            let is_replaced = abandoned_here.is_some() && state == PathState::NewDisk;
-            if has_returned || is_replaced || self.returns.take_retry(path, &state) {
-                self.release_failed(&context, path, &state).await;
-                mounted.push(config.clone());
-            } else if let Some(identity) = abandoned_here
-                && self.logged_unused.insert(identity.clone())
+            let at_failure = self.state_at_failure(path, state);
+            if self.returns.has_returned(path, at_failure, state)
+                || self.returns.take_retry(path, state)
             {
-                tracing::warn!(
-                    "{} stays unused until an empty file system is mounted there. To use a \
-                     directory that is not a mount point, remove the path from {} and reload the server",
-                    path.display(),
-                    KnownVolumes::path(&context.data_dir).display()
-                );
+                self.release_failed(path, state).await;
+                self.open_and_record(&mut context, config).await;
             }
         }
-        self.open_missing(context, &mounted, abandoned).await
+        self.settle(context, &stored, idle, abandoned).await
+    }
+
+    /// Reports the paths that the start has found empty, so that the first heartbeat has them.
+    pub(crate) async fn report_vanished(&self) -> Result<(), VolumeOpenError> {
+        let vanished = self.configured.iter().filter(|config| self.has_vanished(&config.path));
+        let idle = join_all(vanished.map(|config| self.look_at(config))).await;
+        if !idle.is_empty() {
+            let known = self.current_context().await?.known;
+            self.report_empty_paths(&known, &Vec::from_iter(idle.into_iter().flatten()));
+        }
+        Ok(())
+    }
+
+    /// Ends a pass in which the disks that are back have been opened: adds the new disks, reports the paths that stay
+    /// empty, and saves the record if it differs from the `stored` one.
+    async fn settle(
+        &mut self,
+        mut context: OpenContext,
+        stored: &KnownVolumes,
+        mut idle: Vec<IdlePath>,
+        abandoned: &BTreeSet<String>,
+    ) -> Result<(), VolumeOpenError> {
+        // A volume that was slow at the start may have opened at another path than the recorded one.
+        let working = self.working_volumes();
+        let found = working.iter().map(|it| (it.path().to_owned(), it.identity().identity));
+        context.known.record_found(&paths_of(&self.configured), &Vec::from_iter(found));
+        idle.retain(|idle| working.iter().all(|volume| volume.path() != idle.config.path));
+        for new in &idle {
+            let Some(replaced) = new.replaces(&idle, &context.known, abandoned) else { continue };
+            let mut attempt = context.clone();
+            attempt.known.give_way(&new.config.path, replaced);
+            self.release_failed(&new.config.path, &new.state).await;
+            if self.open_and_record(&mut attempt, &new.config).await {
+                context = attempt;
+            }
+        }
+        self.report_empty_paths(&context.known, &idle);
+        for IdlePath { config, .. } in idle.iter().filter(|it| it.state == PathState::NoVolume) {
+            if let Some(identity) = context.known.expected_at(&config.path)
+                && abandoned.contains(identity)
+                && self.logged_unused.insert(identity.to_owned())
+            {
+                let step = new_disk_step(&config.path);
+                tracing::warn!("{} stays unused: {step}", config.path.display());
+            }
+        }
+        let OpenContext { known, dependencies, data_dir, .. } = context;
+        if known == *stored {
+            return Ok(());
+        }
+        let disk = dependencies.disk.clone();
+        offload(&*dependencies.disk, move || known.write(&*disk, &data_dir)).await
+    }
+
+    fn report_empty_paths(&self, known: &KnownVolumes, idle: &[IdlePath]) {
+        let empty =
+            idle.iter().filter(|it| matches!(it.state, PathState::NoVolume | PathState::NewDisk));
+        let empty_paths = empty.filter_map(|idle| {
+            Some(EmptyPath {
+                path: idle.config.path.display().to_string(),
+                identity: known.volumes.get(&idle.config.path)?.clone(),
+                has_new_disk: idle.state == PathState::NewDisk,
+                is_beside_volumes: idle.is_beside_volumes,
+            })
+        });
+        self.volumes.change(|opened| opened.empty_paths = empty_paths.collect());
+    }
+
+    /// The local volumes that have not failed. Repairs may need the last copies on a disk that is read-only, or hangs for
+    /// a while, so such a volume counts.
+    fn working_volumes(&self) -> Vec<Arc<Volume>> {
+        let mut volumes = self.volumes.all();
+        volumes.retain(|volume| volume.remote.is_none() && volume.health().failed().is_none());
+        volumes
+    }
+
+    fn has_vanished(&self, path: &Path) -> bool {
+        let is_vanished =
+            |error: &VolumeOpenError| matches!(error, VolumeOpenError::Vanished { .. });
+        self.volumes.unserved().iter().any(|(other, error)| other == path && is_vanished(error))
     }
 
     /// What was at a path when its volume failed or could not be opened, if that was the cause.
-    fn state_at_failure(&self, path: &Path, failed: Option<&Volume>) -> Option<PathState> {
-        let Some(volume) = failed else {
-            let (_, error) =
-                self.volumes.unserved().into_iter().find(|(other, _)| other == path)?;
-            let has_vanished = matches!(*error, VolumeOpenError::Vanished { .. });
-            return has_vanished.then_some(PathState::NoVolume);
+    fn state_at_failure(&self, path: &Path, now: &PathState) -> Option<PathState> {
+        let Some(volume) = self.volumes.all().into_iter().find(|it| it.path() == path) else {
+            return self.has_vanished(path).then_some(PathState::NoVolume);
         };
+        let own = PathState::Volume(volume.identity().identity);
         match volume.health().failed()? {
             VOLUME_MISSING | VOLUME_REPLACED => Some(PathState::NoVolume),
             reason if reason.starts_with(VOLUME_UNREADABLE) => Some(PathState::Unreadable),
-            _ => None,
+            // Another disk may have been mounted there before the first look.
+            _ => (*now != own).then_some(own),
         }
     }
 
     /// Releases the failed volume at a path, and the one whose disk has moved there from another path.
-    async fn release_failed(&self, context: &OpenContext, path: &Path, state: &PathState) {
-        for volume in self.volumes.all().iter().filter(|it| it.health().failed().is_some()) {
-            if volume.path() == path {
-                self.volumes.release(volume, None, OPEN_TIMEOUT).await;
-            } else if *state == PathState::Volume(volume.identity().identity) {
-                let reason = context.vanished_error(volume.path());
-                self.volumes.release(volume, Some(reason), OPEN_TIMEOUT).await;
+    async fn release_failed(&self, path: &Path, state: &PathState) {
+        for volume in self.volumes.all() {
+            let has_moved =
+                volume.path() != path && *state == PathState::Volume(volume.identity().identity);
+            if has_moved {
+                // Its probe may not have noticed yet.
+                let _ = timeout(OPEN_TIMEOUT, check_identity(&volume)).await;
+            }
+            if volume.health().failed().is_some() && (has_moved || volume.path() == path) {
+                let reason =
+                    has_moved.then(|| VolumeOpenError::Vanished { path: volume.path().into() });
+                self.volumes.release(&volume, reason, OPEN_TIMEOUT).await;
             }
         }
     }
@@ -183,52 +266,57 @@ impl VolumeSetReloader {
         Ok(context)
     }
 
+    /// The configured paths of disks without a working volume, as far as they respond.
+    async fn look_at_idle_paths(&self) -> Vec<IdlePath> {
+        let working = self.working_volumes();
+        let idle = self.configured.iter().filter(|config| {
+            config.remote.is_none() && working.iter().all(|volume| volume.path() != config.path)
+        });
+        join_all(idle.map(|config| self.look_at(config))).await.into_iter().flatten().collect()
+    }
+
     /// `None` if the disk does not respond.
-    async fn look_at(&self, path: &Path) -> Option<PathState> {
+    async fn look_at(&self, config: &VolumeConfig) -> Option<IdlePath> {
         let (disk, inspecting) = (self.context.dependencies.disk.clone(), self.inspecting.clone());
-        let path = path.to_owned();
-        if !inspecting.lock().insert(path.clone()) {
+        let (config, data_dir) = (config.clone(), self.context.data_dir.clone());
+        let working = self.working_volumes();
+        let in_use = Vec::from_iter(working.iter().map(|volume| volume.drive.device.clone()));
+        if !inspecting.lock().insert(config.path.clone()) {
             return None;
         }
         let check = offload(&*self.context.dependencies.disk, move || {
-            let state = PathState::of(&*disk, &path);
-            inspecting.lock().remove(&path);
-            state
+            let state = PathState::of(&*disk, &config.path);
+            // The directory may be missing.
+            let file_system = |path: &Path| {
+                path.ancestors().map(|dir| disk.hardware(dir).device).find(|it| !it.is_empty())
+            };
+            let own = file_system(&config.path);
+            let is_beside_volumes = own.as_ref().is_some_and(|own| in_use.contains(own));
+            let is_beside_data_dir = own.is_some() && own == file_system(&data_dir);
+            inspecting.lock().remove(&config.path);
+            IdlePath { config, state, is_beside_volumes, is_beside_data_dir }
         });
         timeout(OPEN_TIMEOUT, check).await.ok()
     }
 
-    /// Opens the configured volumes that are not served, and records them in the data directory.
-    async fn open_missing(
-        &self,
-        mut context: OpenContext,
-        configured: &[VolumeConfig],
-        abandoned: &BTreeSet<String>,
-    ) -> Result<(), VolumeOpenError> {
-        let known_before = context.known.clone();
-        for config in configured {
-            let (path, served) = (&config.path, self.volumes.all());
-            if served.iter().any(|volume| volume.path() == path) {
-                continue;
-            }
-            let opening =
-                timeout(FORMAT_TIMEOUT, open(context.clone(), config, &served, abandoned)).await;
-            let outcome = opening.unwrap_or_else(|_| {
-                Err(slow_disk_error("open", path, FORMAT_TIMEOUT, SLOW_DISK_ADVICE))
-            });
-            if let Ok(volume) = &outcome {
-                context.known.volumes.insert(path.clone(), volume.identity().identity);
-            }
-            self.volumes.change(|opened| opened.record_open(path, outcome));
+    /// Opens the volume at a path unless one is served there, and enters it in the context's record. Returns whether
+    /// a volume was opened.
+    async fn open_and_record(&self, context: &mut OpenContext, config: &VolumeConfig) -> bool {
+        let (path, served) = (&config.path, self.volumes.all());
+        if served.iter().any(|volume| volume.path() == path) {
+            return false;
         }
-        let OpenContext { known, dependencies, data_dir, .. } = context;
-        if known != known_before {
-            offload(&*dependencies.disk.clone(), move || {
-                known.write(&*dependencies.disk, &data_dir)
-            })
-            .await?;
+        let opening = timeout(FORMAT_TIMEOUT, open(context, config, &served)).await;
+        let outcome = opening.unwrap_or_else(|_| {
+            Err(slow_disk_error("open", path, FORMAT_TIMEOUT, SLOW_DISK_ADVICE))
+        });
+        if let Ok(volume) = &outcome {
+            let found = [(path.clone(), volume.identity().identity)];
+            context.known.record_found(&paths_of(&self.configured), &found);
         }
-        Ok(())
+        let is_open = outcome.is_ok();
+        self.volumes.change(|opened| opened.record_open(path, outcome));
+        is_open
     }
 }
 
@@ -253,25 +341,15 @@ async fn should_stay_open(
 }
 
 async fn open(
-    mut context: OpenContext,
+    context: &OpenContext,
     config: &VolumeConfig,
     served: &[Arc<Volume>],
-    abandoned: &BTreeSet<String>,
 ) -> Result<Volume, VolumeOpenError> {
     if let Some(bucket) = &config.remote {
         return context.open_remote(config, bucket).await;
     }
-    let path = &config.path;
-    // Require a mount point, or an unmounted disk would become a new volume on the system disk.
-    let is_abandoned = context.known.volumes.get(path).is_some_and(|old| abandoned.contains(old));
-    let (disk, task_path) = (context.dependencies.disk.clone(), path.clone());
-    if is_abandoned
-        && offload(&*context.dependencies.disk, move || is_mount_point(&*disk, &task_path)).await
-    {
-        context.known.volumes.remove(path);
-    }
     let others: Vec<_> =
         served.iter().map(|volume| (volume.path().to_owned(), volume.identity())).collect();
-    let identity = context.identify(path, &others).await?;
+    let identity = context.identify(&config.path, &others).await?;
     context.open(config, identity).await
 }

@@ -61,7 +61,9 @@ impl OpenContext {
             PathContents::Volume(identity) => identity,
             PathContents::Wiped => self.format(path).await?,
             // The mount point of an unmounted disk may contain stray files.
-            _ if self.is_known(path) => return Err(self.vanished_error(path)),
+            _ if self.is_known(path) => {
+                return Err(VolumeOpenError::Vanished { path: path.into() });
+            }
             PathContents::Empty | PathContents::HalfFormatted => self.format(path).await?,
             PathContents::Foreign => return Err(VolumeOpenError::NotEmpty { path: path.into() }),
         };
@@ -90,21 +92,13 @@ impl OpenContext {
             let (path, other) = (path.into(), other.clone());
             return Err(VolumeOpenError::Duplicate { path, other, identity: identity.identity });
         }
-        if let Some(before) = self.known.volumes.get(path)
-            && *before != identity.identity
+        if let Some(before) = self.known.expected_at(path)
+            && before != identity.identity
         {
             let (path, now) = (path.display(), &identity.identity);
-            tracing::warn!(%path, before, now, "this path held another volume before");
+            tracing::warn!(%path, before, now, "another volume was expected at this path");
         }
         Ok(identity)
-    }
-
-    pub(crate) fn vanished_error(&self, path: &Path) -> VolumeOpenError {
-        VolumeOpenError::Vanished {
-            path: path.into(),
-            identity: self.known.volumes.get(path).cloned().unwrap_or_default(),
-            record_file: KnownVolumes::path(&self.data_dir),
-        }
     }
 
     async fn format(&self, path: &Path) -> Result<VolumeIdentity, VolumeOpenError> {

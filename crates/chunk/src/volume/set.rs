@@ -2,9 +2,14 @@
 
 use super::{Volume, generation::GenerationFence, startup::VolumeLists};
 use crate::{VolumeError, VolumeOpenError};
-use model::VolumeId;
+use model::{EmptyPath, VolumeId};
 use parking_lot::RwLock;
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 /// The volumes of a server. A new volume gets its ID later, when it registers.
 pub struct VolumeSet {
@@ -42,12 +47,26 @@ impl VolumeSet {
 
     /// Why volumes are not served, one sentence each for operators.
     pub fn unserved_reasons(&self) -> Vec<String> {
-        let why =
-            |(_, error): (PathBuf, Arc<VolumeOpenError>)| match std::error::Error::source(&error) {
-                Some(source) => format!("{error}: {source}"),
-                None => error.to_string(),
-            };
-        self.unserved().into_iter().map(why).collect()
+        self.unserved().iter().map(|(_, error)| describe(error)).collect()
+    }
+
+    /// The paths that have lost their volume, and the reasons why other paths are not served.
+    pub fn unserved_report(&self) -> (Vec<EmptyPath>, Vec<String>) {
+        let lists = self.lists.read();
+        // A volume may have been opened since the last look at the paths.
+        let working = lists.served.iter().filter(|volume| volume.health().failed().is_none());
+        let is_outdated = |empty: &EmptyPath| {
+            working.clone().any(|volume| {
+                volume.path() == Path::new(&empty.path)
+                    || volume.identity().identity == empty.identity
+            })
+        };
+        let empty_paths = lists.empty_paths.iter().filter(|empty| !is_outdated(empty)).cloned();
+        let is_empty = |path: &Path| lists.empty_paths.iter().any(|it| path == Path::new(&it.path));
+        let errors = lists.unserved.iter().filter(|(path, error)| {
+            !(matches!(**error, VolumeOpenError::Vanished { .. }) && is_empty(path))
+        });
+        (empty_paths.collect(), errors.map(|(_, error)| describe(error)).collect())
     }
 
     /// The volume with this ID.
@@ -91,5 +110,12 @@ impl VolumeSet {
         let mut volumes = self.all();
         volumes.sort_by_cached_key(|volume| *volume.id_confirmed_at.lock());
         *by_id = volumes.into_iter().filter_map(|v| Some((v.id()?, v))).collect();
+    }
+}
+
+fn describe(error: &VolumeOpenError) -> String {
+    match std::error::Error::source(error) {
+        Some(source) => format!("{error}: {source}"),
+        None => error.to_string(),
     }
 }

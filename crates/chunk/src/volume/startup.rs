@@ -4,7 +4,7 @@
 use crate::{
     ChunkDependencies, Config, VolumeConfig, VolumeOpenError,
     identity::{KnownVolumes, VolumeIdentity},
-    inspect::{PathContents, inspect_path, is_new_disk},
+    inspect::{PathContents, inspect_path, is_mount_point, is_new_disk},
     volume::{Volume, open::OpenContext},
 };
 use disk::offload;
@@ -12,7 +12,7 @@ use futures::{
     FutureExt,
     future::{BoxFuture, join_all, select_all},
 };
-
+use model::EmptyPath;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -37,6 +37,8 @@ pub(crate) struct VolumeLists {
     pub(crate) served: Vec<Arc<Volume>>,
     /// The paths of the unserved volumes, with the reasons.
     pub(crate) unserved: Vec<(PathBuf, Arc<VolumeOpenError>)>,
+    /// The paths that have lost their volume, as of the last look at them.
+    pub(crate) empty_paths: Vec<EmptyPath>,
 }
 
 impl VolumeLists {
@@ -100,6 +102,9 @@ pub(crate) async fn open(
         in_flight: Arc::default(),
     };
     context.cluster = config.cluster.or(context.known.cluster);
+    if stored.volumes.is_empty() {
+        expect_unmounted_disks(&mut context, config, &inspections).await;
+    }
     let mut opened = VolumeLists::default();
     let identified = identify(&mut context, config, inspections, &mut opened).await?;
 
@@ -107,7 +112,7 @@ pub(crate) async fn open(
     updated.cluster = context.cluster;
     let identities =
         identified.iter().map(|(path, volume)| (path.clone(), volume.identity.clone()));
-    updated.volumes.extend(identities);
+    updated.record_found(&paths_of(&config.volumes), &Vec::from_iter(identities));
     let late = open_identified(context.clone(), config, identified, &mut opened).await?;
     if opened.served.is_empty() && !may_start_empty(&context, config, &opened).await {
         let first = opened.unserved.into_iter().next();
@@ -119,6 +124,42 @@ pub(crate) async fn open(
         offload(&*dependencies.disk, move || updated.write(&*disk, &dir)).await?;
     }
     Ok(StartupOutcome { opened, late, context })
+}
+
+pub(crate) fn paths_of(volumes: &[VolumeConfig]) -> Vec<PathBuf> {
+    volumes.iter().map(|volume| volume.path.clone()).collect()
+}
+
+/// Stands in for a record that was lost with the system disk. If the registered volumes are mounted disks, an empty
+/// directory beside them is the mount point of another one.
+async fn expect_unmounted_disks(
+    context: &mut OpenContext,
+    config: &Config,
+    inspections: &[InspectResult],
+) {
+    let (mut registered, mut empty) = (Vec::new(), Vec::new());
+    let volumes = config.volumes.iter().zip(inspections);
+    for (VolumeConfig { path, .. }, inspection) in volumes.filter(|(it, _)| it.remote.is_none()) {
+        match inspection {
+            Ok(Ok(PathContents::Volume(found))) if found.id.is_some() => {
+                registered.push(path.clone())
+            }
+            Ok(Ok(PathContents::Empty)) => empty.push(path.clone()),
+            _ => {}
+        }
+    }
+    if registered.is_empty() || empty.is_empty() {
+        return;
+    }
+    let disk = context.dependencies.disk.clone();
+    let find_unmounted = move || {
+        let has_disks = registered.iter().all(|path| is_mount_point(&*disk, path));
+        empty.retain(|path| has_disks && !is_mount_point(&*disk, path));
+        empty
+    };
+    let unmounted =
+        timeout(OPEN_TIMEOUT, offload(&*context.dependencies.disk, find_unmounted)).await;
+    context.known.volumes.extend(unmounted.into_iter().flatten().map(|path| (path, String::new())));
 }
 
 /// Whether a server starts although none of its volumes is served.
@@ -143,7 +184,7 @@ fn follow_moves(
     config: &Config,
     inspections: &[InspectResult],
 ) -> KnownVolumes {
-    let paths: Vec<PathBuf> = config.volumes.iter().map(|volume| volume.path.clone()).collect();
+    let paths = paths_of(&config.volumes);
     let identified =
         paths.iter().zip(inspections).filter_map(|(path, inspection)| match inspection {
             Ok(Ok(PathContents::Volume(identity))) => {

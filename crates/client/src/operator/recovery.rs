@@ -9,8 +9,8 @@ use bytes::Bytes;
 use diagnosis::{RecoveryProgress, RecoveryReport, UnregisteredServer};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use model::{
-    AccountName, Administrative, BlobId, ClusterMap, ContainerName, Liveness, Losses, ObjectName,
-    PartitionId, Recovery, Remains, UploadId, Version, VolumeId, level,
+    AccountName, Administrative, BlobId, ContainerName, Liveness, Losses, ObjectName, PartitionId,
+    Recovery, Remains, UploadId, Version, VolumeId, level,
 };
 use proto::v1::{self, drop_lost_response::Verdict, recoveries_client::RecoveriesClient};
 use serde::Serialize;
@@ -151,30 +151,19 @@ impl Cluster {
             }));
         unregistered.sort();
         unregistered.dedup_by(|a, b| a.address == b.address);
+        let mut unopened = diagnosis::unopened_volumes(&map);
+        unopened.retain(|id| report.silent.contains(id));
         let is_covered = |id: &VolumeId| directory.salvaged_volumes.contains(&id.0);
         Ok(Some(RecoveryProgress {
             oldest_source: sources.first().copied(),
             newest_source: sources.last().copied(),
             undated_partitions,
-            unopened: self.unopened_among(&map, &report.silent).await,
+            unopened,
             unregistered,
             salvaged: directory.salvaged && report.searched.iter().all(is_covered),
             losses,
             report,
         }))
-    }
-
-    /// Those of the `silent` volumes whose servers report that they cannot open them. Empty if that is not known.
-    async fn unopened_among(&self, map: &ClusterMap, silent: &[VolumeId]) -> Vec<VolumeId> {
-        if silent.is_empty() {
-            return Vec::new();
-        }
-        let nodes = self.status().await.unwrap_or_default();
-        let statuses = nodes.into_iter().filter_map(|node| node.status.ok());
-        let reports = BTreeSet::from_iter(statuses.flat_map(|status| status.left_out));
-        let mut unopened = diagnosis::unopened_volumes(map, &reports);
-        unopened.retain(|id| silent.contains(id));
-        unopened
     }
 
     /// Records that a salvage has run to its end. `searched` are the volumes that had been searched when it began.

@@ -461,6 +461,7 @@ impl DirectoryApi for DirectoryStub {
             address: address.to_owned(),
             volumes,
             left_out: Vec::new(),
+            empty_paths: Vec::new(),
             era: 0,
             lag_millis: 0,
             remembered: Vec::new(),

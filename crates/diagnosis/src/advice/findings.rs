@@ -1,8 +1,12 @@
 //! Renders findings as text.
 
-use super::{Note, disk_label, note, volume_label, volume_list};
+use super::{
+    Note,
+    disks::{discard_step, disk_label, down_step, replace_step},
+    note, volume_label, volume_list,
+};
 use crate::{
-    Finding, Health,
+    Finding, Health, VolumeName,
     words::{format_count, format_duration, format_metachunks},
 };
 use model::error_condition::SERVER_STOPPED;
@@ -11,6 +15,15 @@ use model::error_condition::SERVER_STOPPED;
 pub(super) fn start_server_step(finding: &Finding) -> Option<String> {
     let Finding::VolumeDown { volume, why: Some(why), .. } = finding else { return None };
     (why == SERVER_STOPPED).then(|| format!("start the server on {}", volume.location.host()))
+}
+
+/// A volume that is out, and whose path is free for the disk that a policy lacks.
+pub(super) fn volume_to_replace(health: &Health) -> Option<&VolumeName> {
+    health.findings.iter().find_map(|finding| match finding {
+        Finding::VolumeDown { volume, out: true, .. }
+        | Finding::VolumeEmpty { volume, out: true } => volume.vacancy.is_some().then_some(volume),
+        _ => None,
+    })
 }
 
 /// Renders a finding. Returns `None` for `NoRoom`, which the note on free space already covers.
@@ -37,9 +50,11 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
                 "policy {policy} needs {} for full redundancy",
                 format_count(*lacking as u64, "more volume")
             ),
-            "bring back the volumes that are down, or add disks to `volumes` and reload their \
-             server; a change of --volume needs a restart"
-                .to_owned(),
+            volume_to_replace(health).and_then(replace_step).unwrap_or_else(|| {
+                "bring back the volumes that are down, or add disks to `volumes` and reload their \
+                 server; a change of --volume needs a restart"
+                    .to_owned()
+            }),
         ),
         Finding::VolumeDown { volume, out, since, chunks, why } => {
             let since = since.map_or(String::new(), |since| {
@@ -53,18 +68,15 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
             );
             let (disk, id) = (disk_label(volume), volume.id);
             let step = match (out, start_server_step(finding)) {
-                (true, _) => format!("replace {disk}: mount the new one at its path"),
-                (false, Some(step)) => step,
+                (true, _) => replace_step(volume),
+                (false, Some(step)) => Some(step),
                 (false, None) if super::safety::has_problem(health, crate::Kind::Recovering) => {
-                    format!(
+                    Some(format!(
                         "wait until it switches to the restored node (`cairn recovery show`); run \
-                     `cairn volume rebuild {id}` only if {disk} is dead"
-                    )
+                         `cairn volume rebuild {id}` only if {disk} is dead"
+                    ))
                 }
-                (false, None) => format!(
-                    "bring back {disk}; if it is dead, run `cairn volume rebuild {id}` and \
-                     mount a new disk at its path"
-                ),
+                (false, None) => Some(down_step(volume)),
             };
             note("down", text, step)
         }
@@ -163,7 +175,7 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
             note(
                 "empty",
                 format!("{} holds no data that is still needed", volume_label(volume)),
-                format!("{remove_step}pull {}", disk_label(volume)),
+                format!("{remove_step}{}", discard_step(volume)),
             )
         }
     })

@@ -62,7 +62,7 @@ impl<'a> DownHost<'a> {
         name: &'a str,
         mut volumes: Vec<&'a Volume>,
     ) -> Option<Self> {
-        if volumes.iter().any(|volume| is_server_running(map, problems, &volume.address)) {
+        if volumes.iter().any(|volume| is_server_running(map, &volume.address)) {
             return None;
         }
         if !volumes.iter().all(|volume| is_out(volume)) {
@@ -177,14 +177,12 @@ impl<'a> DownHost<'a> {
 }
 
 /// Whether the chunk server at an address serves a volume, or reports one that it cannot open.
-fn is_server_running(map: &ClusterMap, problems: &[Problem], address: &str) -> bool {
-    let is_served = |volume: &Volume| {
-        volume.exists() && volume.address == address && volume.liveness == Liveness::Up
+fn is_server_running(map: &ClusterMap, address: &str) -> bool {
+    let is_reported = |volume: &Volume| {
+        let is_served = volume.exists() && volume.liveness == Liveness::Up;
+        is_served || volume.vitals.absence.as_ref().is_some_and(|absence| !absence.is_unlisted())
     };
-    let is_its_report = |problem: &Problem| {
-        problem.kind == Kind::VolumeLeftOut && problem.text.split(' ').any(|word| word == address)
-    };
-    map.volumes.iter().any(is_served) || problems.iter().any(is_its_report)
+    map.volumes.iter().any(|volume| volume.address == address && is_reported(volume))
 }
 
 fn is_about_node(node: &Node, kind: Kind, text: &str) -> bool {

@@ -2,14 +2,13 @@
 
 use super::{
     DownHost,
-    findings::start_server_step,
+    disks::{dead_disks_step, short_replacement_step},
+    findings::{start_server_step, volume_to_replace},
     safety::{has_problem, has_stall, rollback},
-    volume_arguments, volume_list,
+    volume_list,
     warnings::hardware_to_add,
 };
-use crate::{
-    Finding, Health, Kind, Verdict, Warning, rules::unserved::IS_OUT, words::format_count,
-};
+use crate::{Finding, Health, Kind, Verdict, Warning, words::format_count};
 
 /// The most urgent step, in a few words. The notes have all steps in full.
 pub(super) fn next_step(
@@ -40,8 +39,11 @@ pub(super) fn next_step(
         return warning.note().step;
     }
     let findings = || health.findings.iter();
+    let needs_step = |finding: &Finding| {
+        matches!(finding, Finding::VolumeDown { chunks: 1.., .. }) || short_step(finding).is_some()
+    };
     for host in down_hosts {
-        if findings().any(|finding| host.explains(finding) && short_step(finding).is_some()) {
+        if findings().any(|finding| host.explains(finding) && needs_step(finding)) {
             return Some(host.short_step());
         }
     }
@@ -64,6 +66,9 @@ pub(super) fn next_step(
         }
         Finding::VolumeDown { out: false, .. } if start_server_step(finding).is_none() => {
             Some(step_for_down_volumes(health))
+        }
+        Finding::DiskNeeded { .. } => {
+            volume_to_replace(health).and_then(short_replacement_step).or(short_step(finding))
         }
         _ => short_step(finding),
     };
@@ -89,21 +94,24 @@ fn recovery_step(health: &Health) -> Option<&str> {
 
 /// One command covers all volumes that are down, because the rebuild of one may need the replacement of another.
 fn step_for_down_volumes(health: &Health) -> String {
-    let down = health.findings.iter().filter(|finding| {
-        matches!(finding, Finding::VolumeDown { out: false, .. })
-            && start_server_step(finding).is_none()
-    });
-    let ids = Vec::from_iter(down.filter_map(Finding::volume));
+    let down = Vec::from_iter(health.findings.iter().filter_map(|finding| match finding {
+        Finding::VolumeDown { volume, out: false, .. } if start_server_step(finding).is_none() => {
+            Some(volume)
+        }
+        _ => None,
+    }));
+    let ids = Vec::from_iter(down.iter().map(|volume| volume.id));
     let step = format!("bring back or replace {}", volume_list(&ids));
     // After a restore, working volumes are down too.
     if has_problem(health, Kind::Recovering) {
         return step;
     }
-    let replace = match ids.len() {
-        1 => "if its disk is dead, mount a new one at its path",
-        _ => "if all their disks are dead, mount new ones at their paths",
+    let condition = match down[..] {
+        [volume] if volume.shares_disk => "if it is lost",
+        [_] => "if its disk is dead",
+        _ => "if all their disks are dead",
     };
-    format!("{step}; {replace} and run `cairn volume rebuild {}`", volume_arguments(&ids))
+    format!("{step}; {condition}, {}", dead_disks_step(&down))
 }
 
 /// The next step for a finding. `None` if the finding needs no action, or an operator caused it on purpose.
@@ -111,19 +119,13 @@ fn short_step(finding: &Finding) -> Option<String> {
     Some(match finding {
         // The volume was probably drained and pulled, which the next census confirms.
         Finding::VolumeDown { out: true, chunks: 0, .. } => return None,
-        Finding::VolumeDown { volume, out: true, .. } => {
-            format!("replace the disk of volume {}: mount a new one at its path", volume.id)
-        }
+        Finding::VolumeDown { volume, out: true, .. } => short_replacement_step(volume)?,
         Finding::VolumeDown { volume, .. } => start_server_step(finding)
             .unwrap_or_else(|| format!("bring back or replace volume {}", volume.id)),
         Finding::NamedInTrash { volume } => format!("check the trash of volume {}", volume.id),
         Finding::WorkerFailing { worker, .. } => format!("check why the {worker} worker fails"),
         Finding::DiskNeeded { lacking, .. } => {
             format!("add {}", format_count(*lacking as u64, "volume"))
-        }
-        // The rebuild of a volume that is out needs no step, unless it lacks a disk.
-        Finding::Problem { problem: Kind::VolumeLeftOut, text } if text.contains(IS_OUT) => {
-            return None;
         }
         Finding::Problem { problem, .. } => problem_step(*problem)?.to_owned(),
         Finding::WorkerLate { worker, .. } => format!("check why the {worker} worker is late"),

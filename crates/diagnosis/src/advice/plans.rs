@@ -124,7 +124,7 @@ pub(super) fn rebuild(plan: &RebuildPlan) -> Advice {
         )),
         _ => None,
     };
-    let step = "mount a new disk at the old path, or add one".to_owned();
+    let step = plan.volume.replacement_step().unwrap_or_else(|| "add a disk".to_owned());
     let lacking = lacking.map(|text| note("warning", text, step));
     Advice { verdict, notes: still_up.into_iter().chain(lacking).collect() }
 }

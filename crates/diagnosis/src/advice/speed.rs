@@ -1,6 +1,6 @@
 //! The verdict on speed, and its text.
 
-use super::{Advice, Note, disk_label, note, volume_label};
+use super::{Advice, Note, disks::disk_label, note, volume_label};
 use crate::{
     SpeedCause, Survey, Warning,
     speed::{clients::across_accounts, find_causes, is_idle, percent},

@@ -96,7 +96,7 @@ impl Hardware<'_> {
     }
 
     pub fn capacity(&self) -> u64 {
-        self.volumes.iter().map(|volume| volume.capacity).sum()
+        model::Capacity::of(self.volumes.iter().copied()).total
     }
 
     /// Whether two of the volumes are on one device.
@@ -230,7 +230,7 @@ impl Hardware<'_> {
         let leaving = survey.pool(class).filter(|volume| !staying.contains(&volume.id));
         let displaced: u64 = leaving.map(|volume| survey.load(volume.id).bytes).sum();
         let growth = (count.stored_bytes_after + displaced).saturating_sub(freed);
-        let free: u64 = self.volumes.iter().map(|volume| volume.free).sum();
+        let free = model::Capacity::of(self.volumes.iter().copied()).free;
         // On unequal disks, a code cannot use all free space.
         let placeable = code.method.chunk_bytes(code.usable) * code.method.width() as u64;
         growth

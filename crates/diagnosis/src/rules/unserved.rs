@@ -1,65 +1,52 @@
-//! Relates the reports of chunk servers on disks that they cannot open to the volumes in the map. A server knows only the
-//! identity of a missing volume, and neither its number nor whether it is out.
+//! The volumes and the paths that their chunk servers do not serve.
 
-use model::{Administrative, ClusterMap, Liveness, Volume, VolumeId, text::shell_word};
-use std::collections::BTreeSet;
+use crate::{NodeStatus, VolumeName, advice::disks::dead_disks_step};
+use model::{
+    Administrative, ClusterMap, EmptyPath, Liveness, Volume, VolumeId,
+    absence::{mount_point, new_disk_step},
+};
+use std::{collections::BTreeSet, path::Path};
 
-/// Follows the number of a missing volume that is out.
-pub(crate) const IS_OUT: &str = ", which is out.";
-
-/// A report that a volume is no longer at its path.
-pub(super) struct MissingVolume<'a> {
-    pub volume: &'a Volume,
-    path: &'a str,
+/// The nodes' reports of the unserved paths that no volume of the map accounts for.
+pub(crate) fn reports<'a>(nodes: impl IntoIterator<Item = &'a NodeStatus>) -> BTreeSet<String> {
+    nodes.into_iter().flat_map(|node| node.left_out.iter().cloned()).collect()
 }
 
-impl<'a> MissingVolume<'a> {
-    pub fn of(map: &'a ClusterMap, report: &'a str) -> Option<Self> {
-        let (server, why) = report.split_once(" is not serving a volume: ")?;
-        let (path, rest) = why.split_once(" held the volume ")?;
-        let (identity, _) = rest.split_once(", which is not there now")?;
-        let volume = map.volumes.iter().find(|volume| volume.identity == identity)?;
-        (server == format!("chunk server {}", volume.address)).then_some(Self { volume, path })
+/// Describes a volume for which its server keeps a path free.
+pub(super) fn missing_volume_text(map: &ClusterMap, volume: &Volume, empty: &EmptyPath) -> String {
+    let Volume { id, address, .. } = volume;
+    let name = VolumeName::new(map, volume);
+    let fact = format!("chunk server {address} is not serving volume {id}");
+    if volume.administrative == Administrative::Out {
+        let step = name.replacement_step().unwrap_or_default();
+        return format!("{fact}, which is out. To replace it, {step}");
     }
-
-    pub fn is_out(&self) -> bool {
-        self.volume.administrative == Administrative::Out
-    }
-
-    pub fn text(&self) -> String {
-        let Volume { id, address, .. } = self.volume;
-        let path = self.path;
-        let fact =
-            format!("chunk server {address} is not serving a volume: {path} held volume {id}");
-        if !self.is_out() {
-            return format!(
-                "{fact}, which is not there now; mount its disk. If the disk is dead, run `cairn \
-                 volume rebuild {id} --no-wait`"
-            );
-        }
-        let word = shell_word(path);
-        format!(
-            "{fact}{IS_OUT} To add a disk, mount an empty file system there. To use a plain \
-             directory, run `mkdir -p {word} && touch {word}/wiped` there as the server's user, and \
-             reload the server"
-        )
-    }
+    let path = mount_point(Path::new(&empty.path)).display();
+    format!("{fact}: mount its disk at {path}. If the disk is dead, {}", dead_disks_step(&[&name]))
 }
 
-/// The volumes that are down although their server runs, because it cannot open their disks. `reports` are the nodes'
-/// [`left_out`](crate::NodeStatus::left_out).
-pub fn unopened_volumes(map: &ClusterMap, reports: &BTreeSet<String>) -> Vec<VolumeId> {
-    let is_down = |volume: &&Volume| {
+/// Describes an empty path whose volume is at another path or server now, or is not in the map.
+pub fn unused_path_text(empty: &EmptyPath) -> String {
+    format!(
+        "no volume is at {}. Mount its disk, or delete the path from `volumes` (--volume) and \
+         restart that server, or {}",
+        empty.path,
+        new_disk_step(Path::new(&empty.path))
+    )
+}
+
+/// The volumes that are down although their server runs, because it cannot open their disks.
+pub fn unopened_volumes(map: &ClusterMap) -> Vec<VolumeId> {
+    let down = map.volumes.iter().filter(|volume| {
         volume.liveness == Liveness::Down && volume.administrative != Administrative::Out
+    });
+    // An error names no volume, so the errors must be enough for all of the server's volumes that they could concern.
+    let has_error = |volume: &Volume| {
+        let errors = volume.vitals.absence.as_ref().map_or(0, |absence| absence.unopened_paths);
+        let candidates =
+            down.clone().filter(|it| it.address == volume.address && it.empty_path().is_none());
+        errors as usize >= candidates.count()
     };
-    let down = || map.volumes.iter().filter(is_down);
-    // An I/O error names no volume, so the reports must be enough for all that are down on the server.
-    let is_reported = |volume: &&Volume| {
-        let prefix = format!("chunk server {} ", volume.address);
-        let of_server = reports.iter().filter(|report| report.starts_with(&prefix));
-        let awaited =
-            of_server.filter(|report| MissingVolume::of(map, report).is_none_or(|it| !it.is_out()));
-        awaited.count() >= down().filter(|other| other.address == volume.address).count()
-    };
-    down().filter(is_reported).map(|volume| volume.id).collect()
+    let unopened = down.clone().filter(|volume| volume.empty_path().is_some() || has_error(volume));
+    unopened.map(|volume| volume.id).collect()
 }

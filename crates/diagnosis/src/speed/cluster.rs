@@ -79,7 +79,7 @@ pub(super) fn slow_disks(total: &Counts, survey: &Survey) -> Vec<SpeedCause> {
         let Some(&median_micros) = latencies.get(latencies.len().div_ceil(2)) else { continue };
         let latency_micros = volume.vitals.latency_micros;
         if latency_micros >= 50 * MILLISECOND && latency_micros / median_micros >= 5 {
-            let volume = volume.into();
+            let volume = survey.name_of(volume);
             causes.push(SpeedCause::SlowDisk { volume, latency_micros, median_micros });
         }
     }

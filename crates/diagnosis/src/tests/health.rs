@@ -30,7 +30,7 @@ fn with_down(mask: u32) -> ClusterMap {
 }
 
 /// A survey of three EC42 metachunks per partition. `census_map` is the map at the time of the census.
-fn survey(census_map: &ClusterMap, current_map: &ClusterMap) -> Survey {
+pub(super) fn survey(census_map: &ClusterMap, current_map: &ClusterMap) -> Survey {
     let off = |map: &ClusterMap| {
         map.volumes.iter().filter(|volume| volume.is_off(0)).map(|volume| volume.id).collect()
     };
@@ -373,8 +373,8 @@ fn verdict_states_readability_tolerance_and_next_step() {
          volume. Next: bring back host host1; if it is lost, run `cairn host rebuild host1`."
     );
     assert!(verdict(&with_down(0b101)).ends_with(
-        "Next: bring back or replace volumes 1, 3; if all their disks are dead, mount new ones at \
-         their paths and run `cairn volume rebuild 1 3`."
+        "Next: bring back or replace volumes 1, 3; if all their disks are dead, run `cairn volume \
+         rebuild 1 3`."
     ));
     let lost = verdict(&with_down(0b1111));
     assert!(

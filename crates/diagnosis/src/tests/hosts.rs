@@ -74,9 +74,9 @@ fn volumes_of_a_working_server_are_reported_singly() {
     };
     assert_singly(survey(&nodes(), false, |volume| volume.trouble = Some("its disk hangs".into())));
 
-    let mut unmounted = nodes();
-    unmounted[0].left_out = vec!["chunk server 10.0.1.3:6000 is not serving a volume".into()];
-    assert_singly(survey(&unmounted, false, |_| {}));
+    assert_singly(survey(&nodes(), false, |volume| {
+        volume.vitals.absence = Some(model::Absence { empty_path: None, unopened_paths: 1 });
+    }));
 
     let mut restored = nodes();
     restored[0].recovering = true;

@@ -7,12 +7,13 @@
 mod repair_space;
 pub(crate) mod sleep;
 mod slow;
+mod unserved;
 
 use crate::{Config, consensus::raft::applied_sequence};
 use kvstore::Store;
 use model::{
-    Administrative, ClusterMap, Error, Goals, Liveness, SetLayout, Subject, VolumeId, VolumeReport,
-    WorkerSettings, sites::AccountMirror,
+    Administrative, ClusterMap, EmptyPath, Error, Goals, Liveness, SetLayout, Subject, VolumeId,
+    VolumeReport, WorkerSettings, sites::AccountMirror,
 };
 use parking_lot::Mutex;
 use repair_space::reserve_repair_space;
@@ -24,6 +25,7 @@ use std::{
 };
 use tokio::{sync::watch, time::Instant};
 use transport::load::Stopwatch;
+use unserved::{ServerReport, UnservedPaths};
 
 /// A cluster map, and the goals of the same epoch.
 type MapAndGoals = (Arc<ClusterMap>, Arc<Goals>);
@@ -78,8 +80,7 @@ pub struct ClusterRegistry {
     failed_probes: Mutex<BTreeMap<VolumeId, Instant>>,
     /// The volumes whose disks are either busy or hung.
     unresponsive: Mutex<BTreeSet<VolumeId>>,
-    /// By chunk server address: why it does not serve some of its configured volumes.
-    unserved: Mutex<BTreeMap<String, (Instant, Vec<String>)>>,
+    unserved: Mutex<UnservedPaths>,
 }
 
 /// The map, merged with the volumes' reports at one moment.
@@ -116,7 +117,7 @@ impl ClusterRegistry {
             starts: Mutex::default(),
             failed_probes: Mutex::default(),
             unresponsive: Mutex::default(),
-            unserved: Mutex::default(),
+            unserved: Mutex::new(UnservedPaths::new(config.volume_silence)),
         }
     }
 
@@ -294,14 +295,13 @@ impl ClusterRegistry {
             volume.score = report.score;
             volume.trouble = report.failed.clone().or_else(|| report.vitals.trouble.clone());
             volume.vitals = report.vitals.clone();
-            // If the server runs without the volume, its last report on the volume is out of date.
-            if is_silent && self.has_unserved(&volume.address) {
-                volume.trouble = Some("its chunk server is running without it".to_owned());
-            }
             if is_silent || report.failed.is_some() {
                 volume.liveness = Liveness::Down;
             }
         }
+        let has_heartbeat =
+            |id| heartbeats.get(&id).is_some_and(|last| last.silence() <= self.heartbeat_timeout);
+        self.unserved.lock().mark(&mut map.volumes, has_heartbeat);
         self.slow.lock().mark(&mut map.volumes);
         map
     }
@@ -357,35 +357,18 @@ impl ClusterRegistry {
         })
     }
 
-    /// Records why a chunk server does not serve some of its volumes.
-    pub fn record_unserved(&self, address: &str, reasons: Vec<String>) {
-        let mut unserved = self.unserved.lock();
-        if reasons.is_empty() {
-            unserved.remove(address);
-        } else {
-            unserved.insert(address.to_owned(), (Instant::now(), reasons));
+    /// Records the paths at which a chunk server serves no volume.
+    pub fn record_unserved(&self, address: &str, errors: Vec<String>, empty_paths: Vec<EmptyPath>) {
+        let is_changed = self.unserved.lock().record(address, ServerReport { errors, empty_paths });
+        if is_changed {
+            self.current.lock().take();
         }
     }
 
-    /// Whether a chunk server recently reported volumes that it does not serve.
-    fn has_unserved(&self, address: &str) -> bool {
-        let unserved = self.unserved.lock();
-        unserved.get(address).is_some_and(|(at, _)| at.elapsed() <= self.heartbeat_timeout)
-    }
-
-    /// The volumes that chunk servers do not serve, one sentence each.
+    /// The unserved paths that no volume of the map accounts for, one sentence each.
     pub fn unserved(&self) -> Vec<String> {
-        let unserved = self.unserved.lock();
-        let mut sentences = Vec::new();
-        for (address, (reported_at, reasons)) in unserved.iter() {
-            if reported_at.elapsed() > self.heartbeat_timeout {
-                continue;
-            }
-            for why in reasons {
-                sentences.push(format!("chunk server {address} is not serving a volume: {why}"));
-            }
-        }
-        sentences
+        let map = self.map().ok();
+        self.unserved.lock().sentences(map.as_ref().map_or(&[], |map| &map.volumes))
     }
 
     /// Whether this node has a recent heartbeat from a volume. A node that has just started has none, whatever the log

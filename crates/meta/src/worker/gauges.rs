@@ -60,9 +60,9 @@ fn publish_volumes(status: &NodeStatus, map: &ClusterMap) {
         let count = map.volumes.iter().filter(|v| v.exists() && state(v) == name).count();
         gauge!("cairn_volumes", "state" => name).set(count as f64);
     }
-    let volumes_in_use = || map.volumes.iter().filter(|v| v.administrative != Administrative::Out);
-    gauge!("cairn_free_bytes").set(volumes_in_use().map(|v| v.free as f64).sum::<f64>());
-    gauge!("cairn_capacity_bytes").set(volumes_in_use().map(|v| v.capacity as f64).sum::<f64>());
+    let capacity = model::Capacity::of(&map.volumes);
+    gauge!("cairn_free_bytes").set(capacity.free as f64);
+    gauge!("cairn_capacity_bytes").set(capacity.total as f64);
 }
 
 /// Publishes the number of problems of each kind. Also stores the `VolumeNotEmpty` problems for [`Node::problems`],

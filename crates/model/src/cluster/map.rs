@@ -99,6 +99,16 @@ impl Volume {
         self.is_in_service() && self.score == 0 && self.vitals.trouble.is_none()
     }
 
+    /// The path that the volume's server keeps free, if the volume is at none of its paths.
+    pub fn empty_path(&self) -> Option<&crate::EmptyPath> {
+        self.vitals.absence.as_ref()?.empty_path.as_ref()
+    }
+
+    /// Whether the volume's server runs, and its settings have no path for the volume.
+    pub fn is_unlisted(&self) -> bool {
+        self.vitals.absence.as_ref().is_some_and(crate::Absence::is_unlisted)
+    }
+
     fn is_in_service(&self) -> bool {
         self.liveness == Liveness::Up && self.administrative == Administrative::In
     }

@@ -73,6 +73,9 @@ pub struct Vitals {
     /// The exhausted resource, if the volume is full. Servers of older releases do not report it.
     #[serde(skip)]
     pub shortage: Option<String>,
+    /// Present if the volume's server runs without the volume.
+    #[serde(skip)]
+    pub absence: Option<crate::Absence>,
 }
 
 /// The progress of a volume's scrub.

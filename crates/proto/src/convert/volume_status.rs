@@ -2,7 +2,7 @@
 
 use super::wire::optional;
 use crate::v1::{self, vitals::Scrub};
-use model::{Class, Drive, Error, ScrubStatus, Standing, Vitals, VolumeKind};
+use model::{Absence, Class, Drive, EmptyPath, Error, ScrubStatus, Standing, Vitals, VolumeKind};
 
 convert_infallible!(Drive <=> v1::Drive { path, device, model, serial });
 
@@ -10,9 +10,14 @@ convert_infallible!(ScrubStatus <=> Scrub {
     read_since, damaged, permille, late, bytes_per_second, requested, trouble,
 });
 
+convert_infallible!(EmptyPath <=> v1::EmptyPath { path, identity, has_new_disk, is_beside_volumes });
+
+convert_infallible!(Absence <=> v1::Absence { unopened_paths, empty_path: optional });
+
 convert_infallible!(Vitals <=> v1::Vitals {
     latency_micros, slow, clock_ahead_seconds, trouble, shortage,
     scrub: optional,
+    absence: optional,
 });
 
 fn kind_from(message: Option<v1::VolumeKind>) -> Result<VolumeKind, Error> {

@@ -285,7 +285,7 @@ impl StatusOutput {
         // A Raft leader keeps its role when it loses its majority.
         leaders.retain(|id, _| outages.iter().all(|outage| !outage.partitions.contains(id)));
         let mut volumes = VolumeCounts::default();
-        let (mut capacity, mut free) = (0u64, 0u64);
+        let model::Capacity { total: capacity, free } = model::Capacity::of(&map.volumes);
         for volume in map.volumes.iter().filter(|volume| volume.exists()) {
             match volume.administrative {
                 Administrative::Out => {
@@ -296,8 +296,6 @@ impl StatusOutput {
                 Administrative::Draining => volumes.draining += 1,
                 Administrative::In => {}
             }
-            capacity = capacity.saturating_add(volume.capacity);
-            free = free.saturating_add(volume.free);
             match volume.liveness {
                 Liveness::Up => volumes.up += 1,
                 Liveness::Down => volumes.down += 1,

@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use client::{Client, Problem, ProblemKind, RepairStatus, ReplicaStatus, SearchStatus};
-use diagnosis::outage::SetOutage;
+use diagnosis::{VolumeName, outage::SetOutage};
 use model::{Administrative, ClusterMap, Liveness, Volume, VolumeId};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -78,18 +78,10 @@ pub async fn run(
 ) -> anyhow::Result<Exit> {
     let map = client.cluster().map().await?;
     let marked = mark_out(client, &map, volumes, options.force).await?;
-    let awaits_disk = |volume: &&Volume| {
-        let up = || map.volumes.iter().filter(|other| other.liveness == Liveness::Up);
-        let server_runs = up().any(|other| other.address == volume.address);
-        let is_replaced = up().any(|other| other.location == volume.location);
-        server_runs && !is_replaced && !volume.is_remote()
-    };
-    if marked.iter().any(awaits_disk) {
-        output.note(
-            "a new disk at the old path becomes a volume by itself, whether it is mounted already or \
-             later. To use a directory that is not a mount point, remove the path from volumes.json \
-             in the server's data directory, and reload the server (systemctl reload, or the signal USR1)",
-        );
+    for volume in marked {
+        if let Some(step) = VolumeName::new(&map, volume).replacement_step() {
+            output.note(&format!("to replace volume {}, {step}", volume.id));
+        }
     }
     wait_for_rebuilds(client, volumes, options.no_wait, output).await
 }

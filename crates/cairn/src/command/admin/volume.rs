@@ -228,7 +228,8 @@ fn details(volume: &Volume, load: Option<Load>, is_removable: bool) -> String {
     let class = volume.class().map(ToString::to_string);
     let disk = volume.standing.drive.as_ref().map(|drive| {
         let fields = [&drive.path, &drive.model, &drive.serial].map(String::as_str);
-        fields.into_iter().filter(|field| !field.is_empty()).collect::<Vec<_>>().join(", ")
+        let known = Vec::from_iter(fields.into_iter().filter(|field| !field.is_empty())).join(", ");
+        if volume.liveness == Liveness::Up { known } else { format!("last seen at {known}") }
     });
     let read_since = volume.vitals.scrub.as_ref().and_then(|scrub| scrub.read_since);
     let scrub_text = read_since.map(|since| {

@@ -34,16 +34,13 @@ const MAX_REDIRECTS: usize = 6;
 /// The stagger between requests to successive nodes.
 const STAGGER: Duration = Duration::from_millis(200);
 
-/// Returns the reasons why volumes are not served, one sentence each.
-type UnservedReasons = dyn Fn() -> Vec<String> + Send + Sync;
-
 /// The client for the metadata nodes. Heartbeats go to all nodes, so that each can place chunks;
 /// registrations go to the directory's leader.
 pub struct DirectoryConnection {
     connector: Arc<dyn Connect>,
     key: AccessKey,
     configured: Vec<String>,
-    unserved_reasons: Arc<UnservedReasons>,
+    volumes: Option<Arc<VolumeSet>>,
     generation: Arc<GenerationFence>,
     state: Mutex<ConnectionState>,
 }
@@ -66,7 +63,7 @@ impl DirectoryConnection {
             connector,
             key,
             configured,
-            unserved_reasons: Arc::new(Vec::<String>::new),
+            volumes: None,
             generation: Arc::default(),
             state: Mutex::default(),
         }
@@ -74,16 +71,7 @@ impl DirectoryConnection {
 
     /// Attaches a server's volumes: the client uses their generation, and reports why some are not served.
     pub fn with_volumes(self, volumes: Arc<VolumeSet>) -> Self {
-        let generation = volumes.generation.clone();
-        Self { generation, ..self.with_unserved_reasons(move || volumes.unserved_reasons()) }
-    }
-
-    /// Includes in each heartbeat why volumes are not served, for operators.
-    pub fn with_unserved_reasons(
-        self,
-        reasons: impl Fn() -> Vec<String> + Send + Sync + 'static,
-    ) -> Self {
-        Self { unserved_reasons: Arc::new(reasons), ..self }
+        Self { generation: volumes.generation.clone(), volumes: Some(volumes), ..self }
     }
 
     fn client(&self, address: &str) -> Result<DirectoryClient<Connection>, Error> {
@@ -318,11 +306,14 @@ impl DirectoryApi for DirectoryConnection {
         heartbeats: Vec<VolumeHeartbeat>,
     ) -> Result<HeartbeatReply, Error> {
         let remembered = BTreeSet::from_iter(heartbeats.iter().flat_map(|it| &it.remembered));
+        let (empty_paths, left_out) =
+            self.volumes.as_ref().map(|volumes| volumes.unserved_report()).unwrap_or_default();
         let request = v1::HeartbeatRequest {
             remembered: remembered.into_iter().map(entry_to_message).collect(),
             address: address.to_owned(),
             volumes: heartbeats.into_iter().map(report).collect(),
-            left_out: (self.unserved_reasons)(),
+            left_out,
+            empty_paths: empty_paths.into_iter().map(Into::into).collect(),
             lag_millis: transport::load::lag_millis(),
             era: self.generation.current().number,
         };

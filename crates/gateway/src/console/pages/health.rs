@@ -15,7 +15,7 @@ use crate::console::{
 use askama::Template;
 use client::{Administrative, Liveness, Note, Survey, Worker};
 use diagnosis::{PolicyRow, SafetyReport, note_heading};
-use model::clock::is_future;
+use model::{Capacity, clock::is_future};
 
 #[derive(Template)]
 #[template(path = "health.html")]
@@ -65,11 +65,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let notes = safety.advice.notes.iter();
     let setup = notes.clone().filter(|note| !note.is_routine() && safety.is_setup_note(note));
 
-    let volumes = survey.map.volumes.iter().filter(|volume| volume.exists());
-    let in_service = volumes.filter(|volume| volume.administrative != Administrative::Out);
-    let (capacity, free) = in_service.fold((0u64, 0u64), |sum, volume| {
-        (sum.0.saturating_add(volume.capacity), sum.1.saturating_add(volume.free))
-    });
+    let Capacity { total: capacity, free } = Capacity::of(&survey.map.volumes);
     let mut facts = FactList::default();
     facts.add_text(
         "metadata",

@@ -2,9 +2,9 @@
 
 use crate::console::{
     failure::{ConsoleError, Result},
-    format::{format_bytes, format_count, timestamp},
+    format::{format_bytes, format_count, sentence, timestamp},
     links::{link, volume_link},
-    markup::{Markup, name},
+    markup::{Markup, name, prose},
     navigation::Section,
     pages::components::{FactList, render_plan},
     reply::{self, HandlerResult},
@@ -12,7 +12,7 @@ use crate::console::{
 };
 use askama::Template;
 use client::{Administrative, ErrorKind, Liveness, Survey, Topic, Volume, VolumeId};
-use diagnosis::{RebuildProgress, leaders, volume_state};
+use diagnosis::{RebuildProgress, VolumeName, leaders, volume_state};
 
 #[derive(Template)]
 #[template(path = "volume.html")]
@@ -24,13 +24,13 @@ struct VolumePage {
     /// The action and the label of the button that changes the volume's state.
     toggle: Option<(&'static str, &'static str)>,
     may_rebuild: bool,
-    /// The daemon that serves the volume: `server` or `chunk`.
-    daemon: &'static str,
     stage: Stage,
-    /// The volume that has replaced this one at its path or location.
+    /// The volume that is now at this one's path or location.
     successor: Option<VolumeId>,
+    shares_disk: bool,
+    /// The serial number, unless another volume has it too.
     serial: Option<Markup>,
-    path: Option<Markup>,
+    replacement: Option<Markup>,
     disk: Markup,
     vitals: Markup,
 }
@@ -70,14 +70,18 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     disk.add_name("location", volume.location.as_str())
         .add_name("serial number", &drive.serial)
         .add_name("model", &drive.model)
-        .add_name("path", &drive.path)
+        .add_name(
+            if volume.liveness == Liveness::Up { "path" } else { "last seen at" },
+            &drive.path,
+        )
         .add_name("server", &volume.address)
         .add_name("class", &volume.class().map(ToString::to_string).unwrap_or_default())
         .add_text(
             "free space",
             &format!("{} of {}", format_bytes(volume.free), format_bytes(volume.capacity)),
         );
-    let name_if_known = |text: &str| (!text.is_empty()).then(|| name(text));
+    let volume_name = VolumeName::new(&survey.map, volume);
+    let serial = volume_name.drive.as_ref().map(|drive| drive.serial.as_str());
     let page = VolumePage {
         id: volume.id,
         state: volume_state(volume),
@@ -94,15 +98,11 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         },
         may_rebuild: volume.administrative != Administrative::Out
             && volume.liveness == Liveness::Up,
-        daemon: if survey.map.nodes.iter().any(|node| node.address == volume.address) {
-            "server"
-        } else {
-            "chunk"
-        },
         stage: stage(survey, volume),
         successor: diagnosis::successor(&survey.map, volume).map(|successor| successor.id),
-        serial: name_if_known(&drive.serial),
-        path: name_if_known(&drive.path),
+        shares_disk: volume_name.shares_disk,
+        serial: serial.filter(|serial| !serial.is_empty()).map(name),
+        replacement: volume_name.replacement_step().map(|step| prose(&sentence(&step))),
         disk: disk.markup(),
         vitals: vitals(survey, volume),
     };

@@ -173,11 +173,13 @@ impl Services {
     ) -> Result<v1::HeartbeatResponse, RequestError> {
         let map = self.node.registry.logged_map()?;
         let generation = self.node.generation(&map)?;
-        if message.era != generation.number || !message.left_out.is_empty() {
+        let has_unserved = !message.left_out.is_empty() || !message.empty_paths.is_empty();
+        if message.era != generation.number || has_unserved {
             self.node.note_unsettled_server(&message.address);
         }
         // A server without a working disk remembers no generation, and a recovery must still learn of its disks.
-        self.node.registry.record_unserved(&message.address, message.left_out);
+        let empty_paths = message.empty_paths.into_iter().map(Into::into).collect();
+        self.node.registry.record_unserved(&message.address, message.left_out, empty_paths);
         if message.era != generation.number {
             return Ok(v1::HeartbeatResponse { era: Some(generation), ..Default::default() });
         }

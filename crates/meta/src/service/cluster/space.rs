@@ -44,10 +44,10 @@ impl Services {
 
     fn with_free_space(&self, mut report: SpaceReport) -> Result<v1::SpaceReport, RequestError> {
         let map = self.node.registry.map()?;
+        let capacity = model::Capacity::of(&map.volumes);
+        (report.capacity, report.free) = (capacity.total, capacity.free);
         for volume in &map.volumes {
             if volume.exists() && volume.administrative != Administrative::Out {
-                report.capacity = report.capacity.saturating_add(volume.capacity);
-                report.free = report.free.saturating_add(volume.free);
                 report.disks_may_sleep |= self.node.registry.sleep.may_sleep(volume.id);
             }
         }

@@ -45,6 +45,15 @@ fn volume() -> v1::Volume {
             scrub: Some(scrub),
             trouble: Some("read failed".into()),
             shortage: Some("inodes".into()),
+            absence: Some(v1::Absence {
+                empty_path: Some(v1::EmptyPath {
+                    path: "/disks/f".into(),
+                    identity: "0f".into(),
+                    has_new_disk: true,
+                    is_beside_volumes: true,
+                }),
+                unopened_paths: 12,
+            }),
         }),
     }
 }
