@@ -11,7 +11,7 @@ use client::{Client, Credentials};
 use diagnosis::outage::{Readiness, RestoreAdvice, ServerPaths, unusable_directory_advice};
 use disk::{Disk, OsDisk};
 use futures::future::join_all;
-use model::{ClusterId, MAX_VOTERS, SetId, text::shell_word};
+use model::{ClusterId, MAX_VOTERS, SetId, absence::mount_point, text::shell_word};
 use std::{io::ErrorKind::WouldBlock, path::Path, sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::timeout};
 use transport::{Health, Secret};
@@ -123,19 +123,34 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
     }
     let command = Some(restore_command(config, &meta, &others));
     let advice = RestoreAdvice { command, ..Default::default() };
-    let other_volumes = match others.is_empty() {
-        true => "",
-        false => {
-            ". Start the other servers first: without metadata they wait to join, and serve their volumes"
-        }
+    let (first_step, other_volumes) = match others.is_empty() {
+        true => (other_disks_step(config), ""),
+        false => (
+            String::new(),
+            ". Start the other servers first: without metadata they wait to join, and serve their volumes",
+        ),
     };
     anyhow::bail!(
-        "the metadata in {} is missing, but the volumes belong to cluster {cluster}. A new store \
-         needs an empty data directory and empty volumes. If the cluster works without this server, \
-         add --join HOST:PORT. If it does not, {}{other_volumes}",
+        "the metadata in {} is missing, but the volumes belong to cluster {cluster}. {first_step}A new \
+         store needs an empty data directory and empty volumes. If the cluster works without this \
+         server, add --join HOST:PORT. If it does not, {}{other_volumes}",
         shell_quote(&meta),
         advice.text()
     )
+}
+
+/// Only some disks of a single server have copies of its metadata, and those may be the ones that are away.
+fn other_disks_step(config: &ServerSettings) -> String {
+    let local = config.chunk.volumes.iter().filter(|volume| volume.remote.is_none());
+    let absent = local.filter(|volume| !volume.path.join("volume.json").exists());
+    let paths = Vec::from_iter(absent.map(|volume| shell_quote(mount_point(&volume.path))));
+    let step = match paths.is_empty() {
+        true => {
+            "If the server has other data disks, mount them and add them to `volumes`".to_owned()
+        }
+        false => format!("First mount the other data disks, at {}", paths.join(", ")),
+    };
+    format!("{step}, and start again: they may have copies of the metadata. ")
 }
 
 /// Whether a node responds at one of the addresses, and is empty or of this cluster.
