@@ -48,6 +48,12 @@ class MountedDisks:
         self._devices[path] = device
         self.mount(path)
 
+    def move(self, source: Path, target: Path) -> None:
+        """Mounts the disk of `source` at `target` instead, which must have none."""
+        self.unmount(source)
+        self._devices[target] = self._devices.pop(source)
+        self.mount(target)
+
     def destroy(self, path: Path) -> None:
         self.unmount(path)
         if device := self._devices.pop(path, None):
@@ -57,9 +63,7 @@ class MountedDisks:
         """Each later disk moves one path up, as after a reboot with device names in fstab."""
         self.destroy(path)
         for free, following in itertools.pairwise(self.paths[self.paths.index(path):]):
-            self.unmount(following)
-            self._devices[free] = self._devices.pop(following)
-            self.mount(free)
+            self.move(following, free)
 
     def is_destroyed(self, path: Path) -> bool:
         return path not in self._devices
