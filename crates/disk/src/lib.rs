@@ -138,6 +138,10 @@ pub trait Disk: Send + Sync + 'static {
     fn open_cached(&self, _path: &Path) -> Option<(Arc<dyn File>, u64)> {
         None
     }
+    /// Whether the file system that holds `path` writes every change to new blocks, as btrfs and ZFS do.
+    fn copies_on_write(&self, _path: &Path) -> bool {
+        false
+    }
     /// Renames, replacing an existing target.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Renames; fails with `AlreadyExists` if the target exists.

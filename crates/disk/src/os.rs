@@ -35,8 +35,13 @@ const PREFETCH_STEP_BYTES: u64 = 128 << 10;
 /// The magic number of tmpfs, from statfs(2).
 const TMPFS: u32 = 0x0102_1994;
 
+const BTRFS: u32 = 0x9123_683e;
+
 /// The magic numbers of ext4, XFS, Btrfs and tmpfs.
-const LOCAL_FILE_SYSTEMS: [u32; 4] = [0xef53, 0x5846_5342, 0x9123_683e, TMPFS];
+const LOCAL_FILE_SYSTEMS: [u32; 4] = [0xef53, 0x5846_5342, BTRFS, TMPFS];
+
+/// The magic numbers of Btrfs, ZFS and bcachefs.
+const COPY_ON_WRITE_FILE_SYSTEMS: [u32; 3] = [BTRFS, 0x2fc1_2fc1, 0xca45_1a4e];
 
 /// The source of every capacity, and so of every share of a disk that Cairn reports or compares with a threshold.
 fn space_of(stat: &StatVfs) -> DiskSpace {
@@ -213,6 +218,11 @@ impl Disk for OsDisk {
         let file = fs::File::from(file.ok()?);
         let length = file.metadata().ok().filter(fs::Metadata::is_file)?.len();
         Some((Arc::new(OsFile(file)), length))
+    }
+
+    fn copies_on_write(&self, path: &Path) -> bool {
+        rustix::fs::statfs(path)
+            .is_ok_and(|stat| COPY_ON_WRITE_FILE_SYSTEMS.contains(&(stat.f_type as u32)))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

@@ -39,6 +39,8 @@ pub struct DiskFaults {
     pub changes_left: Option<u64>,
     /// The disk has no free space.
     pub full: bool,
+    /// Every write needs new blocks, and so fails on a full disk.
+    pub copies_on_write: bool,
     /// The free bytes to report, instead of half the capacity. No write fails because of them.
     pub free: Option<u64>,
     /// The largest allocation that succeeds.

@@ -21,7 +21,7 @@ impl SegmentStore {
         self.compacting.is_some()
             || !self.dead_segments().is_empty()
             || self.compaction_candidate().is_some()
-            || self.is_oversized(self.active())
+            || self.must_be_replaced(self.active())
     }
 
     /// The next entries to rewrite, with their payloads.
@@ -68,14 +68,14 @@ impl SegmentStore {
         (id, entries)
     }
 
-    /// The oldest segment worth compacting. The newest sealed segment is skipped unless it is oversized,
+    /// The oldest segment worth compacting. The newest sealed segment is skipped unless it must be replaced,
     /// because its entries are likely to be purged soon.
     fn compaction_candidate(&self) -> Option<u64> {
         let mut sealed = self.segments.range(..self.active());
-        let newest = sealed.next_back().filter(|(id, _)| self.is_oversized(**id));
+        let newest = sealed.next_back().filter(|(id, _)| self.must_be_replaced(**id));
         let is_worthwhile = |open: &OpenSegment, live| {
-            !open.damaged
-                && (1..self.clamp_segment_bytes(open.bytes) / COMPACTION_RATIO).contains(&live)
+            let is_sparse = live < self.clamp_segment_bytes(open.bytes) / COMPACTION_RATIO;
+            !open.damaged && live > 0 && (is_sparse || self.awaits_rewrite(open.segment.id))
         };
         let mut candidates = sealed.chain(newest);
         candidates

@@ -4,8 +4,9 @@
 //! Everything queued during a sync shares the next sync. Besides its entries, a group has small registers
 //! (for a vote, say) and a purge marker, in the same log and the same syncs.
 //!
-//! The crate knows nothing of consensus: groups and indexes are numbers, payloads are bytes. It never
-//! retries: a failed write or sync stops the log, and [`Wal::failed`] signals the process to exit. It never
+//! The crate knows nothing of consensus: groups and indexes are numbers, payloads are bytes. A failed
+//! write or sync stops the log, and [`Wal::failed`] signals the process to exit. Only a write to a full disk is
+//! repeated, after [the caller has freed space](Wal::set_space_release). The log never
 //! repairs: damage to durable data is reported and left untouched.
 //!
 //! When a call has succeeded, everything accepted before it is durable, in order. After a crash the log
@@ -14,13 +15,14 @@
 //! # Parts
 //! - pure: `frame` (encoding), `record` (meaning of frames), `image` (the resulting state)
 //! - files: `segment`, `recover` (replay), `storage` (writing), `compact`
-//! - memory: `view` (the state visible to callers), `shared`, the task `writer`, the handle `wal`
+//! - memory: `view` (the state visible to callers), `shared`, `controls`, the task `writer`, the handle `wal`
 //!
 #![doc = include_str!("../FORMAT.md")]
 #![forbid(unsafe_code)]
 
 mod compact;
 mod config;
+mod controls;
 mod error;
 mod frame;
 mod image;
@@ -35,6 +37,7 @@ mod wal;
 mod writer;
 
 pub use config::Config;
+pub use controls::SpaceRelease;
 pub use error::Error;
 pub use recover::last_sequence;
 pub use segment::{SyncedLog, SyncedSegment};

@@ -33,6 +33,7 @@ pub struct SyncedLog {
 /// The synced part of a segment. Those bytes never change, and stay readable after the segment is deleted.
 #[derive(Clone)]
 pub struct SyncedSegment {
+    pub(crate) id: u64,
     /// The segment's path.
     pub path: PathBuf,
     /// The open segment, for reading.

@@ -1,6 +1,7 @@
 //! The segment files. All functions block, and only the writer calls them.
 
 use crate::config::Config;
+use crate::controls::WriterControls;
 use crate::error::Error;
 use crate::frame::{self, FrameHeader};
 use crate::image::{FrameLocation, LogImage};
@@ -42,12 +43,15 @@ pub(crate) struct SegmentStore {
     pub image: LogImage,
     pub segments: BTreeMap<u64, OpenSegment>,
     pub config: Config,
+    pub controls: Arc<WriterControls>,
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     /// Id of the segment that is written.
     active: u64,
     /// The offset of its next frame.
     offset: u64,
+    /// False if the file system never overwrites a block. Zeros then save nothing, and use up the allocated space.
+    writes_zeros: bool,
     /// The end of the zeros that were written into it.
     zeros_end: u64,
     /// Sequence of the last frame written.
@@ -142,6 +146,8 @@ impl SegmentStore {
             image: recovery.image,
             segments: recovery.segments.into_iter().map(open).collect(),
             config,
+            controls: Arc::default(),
+            writes_zeros: !disk.copies_on_write(&dir),
             disk,
             dir,
             active: 0,
@@ -167,7 +173,7 @@ impl SegmentStore {
         let (mut maintenance, sources) = self.next_moves()?;
         let dead = self.dead_segments();
         maintenance.extend(dead.iter().map(|id| LogRecord::free(*id)));
-        let rotate = self.is_oversized(self.active);
+        let rotate = self.must_be_replaced(self.active);
         if records.is_empty() && maintenance.is_empty() && !rotate {
             return Ok(CommittedBatch {
                 locations: Vec::new(),
@@ -218,6 +224,7 @@ impl SegmentStore {
     pub(crate) fn synced_log(&self) -> SyncedLog {
         let needed = self.segments.iter().filter(|(_, open)| !open.freed);
         let segments = needed.map(|(id, open)| SyncedSegment {
+            id: *id,
             path: open.segment.path.clone(),
             file: open.segment.file.clone(),
             length: if *id == self.active { self.offset } else { open.bytes },
@@ -273,7 +280,7 @@ impl SegmentStore {
             // only that detects in time that a quota is nearly exhausted.
             self.create(
                 checkpoint_bytes + bytes,
-                checkpoint_bytes + bytes.max(self.config.segment_bytes),
+                checkpoint_bytes + bytes.max(self.max_segment_bytes()),
             )?;
             self.trim(self.active, checkpoint_bytes + bytes.max(self.next_segment_bytes()))?;
             self.segments
@@ -333,12 +340,14 @@ impl SegmentStore {
         let batch_bytes = self.buffer.len() as u64;
         let end = self.offset + batch_bytes;
         // A segment's first batch gets no zeros, so that a start writes no more than it must.
-        if end > self.zeros_end && batch_bytes < SMALL_BATCH_BYTES && self.offset > 0 {
+        let needs_zeros =
+            end > self.zeros_end && batch_bytes < SMALL_BATCH_BYTES && self.offset > 0;
+        if needs_zeros && self.writes_zeros {
             self.zeros_end = open.bytes.min(end + ZEROS_BYTES).max(end);
             self.buffer.resize((self.zeros_end - self.offset) as usize, 0);
         }
-        file.write_all_at(&[IoSlice::new(&self.buffer)], self.offset)
-            .map_err(Error::io("write", path))?;
+        let write = || file.write_all_at(&[IoSlice::new(&self.buffer)], self.offset);
+        self.controls.retry_if_full(write).map_err(Error::io("write", path))?;
         let started = Instant::now();
         file.sync_data().map_err(Error::io("sync", path))?;
         let time = started.elapsed();
@@ -360,18 +369,18 @@ impl SegmentStore {
     fn create(&mut self, min_bytes: u64, bytes: u64) -> Result<(), Error> {
         let (id, salt) = (self.sequence + 1, self.config.salt);
         let path = self.dir.join(file_name(id, salt));
-        let file =
-            self.disk.open(&path, OpenMode::CreateNew).map_err(Error::io("create", &path))?;
+        let create = || self.disk.open(&path, OpenMode::CreateNew);
+        let file = self.controls.retry_if_full(create).map_err(Error::io("create", &path))?;
         let small_bytes = bytes.min(min_bytes + LOW_SPACE_SEGMENT_BYTES);
         let space = self.disk.space(&self.dir);
         let needed = self.config.reserve_bytes.saturating_add(bytes);
         let is_space_low = space.is_ok_and(|space| space.free < needed);
         let mut bytes = if is_space_low { small_bytes } else { bytes };
         match file.allocate(bytes) {
-            Err(error) if is_full(&error) && small_bytes < bytes => {
+            Err(error) if is_full(&error) => {
                 // The failed call may have allocated a part of the space, so release that first.
-                let retried = file.set_len(0).and_then(|()| file.allocate(small_bytes));
-                retried.map_err(Error::io("allocate", &path))?;
+                let allocate = || file.set_len(0).and_then(|()| file.allocate(small_bytes));
+                self.controls.retry_if_full(allocate).map_err(Error::io("allocate", &path))?;
                 *self.last_shortage.lock() = Some(Instant::now());
                 bytes = small_bytes;
             }
@@ -387,7 +396,8 @@ impl SegmentStore {
     fn trim(&mut self, id: u64, end: u64) -> Result<(), Error> {
         let longer = self.segments.get_mut(&id).filter(|open| open.bytes > end);
         let Some(open) = longer else { return Ok(()) };
-        open.segment.file.set_len(end).map_err(Error::io("trim", &open.segment.path))?;
+        let trim = || open.segment.file.set_len(end);
+        self.controls.retry_if_full(trim).map_err(Error::io("trim", &open.segment.path))?;
         open.bytes = end;
         Ok(())
     }

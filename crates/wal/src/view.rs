@@ -176,6 +176,19 @@ impl LogView {
         total - before
     }
 
+    /// The groups that have an entry in the segment `id`, or in an older one.
+    pub(crate) fn groups_up_to_segment(&self, id: u64) -> Vec<u32> {
+        let is_old =
+            |slot: &EntrySlot| matches!(slot.state, EntryState::Stored(at, _) if at.segment <= id);
+        let groups = self.logs.iter().filter(|(_, log)| log.slots.iter().any(is_old));
+        groups.map(|(&group, _)| group).collect()
+    }
+
+    /// The ids of the segment files, oldest first.
+    pub(crate) fn segment_ids(&self) -> impl Iterator<Item = u64> {
+        self.segments.keys().copied()
+    }
+
     /// The entries of a range that exist, until their payloads exceed `max_bytes`.
     pub(crate) fn plan_read(
         &self,

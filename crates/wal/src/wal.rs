@@ -1,6 +1,7 @@
 //! [`Wal`], the handle through which callers read and write the log.
 
 use crate::config::Config;
+use crate::controls::{SpaceRelease, WriterControls};
 use crate::error::Error;
 use crate::frame::MAX_PAYLOAD_BYTES;
 use crate::record::LogRecord;
@@ -37,6 +38,8 @@ pub struct LogEntry {
 /// Free space of the file system that holds the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogSpace {
+    /// The size of the file system, in bytes.
+    pub total: u64,
     /// Free bytes.
     pub free: u64,
     /// Free inodes; `None` if their number has no limit.
@@ -48,6 +51,8 @@ pub struct LogSpace {
 
 /// How long space counts as low after a full-size segment could not be allocated.
 const SHORTAGE_DURATION: Duration = Duration::from_secs(60);
+
+const REWRITE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Sizes of the log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -71,6 +76,7 @@ pub struct Wal {
     disk: Arc<dyn Disk>,
     dir: Arc<PathBuf>,
     config: Arc<Config>,
+    controls: Arc<WriterControls>,
     recovered_sequence: u64,
     last_shortage: LastShortage,
     fastest_sync: FastestSync,
@@ -94,6 +100,7 @@ impl Wal {
         let (recovered_sequence, last_shortage) =
             (storage.recovered_sequence, storage.last_shortage.clone());
         let fastest_sync = storage.fastest_sync.clone();
+        let controls = storage.controls.clone();
         let shared =
             SharedLog::new(view, storage.files(), storage.synced_log(), config.queue_bytes);
         let shared = Arc::new(shared);
@@ -107,6 +114,7 @@ impl Wal {
             disk,
             dir,
             config,
+            controls,
             recovered_sequence,
             last_shortage,
             fastest_sync,
@@ -259,6 +267,62 @@ impl Wal {
         self.shared.delays_commits.store(delays, Relaxed);
     }
 
+    /// Sets the function that frees emergency space. A write that finds the disk full calls it, and is repeated once.
+    /// Only the first function counts.
+    pub fn set_space_release(&self, release: SpaceRelease) {
+        self.controls.release_space.get_or_init(|| release);
+    }
+
+    /// Sets the size that the caller keeps the files below, by purging [`Wal::groups_over_budget`]. New segments get a
+    /// small part of it. There is no budget at first.
+    pub fn set_budget(&self, bytes: u64) {
+        self.controls.budget_bytes.store(bytes, Relaxed);
+    }
+
+    /// The bytes of the segment files.
+    pub fn file_bytes(&self) -> u64 {
+        self.shared.lock().files.1
+    }
+
+    pub fn is_over_budget(&self) -> bool {
+        self.file_bytes() > self.controls.budget_bytes.load(Relaxed)
+    }
+
+    /// While the log is over its budget: the groups that keep its oldest segments. Without their entries, the files
+    /// would shrink to half the budget.
+    pub fn groups_over_budget(&self) -> Vec<u32> {
+        if !self.is_over_budget() {
+            return Vec::new();
+        }
+        let kept_bytes = self.controls.budget_bytes.load(Relaxed) / 2;
+        let inner = self.shared.lock();
+        let mut bytes = 0;
+        for segment in inner.synced_log.segments.iter().rev() {
+            bytes += segment.length;
+            if bytes > kept_bytes {
+                return inner.view.groups_up_to_segment(segment.id);
+            }
+        }
+        Vec::new()
+    }
+
+    /// Moves the live entries to new segments, and returns when the present ones are deleted. No file then has an entry
+    /// that was purged before the call. This waits for as long as a live entry is damaged.
+    ///
+    /// # Errors
+    /// [`Error::Failed`] and [`Error::Closed`].
+    pub async fn rewrite(&self) -> Result<(), Error> {
+        self.flush().await?;
+        let newest = self.shared.lock().view.segment_ids().last().unwrap_or(0);
+        self.controls.rewrite_below.fetch_max(newest + 1, Relaxed);
+        while self.shared.lock().view.segment_ids().any(|id| id <= newest) {
+            // The first call wakes the writer.
+            self.flush().await?;
+            tokio::time::sleep(REWRITE_POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
     /// The sizes of the log.
     pub fn stats(&self) -> LogStats {
         let inner = self.shared.lock();
@@ -303,11 +367,11 @@ impl Wal {
         let (disk, dir) = (self.disk.clone(), self.dir.clone());
         let space =
             offload(&*self.disk, move || disk.space(&dir).map_err(Error::io("measure", &dir)));
-        let disk::DiskSpace { free, inodes, .. } = space.await?;
+        let disk::DiskSpace { total, free, inodes, .. } = space.await?;
         let inodes = inodes.map(|inodes| inodes.free);
         let had_shortage =
             self.last_shortage.lock().is_some_and(|at| at.elapsed() < SHORTAGE_DURATION);
-        Ok(LogSpace { free, inodes, low: had_shortage || free < self.config.reserve_bytes })
+        Ok(LogSpace { total, free, inodes, low: had_shortage || free < self.config.reserve_bytes })
     }
 
     /// Resolves with the cause when the log fails: a write or sync returned an error, or the writer was

@@ -108,10 +108,10 @@ struct Handle {
 impl Handle {
     fn change(&self, operation: &str, change: FileChange) -> io::Result<()> {
         let mut state = self.disk.begin_write(operation, &self.path)?;
-        let DiskFaults { full, writes_land_and_fail, .. } = state.faults;
+        let DiskFaults { full, copies_on_write, writes_land_and_fail, .. } = state.faults;
         // An unlinked file stays usable through its open handles.
         let inode = state.inodes.entry(self.inode).or_default();
-        if full && inode.needs_space(&change) {
+        if full && (copies_on_write || inode.needs_space(&change)) {
             return Err(io::Error::from_raw_os_error(ENOSPC));
         }
         inode.change(change);
@@ -253,6 +253,10 @@ impl Disk for SimDisk {
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
         Ok(self.find(self.state()?, path).is_some())
+    }
+
+    fn copies_on_write(&self, _: &Path) -> bool {
+        self.state().is_ok_and(|state| state.faults.copies_on_write)
     }
 
     fn space(&self, _: &Path) -> io::Result<DiskSpace> {

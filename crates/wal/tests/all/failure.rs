@@ -130,3 +130,43 @@ async fn segments_leave_the_reserve_free() {
         wal.close().await.unwrap();
     }
 }
+
+/// A log on a file system that copies on write. Returns how often it has asked for space, which `frees` grants.
+async fn open_with_ballast(disk: &DiskDevice, frees: bool) -> (wal::Wal, Arc<AtomicU32>) {
+    disk.faults_mut().copies_on_write = true;
+    let wal = open(disk, small_config()).await.unwrap();
+    let releases = Arc::new(AtomicU32::new(0));
+    let (disk, count) = (disk.clone(), releases.clone());
+    wal.set_space_release(Box::new(move || {
+        count.fetch_add(1, Ordering::SeqCst);
+        disk.faults_mut().full = !frees;
+    }));
+    (wal, releases)
+}
+
+#[tokio::test]
+async fn a_write_to_a_full_disk_is_repeated_after_space_was_freed() {
+    let disk = new_disk();
+    let (wal, releases) = open_with_ballast(&disk, true).await;
+    // Some of these batches begin a new segment.
+    for index in 1..=20 {
+        disk.faults_mut().full = true;
+        wal.append_synced(1, entries(index, 1, 300)).await.unwrap();
+    }
+    assert_eq!(releases.load(Ordering::SeqCst), 20);
+    disk.lose_power();
+    let wal = open(&disk, small_config()).await.unwrap();
+    assert_eq!(wal.entries(1, 0..99, 1 << 20).await.unwrap(), entries(1, 20, 300));
+}
+
+#[tokio::test]
+async fn a_disk_that_stays_full_stops_the_log_and_a_sync_is_never_repeated() {
+    for (is_full, expected_releases) in [(true, 1), (false, 0)] {
+        let disk = new_disk();
+        let (wal, releases) = open_with_ballast(&disk, false).await;
+        disk.faults_mut().full = is_full;
+        disk.faults_mut().syncs_fail = !is_full;
+        wal.append_synced(1, entries(1, 1, 10)).await.unwrap_err();
+        assert_eq!(releases.load(Ordering::SeqCst), expected_releases);
+    }
+}

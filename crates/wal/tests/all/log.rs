@@ -291,3 +291,47 @@ async fn a_small_batch_writes_the_blocks_of_the_next_ones() {
     assert!(written_ahead(2, 4096).await > MIB - 2048);
     assert_eq!(written_ahead(3, 4096).await, 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_groups_in_the_oldest_segments_keep_the_log_over_its_budget() {
+    const MIB: u64 = 1 << 20;
+    let disk = new_disk();
+    disk.faults_mut().free = Some(1 << 40);
+    let wal = open(&disk, Config::default()).await.unwrap();
+    wal.set_budget(16 * MIB);
+    for (group, count, expected) in [(1, 24, vec![]), (2, 48, vec![1, 2]), (3, 16, vec![1, 2])] {
+        for index in 1..=count {
+            wal.append_synced(group, entries(index, 1, 256 << 10)).await.unwrap();
+        }
+        assert_eq!(wal.groups_over_budget(), expected);
+    }
+    assert!(segments(&disk).iter().all(|(_, bytes)| bytes.len() < 3 << 20));
+    for (group, last) in [(1, 24), (2, 48)] {
+        wal.purge(group, last, Bytes::new()).await.unwrap();
+    }
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(wal.file_bytes() < 8 * MIB && wal.groups_over_budget().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rewrite_leaves_no_purged_entry_in_any_file() {
+    let disk = new_disk();
+    let wal = open(&disk, small_config()).await.unwrap();
+    let secret = Bytes::from_static(b"a deleted object");
+    for index in 1..=20 {
+        wal.append_synced(1, entries(index, 1, 300)).await.unwrap();
+        wal.append_synced(2, vec![LogEntry { index, payload: secret.clone() }]).await.unwrap();
+    }
+    wal.purge(2, 20, Bytes::new()).await.unwrap();
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let has_secret = || {
+        let files = segments(&disk);
+        files.iter().any(|(_, bytes)| bytes.windows(secret.len()).any(|part| part == &secret[..]))
+    };
+    assert!(has_secret());
+    wal.rewrite().await.unwrap();
+    assert!(!has_secret());
+    disk.lose_power();
+    let wal = open(&disk, small_config()).await.unwrap();
+    assert_eq!(wal.entries(1, 0..99, 1 << 20).await.unwrap(), entries(1, 20, 300));
+}
