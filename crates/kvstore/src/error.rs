@@ -22,7 +22,7 @@ pub enum Error {
     /// handles). The process should stop using the store, but the store is not corrupt.
     #[error("the state store failed to {action}")]
     Engine {
-        /// The operation: `open`, `read`, `write`, `sync`, `compact` or `clear`.
+        /// The operation, such as `open`, `read` or `sync`.
         action: &'static str,
         /// The engine's reason.
         #[source]

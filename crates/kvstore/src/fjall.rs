@@ -7,6 +7,7 @@ mod compaction_tests;
 mod compactor;
 mod damage;
 mod flush;
+mod journal;
 mod key_index;
 #[cfg(test)]
 mod key_index_tests;

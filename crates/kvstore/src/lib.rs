@@ -116,6 +116,16 @@ pub trait Store: Send + Sync + 'static {
         Ok(())
     }
 
+    /// As [`Store::sync`], and makes a [sweep](Store::sweep) due, however few keys were removed.
+    fn request_sweep(&self) -> Result<(), Error> {
+        self.sync()
+    }
+
+    /// Whether a sweep is requested or unfinished. This may wait for a sync.
+    fn is_sweeping(&self) -> bool {
+        false
+    }
+
     /// Durably removes every key. Earlier snapshots are not affected.
     fn clear(&self) -> Result<(), Error>;
 

@@ -166,6 +166,12 @@ impl Compactor {
             && tree.rest.is_none_or(|rest| rest.until <= Instant::now())
     }
 
+    /// Whether a sweep is running, or has left tables that it replaced.
+    pub fn is_sweeping(&self, keyspace: &Keyspace) -> bool {
+        let tree = self.tree(keyspace);
+        tree.sweep.is_some() || tree.swept_at.is_some()
+    }
+
     /// Orders no further compaction of a keyspace. Call this before deleting it: the engine then ignores orders.
     pub fn cancel(&self, keyspace: &Keyspace) {
         let mut queue = self.shared.queue.lock();

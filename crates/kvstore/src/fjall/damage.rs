@@ -63,7 +63,7 @@ fn remove(path: &PathBuf) -> io::Result<()> {
 }
 
 /// The journals, oldest first.
-fn journals(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+pub fn journals(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     let number = |path: &PathBuf| path.file_name()?.to_str()?.strip_suffix(".jnl")?.parse().ok();
     let entries = entries(dir)?;
     let mut journals: Vec<_> =

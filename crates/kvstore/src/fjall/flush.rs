@@ -26,12 +26,15 @@ pub struct BufferFlusher {
     /// An upper bound on the bytes of large values in the newest tables. The values may have been removed since.
     large_bytes: u64,
     sweep_trigger: SweepTrigger,
+    /// Whether the next sweep is due, however few keys were removed.
+    pub is_sweep_requested: bool,
 }
 
 impl BufferFlusher {
     pub fn new(shared: Arc<DatabaseState>) -> Self {
         let memtable = shared.memtable_budget.share();
-        Self { memtable, shared, large_bytes: 0, sweep_trigger: SweepTrigger::new() }
+        let sweep_trigger = SweepTrigger::new();
+        Self { memtable, shared, large_bytes: 0, sweep_trigger, is_sweep_requested: false }
     }
 
     /// Atomically makes the changes of a buffer durable.
@@ -72,8 +75,9 @@ impl BufferFlusher {
     pub fn sweep(&mut self, keyspace: &Keyspace, spare_bytes: u64) -> Result<()> {
         if self.shared.compactor.allow_sweep(keyspace, spare_bytes)
             && let Some(step) = SweepStep::choose(keyspace, spare_bytes)
-            && self.sweep_trigger.begin(keyspace, step)
+            && (self.sweep_trigger.begin(keyspace, step) || self.is_sweep_requested)
         {
+            self.is_sweep_requested = false;
             self.hand_over(keyspace, Some(Sweep::new()))?;
         }
         Ok(())

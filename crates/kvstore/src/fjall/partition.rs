@@ -211,6 +211,11 @@ impl PartitionStore {
         Ok(Some(keyspace))
     }
 
+    /// Moves all changes into tables, so that none needs the journal.
+    pub(super) fn empty_memtable(&self) -> Result<(), Error> {
+        self.flush_to_tables(&mut self.flusher.lock())
+    }
+
     /// Makes the engine flush its memtable, and advance its garbage collection watermark.
     fn flush_to_tables(&self, flusher: &mut BufferFlusher) -> Result<(), Error> {
         let Some(keyspace) = self.flush(flusher)? else { return Ok(()) };
@@ -320,6 +325,19 @@ impl Store for PartitionStore {
             return Ok(());
         };
         flusher.sweep(&keyspace, spare_bytes).map_err(|error| self.fail(error))
+    }
+
+    fn request_sweep(&self) -> Result<(), Error> {
+        let mut flusher = self.flusher.lock();
+        flusher.is_sweep_requested = self.flush(&mut flusher)?.is_some();
+        Ok(())
+    }
+
+    fn is_sweeping(&self) -> bool {
+        let flusher = self.flusher.lock();
+        let keyspace = self.layers.read().keyspace.clone();
+        flusher.is_sweep_requested
+            || keyspace.is_some_and(|keyspace| self.shared.compactor.is_sweeping(&keyspace))
     }
 
     fn clear(&self) -> Result<(), Error> {

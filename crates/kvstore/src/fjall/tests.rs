@@ -42,6 +42,44 @@ fn bytes_on_disk(path: &Path) -> u64 {
     }
 }
 
+fn any_file_has(path: &Path, part: &[u8]) -> bool {
+    match fs::read_dir(path) {
+        Ok(mut entries) => entries.any(|entry| any_file_has(&entry.unwrap().path(), part)),
+        Err(_) => fs::read(path).unwrap_or_default().windows(part.len()).any(|at| at == part),
+    }
+}
+
+#[test]
+fn a_requested_sweep_and_a_new_journal_leave_no_removed_value() {
+    let directory = TempDir::new().unwrap();
+    let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
+    let (store, other) = (database.partition("a").unwrap(), database.partition("b").unwrap());
+    let in_table = large_insert(1).1.unwrap();
+    let in_journal = large_insert(2).1.unwrap()[..100].to_vec();
+    for (key, value) in [(1, in_table.clone()), (2, in_journal.clone()), (3, vec![3])] {
+        store.write(vec![(vec![key], Some(value))]).unwrap();
+        store.sync().unwrap();
+    }
+    other.write(vec![(vec![4], Some(vec![4]))]).unwrap();
+    other.sync().unwrap();
+    store.write(vec![removal(1), removal(2)]).unwrap();
+    let found =
+        || [&in_table, &in_journal].map(|value| any_file_has(directory.path(), &value[40..60]));
+    assert_eq!(found(), [true, true]);
+
+    store.request_sweep().unwrap();
+    super::compaction_tests::wait_until(|| {
+        store.sweep(u64::MAX).unwrap();
+        !store.is_sweeping()
+    });
+    database.replace_journal().unwrap();
+    drop((store, other, database));
+    assert!(bytes_on_disk(directory.path()) < 4 << 20);
+    let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
+    assert_eq!(["a", "b"].map(|name| keys(&*database.partition(name).unwrap())), [[3], [4]]);
+    assert_eq!(found(), [false, false]);
+}
+
 #[test]
 fn values_that_are_removed_before_a_sync_reach_no_file() {
     let directory = TempDir::new().unwrap();

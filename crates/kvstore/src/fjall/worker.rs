@@ -10,6 +10,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(3);
 /// A keyspace without data, whose flushes mark a place in the worker's queue. No partition has a name without `#`.
 const BARRIER_KEYSPACE: &str = "barrier";
 
+/// The keyspace of the values that fill a journal. Its flushes must not pass for those of the barrier.
+const PADDING_KEYSPACE: &str = "padding";
+
 /// A request to seal a memtable queues its flush, and the flush queues a compaction.
 const REQUEST_GENERATIONS: usize = 3;
 
@@ -64,13 +67,28 @@ impl EngineWorker<'_> {
         self.database.supervisor.snapshot_tracker.get_seqno_safe_to_gc()
     }
 
+    /// Adds `bytes` to the journal, and waits for their flush. With each flush, the worker seals a full journal and
+    /// deletes those that are no longer needed.
+    pub fn pad_journal(&self, bytes: usize) -> Result<()> {
+        let padding = self.keyspace(PADDING_KEYSPACE)?;
+        // The second value replaces the first in the flush, so that little reaches a table.
+        padding.insert(PADDING_KEYSPACE, vec![0; bytes])?;
+        padding.insert(PADDING_KEYSPACE, "")?;
+        padding.rotate_memtable()?;
+        self.wait_until(|| padding.sealed_memtable_count() == 0).map(drop)
+    }
+
     fn barrier(&self) -> Result<Keyspace> {
-        let is_new = !self.database.keyspace_exists(BARRIER_KEYSPACE);
-        let barrier = self.database.keyspace(BARRIER_KEYSPACE, KeyspaceCreateOptions::default)?;
-        if is_new && let Some(parent) = barrier.path().parent() {
+        self.keyspace(BARRIER_KEYSPACE)
+    }
+
+    fn keyspace(&self, name: &str) -> Result<Keyspace> {
+        let is_new = !self.database.keyspace_exists(name);
+        let keyspace = self.database.keyspace(name, KeyspaceCreateOptions::default)?;
+        if is_new && let Some(parent) = keyspace.path().parent() {
             super::sync_directory(parent)?;
         }
-        Ok(barrier)
+        Ok(keyspace)
     }
 
     /// Waits until the worker has completed a number of compactions, and seems to have begun no other.
