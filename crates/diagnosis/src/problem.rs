@@ -47,6 +47,8 @@ kinds! {
     VolumeFull = "volume_full",
     /// The store accepts only deletes: the default policy's volumes are full, or all metadata nodes' disks.
     StoreFull = "store_full",
+    /// The store is full, and is about to free the space of deleted data or of the metadata's log.
+    FreeingSpace = "freeing_space",
     /// A chunk server does not serve one of its configured volumes.
     VolumeLeftOut = "volume_left_out",
     /// A volume is out, and some of its chunks are not on other volumes yet.

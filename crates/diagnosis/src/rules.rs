@@ -241,11 +241,7 @@ impl ProblemFinder<'_> {
             return;
         }
         if map.is_full() {
-            self.report(
-                Kind::StoreFull,
-                "the store is full and accepts only deletes: delete objects, or add volumes"
-                    .to_owned(),
-            );
+            self.report_full_store("delete objects, or add volumes");
             return;
         }
         self.check_metadata_space();
@@ -274,6 +270,18 @@ impl ProblemFinder<'_> {
         }
     }
 
+    /// Advises `remedy`, unless a node is about to free space.
+    fn report_full_store(&mut self, remedy: &str) {
+        const FULL: &str = "the store is full and accepts only deletes";
+        if self.nodes.iter().any(|node| node.disk.is_some_and(|disk| disk.frees_space)) {
+            self.report(Kind::StoreFull, FULL.to_owned());
+            let text = "Cairn is freeing the space of deleted data and of the metadata's log";
+            self.report(Kind::FreeingSpace, text.to_owned());
+        } else {
+            self.report(Kind::StoreFull, format!("{FULL}: {remedy}"));
+        }
+    }
+
     /// On a disk that it shares with volumes, a metadata node may reach its reserve first.
     fn check_metadata_space(&mut self) {
         let map = self.map;
@@ -285,9 +293,9 @@ impl ProblemFinder<'_> {
             .filter(|partition| partition.members.iter().all(|id| low.contains(id)))
             .count();
         if !low.is_empty() && low.len() == map.nodes.len() {
-            let text = "the store is full and accepts only deletes: delete objects, or free space on \
-             the disks of the metadata nodes";
-            self.report(Kind::StoreFull, text.to_owned());
+            self.report_full_store(
+                "delete objects, or free space on the disks of the metadata nodes",
+            );
         } else if full > 0 && has_sets(map, self.nodes.iter().copied()) {
             let text = format!(
                 "a replica set is full, so the buckets in {} accept only deletes: delete objects, \

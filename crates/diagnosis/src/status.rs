@@ -38,6 +38,8 @@ pub struct DiskStatus {
     pub low: bool,
     /// Whether a write to the node's log hangs.
     pub hangs: bool,
+    /// Whether the store is full, and the node is about to free space by itself.
+    pub frees_space: bool,
 }
 
 impl DiskStatus {

@@ -83,7 +83,13 @@ fn nodes() -> Vec<NodeStatus> {
         version: "1".to_owned(),
         replicas: (0..=PARTITIONS).map(|partition| replica(node, partition)).collect(),
         unheard: Vec::new(),
-        disk: Some(DiskStatus { free: 1 << 34, reserve: 1 << 30, low: false, hangs: false }),
+        disk: Some(DiskStatus {
+            free: 1 << 34,
+            reserve: 1 << 30,
+            low: false,
+            hangs: false,
+            frees_space: false,
+        }),
         left_out: Vec::new(),
         highest_level: 1,
         trouble: None,
@@ -244,6 +250,21 @@ fn unwritable_policy_is_a_problem_once_a_container_uses_it() {
 }
 
 #[test]
+fn a_full_store_gets_no_advice_while_it_frees_space() {
+    let (mut map, mut nodes) = (map(), nodes());
+    map.volumes.iter_mut().for_each(|volume| volume.score = 0);
+    let advises = |nodes: &[NodeStatus]| {
+        problems(&map, &reports(nodes))
+            .iter()
+            .any(|problem| problem.text.contains("delete objects"))
+    };
+    assert!(advises(&nodes));
+    nodes[1].disk.as_mut().unwrap().frees_space = true;
+    assert!(!advises(&nodes));
+    assert!(kinds(&map, &nodes).ends_with(&[StoreFull, FreeingSpace]));
+}
+
+#[test]
 fn write_problems_need_only_the_map() {
     let mut map = map();
     let kinds = |map: &ClusterMap| -> Vec<Kind> {
@@ -265,12 +286,24 @@ fn metadata_nodes_that_are_silent_not_ready_or_have_a_bad_disk_are_problems() {
     assert_eq!(reported[0].text, "metadata node 3 (10.0.1.3:6000) is not ready: its clock is off");
     nodes[2].trouble = None;
 
-    nodes[1].disk = Some(DiskStatus { free: 1 << 20, reserve: 1 << 30, low: true, hangs: false });
+    nodes[1].disk = Some(DiskStatus {
+        free: 1 << 20,
+        reserve: 1 << 30,
+        low: true,
+        hangs: false,
+        frees_space: false,
+    });
     assert_eq!(kinds(&map(), &nodes), [NodeDiskLow]);
     let all_low: Vec<_> =
         nodes.iter().map(|node| NodeStatus { disk: nodes[1].disk, ..node.clone() }).collect();
     assert_eq!(kinds(&map(), &all_low), [NodeDiskLow, NodeDiskLow, NodeDiskLow, StoreFull]);
-    nodes[1].disk = Some(DiskStatus { free: 1 << 34, reserve: 1 << 30, low: false, hangs: true });
+    nodes[1].disk = Some(DiskStatus {
+        free: 1 << 34,
+        reserve: 1 << 30,
+        low: false,
+        hangs: true,
+        frees_space: false,
+    });
     let reported = problems(&map(), &reports(&nodes));
     assert_eq!((reported.len(), reported[0].kind), (1, NodeDiskHangs), "{reported:?}");
     assert!(reported[0].text.contains("node 2 (10.0.1.2:6000) hangs"), "{reported:?}");

@@ -40,4 +40,9 @@ pub trait OpenStores: Send + Sync + 'static {
 pub trait PartitionStores: Send + Sync + 'static {
     /// The store of one partition, empty if it is new.
     fn partition(&self, name: &str) -> Result<Arc<dyn Store>, kvstore::Error>;
+
+    /// Deletes the files that all stores share, which keep the values of removed keys.
+    fn replace_journal(&self) -> Result<(), kvstore::Error> {
+        Ok(())
+    }
 }

@@ -5019,6 +5019,9 @@ pub mod node_status {
         /// Whether a write to the node's log hangs.
         #[prost(bool, tag = "4")]
         pub hangs: bool,
+        /// Whether the store is full, and the node is about to free space by itself.
+        #[prost(bool, tag = "5")]
+        pub frees_space: bool,
     }
 }
 /// A container that has a storage policy of its own.

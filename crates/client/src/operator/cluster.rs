@@ -520,6 +520,7 @@ fn node_status(message: v1::NodeStatus) -> NodeStatus {
         reserve: disk.reserve,
         low: disk.low,
         hangs: disk.hangs,
+        frees_space: disk.frees_space,
     };
     NodeStatus {
         id: NodeId(message.id),

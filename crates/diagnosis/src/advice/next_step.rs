@@ -58,7 +58,13 @@ pub(super) fn next_step(
     let leave_trial = step_of(|it| matches!(it, Warning::TrialVolumes { .. }));
     let make_space =
         leave_trial.clone().or_else(|| step_of(|it| matches!(it, Warning::RebalanceNeeded { .. })));
+    let is_freeing_space = has_problem(health, Kind::FreeingSpace);
     let step = |finding: &Finding| match finding {
+        Finding::NoRoom { .. }
+        | Finding::Problem {
+            problem: Kind::VolumeFull | Kind::StoreFull | Kind::NodeDiskLow,
+            ..
+        } if is_freeing_space => None,
         Finding::Problem { problem: Kind::VolumeFull | Kind::StoreFull, .. }
             if make_space.is_some() =>
         {
@@ -156,6 +162,7 @@ fn problem_step(kind: Kind) -> Option<&'static str> {
         }
         Kind::NodeDiskLow => "free some space on the disks of the metadata nodes",
         Kind::VolumeFull | Kind::StoreFull => "add disks or delete objects",
+        Kind::FreeingSpace => "wait up to two minutes, while Cairn frees space",
         Kind::NoVolumes | Kind::PolicyUnwritable | Kind::RepairsWithoutVolume => "add volumes",
         Kind::VolumeDown | Kind::RepairsPaused | Kind::ObjectsLost => {
             "bring back the volumes that are down"

@@ -86,7 +86,7 @@ pub struct NodeState {
     pub(crate) id: NodeId,
     pub(crate) set: SetId,
     pub(crate) partitions: replicas::ReplicaTable,
-    stores: Arc<dyn PartitionStores>,
+    pub(crate) stores: Arc<dyn PartitionStores>,
     pub(crate) peers: Arc<PeerConnections>,
     /// This node's admission state, and its records of its peers.
     pub(crate) admission: Arc<AdmissionState>,

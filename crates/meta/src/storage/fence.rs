@@ -95,6 +95,14 @@ impl Store for FencedStore {
         self.store.sweep(spare_bytes)
     }
 
+    fn request_sweep(&self) -> Result<(), Error> {
+        self.store.request_sweep()
+    }
+
+    fn is_sweeping(&self) -> bool {
+        self.store.is_sweeping()
+    }
+
     fn size(&self) -> u64 {
         self.store.size()
     }

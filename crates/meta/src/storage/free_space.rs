@@ -15,7 +15,12 @@ use crate::Config;
 use diagnosis::DiskStatus;
 use model::{Error, ErrorKind, NodeId, Subject, error_condition::NOT_EVEN_DELETES};
 use parking_lot::Mutex;
-use std::{fmt, path::PathBuf, time::Duration};
+use std::{
+    fmt,
+    path::PathBuf,
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
+    time::Duration,
+};
 use tokio::time::{Instant, timeout};
 use wal::Wal;
 
@@ -65,6 +70,8 @@ impl fmt::Display for SpaceShortage {
 /// A measurement of free space.
 #[derive(Debug, Clone, Copy)]
 pub struct SpaceMeasurement {
+    /// The size of the file system, in bytes.
+    pub total: u64,
     /// Bytes that the file system reports as free.
     pub free: u64,
     /// Bytes that the node can count on: fewer under a quota, and none without inodes.
@@ -85,11 +92,22 @@ pub struct SpaceMonitor {
     measuring: tokio::sync::Mutex<()>,
     /// When a write was last rejected for lack of space, on this disk or on volumes.
     last_rejection: Mutex<Option<Instant>>,
+    /// The size of the log above which it takes no inline data.
+    pub max_log_bytes: AtomicU64,
+    /// Whether the node holds space that it frees by itself when the store is full.
+    pub has_space_to_free: AtomicBool,
 }
 
 impl SpaceMonitor {
     /// Watches the data directory that holds `wal`.
     pub fn new(node: NodeId, config: &Config, wal: Wal, ballast: Option<Ballast>) -> Self {
+        if let Some(ballast) = ballast.clone() {
+            wal.set_space_release(Box::new(move || {
+                if let Err(error) = ballast.release() {
+                    tracing::warn!(%error, "cannot delete the ballast files");
+                }
+            }));
+        }
         Self {
             node,
             data_dir: config.data_dir.clone(),
@@ -99,6 +117,8 @@ impl SpaceMonitor {
             last: Mutex::default(),
             measuring: tokio::sync::Mutex::default(),
             last_rejection: Mutex::default(),
+            max_log_bytes: AtomicU64::new(u64::MAX),
+            has_space_to_free: AtomicBool::new(false),
         }
     }
 
@@ -205,7 +225,7 @@ impl SpaceMonitor {
         } else {
             free
         };
-        SpaceMeasurement { free, usable, shortage }
+        SpaceMeasurement { total: space.total, free, usable, shortage }
     }
 
     /// A measurement fresh enough for a command, if available. The maintenance worker warns of a file system
@@ -257,9 +277,12 @@ impl SpaceMonitor {
         ))
     }
 
-    /// Whether twice the reserve would stay free after writing `bytes`. Inline data requires that much: it can
-    /// be written as chunks instead, and must leave space for metadata, which cannot.
+    /// Whether twice the reserve would stay free after writing `bytes`, and the log is not too large. Inline data
+    /// requires that: it can be written as chunks instead, and must leave space for metadata, which cannot.
     pub async fn has_ample_space(&self, bytes: u64) -> bool {
+        if self.wal.file_bytes() > self.max_log_bytes.load(Ordering::Relaxed) {
+            return false;
+        }
         let ample = self.reserve_bytes.saturating_mul(2).saturating_add(bytes);
         self.recent_measurement().await.is_none_or(|measurement| measurement.usable >= ample)
     }

@@ -25,4 +25,8 @@ impl PartitionStores for FjallDatabase {
     fn partition(&self, name: &str) -> Result<Arc<dyn Store>, kvstore::Error> {
         FjallDatabase::partition(self, name)
     }
+
+    fn replace_journal(&self) -> Result<(), kvstore::Error> {
+        FjallDatabase::replace_journal(self)
+    }
 }

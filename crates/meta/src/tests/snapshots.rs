@@ -8,7 +8,7 @@ use crate::{
     Node,
     consensus::raft::LogStore,
     peers::window::{MAX_ENTRIES_BYTES, MIN_WINDOW_BYTES},
-    worker::{idle_compaction::reclaim_space, maintenance::snapshot_and_purge},
+    worker::{compaction::reclaim_space, maintenance::snapshot_and_purge},
 };
 use model::PartitionId;
 use openraft::RaftLogReader;
@@ -346,4 +346,30 @@ async fn an_idle_partition_purges_its_whole_log_and_survives_losing_state_and_a_
     create_accounts(&leader(&nodes).await, 50..51).await;
     assert_eq!(account_count(&nodes[0]), 51);
     close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_partition_purges_its_whole_log_behind_two_incremental_snapshots() {
+    let mut cluster = NodeCluster::new(1);
+    cluster.is_incremental = true;
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    for round in 0..3 {
+        create_accounts(&node, round * 20..(round + 1) * 20).await;
+        let index = reclaim_space(&node, &data_partition(&node)).await.unwrap();
+        wait_for("a purge", || node.wal.purged(1).is_some_and(|(upto, _)| upto == index)).await;
+        let files = std::fs::read_dir(cluster.path(0).join("snapshots/p1")).unwrap();
+        let names =
+            Vec::from_iter(files.map(|file| file.unwrap().file_name().into_string().unwrap()));
+        assert!(names.iter().all(|name| !name.contains("copy")), "{names:?}");
+    }
+    let (_, newest) = data_partition(&node).snapshots().newest().unwrap().unwrap();
+    drop(node);
+    close_all(nodes).await;
+
+    std::fs::remove_dir_all(cluster.dir_once_closed(0).await.join("state")).unwrap();
+    std::fs::write(newest.path(), "rot").unwrap();
+    let node = cluster.open(0).await;
+    assert_eq!(account_count(&node), 60);
+    node.close().await;
 }

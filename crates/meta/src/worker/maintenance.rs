@@ -1,5 +1,5 @@
 //! Local maintenance: measures free space, syncs the state stores, takes snapshots and purges the log. Operators know
-//! this worker as `keeper`.
+//! this worker as `keeper`. [`super::compaction`] takes further snapshots to free space.
 
 use crate::{
     consensus::partition::Partition, node::Node, peers::set_voters::voters_of_further_set,
@@ -197,10 +197,11 @@ fn follower_needs_log(node: &Node, partition: &Partition, index: u64) -> bool {
     let matched_by_node = partition.metrics().replication.unwrap_or_default();
     let is_any_behind =
         matched_by_node.into_values().any(|last| last.is_none_or(|last| last.index < index));
-    // The log is kept only while the disk has room, and while the log is below twice the size of the state.
+    // The log is kept only while the disk has room, and while the log is below its budget and twice the state's size.
     let is_large = state_bytes > node.config.large_partition_bytes;
     is_large
         && !node.space.is_low()
+        && !node.wal.is_over_budget()
         && node.wal.bytes_after(partition.id().0, 0) < 2 * state_bytes
         && is_any_behind
 }

@@ -5,6 +5,7 @@
 
 pub(crate) mod census;
 mod clock;
+pub(crate) mod compaction;
 pub(crate) mod damage;
 pub(crate) mod deletion;
 mod examination;
@@ -12,7 +13,6 @@ pub(crate) mod expiry;
 mod gauges;
 mod generation;
 mod health_gauges;
-pub(crate) mod idle_compaction;
 mod job_gauges;
 mod liveness;
 pub(crate) mod maintenance;
@@ -113,8 +113,9 @@ impl Node {
         let mut workers = WorkerTasks { node: self.clone(), tasks: JoinSet::new() };
         workers.spawn_loop(maintenance::run);
         workers.spawn_loop(clock::run);
-        workers.spawn_loop(idle_compaction::run);
-        workers.spawn_loop(idle_compaction::offer_sweeps);
+        workers.spawn_loop(compaction::run);
+        workers.spawn_loop(compaction::deleted_data::run);
+        workers.spawn_loop(compaction::sweeps::run);
         workers.spawn_loop(watchdog::run);
         workers.spawn_loop(generation::run);
         workers.spawn_loop(members::succession::run);

@@ -21,7 +21,10 @@ use diagnosis::{
 use model::{ClusterMap, Error, Liveness, NodeId, PartitionId, PartitionTable, PolicyName, level};
 use proto::v1;
 use state::read::{self, VolumeScan};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering,
+};
 
 /// Maximum repair queue entries scanned for chunks of lost volumes. The status is requested every second, and the exact
 /// number matters only when a volume is almost empty.
@@ -57,6 +60,7 @@ impl Node {
             reserve,
             low: space.shortage.is_some(),
             hangs,
+            frees_space: self.space.has_space_to_free.load(Ordering::Relaxed) && self.is_full(),
         });
         let replicas =
             self.partitions.values().map(|partition| self.replica_status(partition, max_repairs));

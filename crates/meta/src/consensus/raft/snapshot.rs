@@ -238,6 +238,13 @@ impl SnapshotDir {
         paths.map(|path| self.disk.open(&path, OpenMode::Read)?.len()).sum()
     }
 
+    /// Removes the snapshots that were set aside as damaged. The caller must have verified the retained ones.
+    pub fn remove_damaged(&self) -> io::Result<()> {
+        let entries = own_files(&*self.disk, &self.dir)?;
+        let mut damaged = entries.iter().filter(|entry| entry.name.ends_with(".damaged"));
+        damaged.try_for_each(|entry| self.disk.remove_file(&self.dir.join(&entry.name)))
+    }
+
     /// Creates a file to receive a snapshot into.
     ///
     /// # Errors

@@ -148,6 +148,11 @@ impl Ballast {
             }
             self.is_over_quota.store(true, Ordering::Relaxed);
         }
+        self.release()
+    }
+
+    /// Deletes the files because the disk is full. Blocks.
+    pub(super) fn release(&self) -> io::Result<()> {
         tracing::warn!(path = %self.dir.display(), "the metadata disk is full: deleting the ballast files to free emergency space");
         self.delete()
     }
@@ -158,7 +163,11 @@ impl Ballast {
         }
         for entry in self.disk.read_dir(&self.dir)? {
             if !disk::is_foreign(&entry.name) && !entry.is_dir {
-                self.disk.remove_file(&self.dir.join(entry.name))?;
+                match self.disk.remove_file(&self.dir.join(entry.name)) {
+                    // The log's writer deletes the files too, and cannot wait for the lock.
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    removed => removed?,
+                }
             }
         }
         // A file system with a journal reuses blocks only after a commit.

@@ -4,7 +4,7 @@ use super::machine::{DataDisk, META, open_node, run_process};
 use crate::{
     Error, Node,
     copies::{CopySettings, FoundCopy, Lag, Start, find_copies, plan_start},
-    worker::{idle_compaction::reclaim_space, maintenance::snapshot_and_purge},
+    worker::{compaction::reclaim_space, maintenance::snapshot_and_purge},
 };
 use disk::{
     Disk,

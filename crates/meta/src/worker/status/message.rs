@@ -19,6 +19,7 @@ pub(crate) fn status_to_proto(
         reserve: disk.reserve,
         low: disk.low,
         hangs: disk.hangs,
+        frees_space: disk.frees_space,
     });
     v1::NodeStatus {
         id: status.id.0,
