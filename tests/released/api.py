@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import Any
 
 TREE = Path(__file__).resolve().parents[2]
-LAST_RELEASE = "2f7a978"
+LAST_RELEASE = "004e2329"
 
 # JSON is an unstable output of rustdoc. Only rustdoc gets the switch, so cargo's other results stay valid.
 RUSTDOC = '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@" -Z unstable-options --output-format json {}\n'

@@ -133,11 +133,23 @@ remote list --account shop
 remote remove b --account shop
 """
 
+COMMANDS_OF_0_5 = """
+status
+key create --bucket locked
+object put s3://c/folder/url small
+object show s3://c/folder/url
+bucket list
+worker run backup --wait 100s
+backup --offline backup --out offline
+restore backup --data restored --address 127.0.0.1:1 --plan
+"""
+
 # The commands and the server's options for each release.
 RELEASES = {
     "ba7f173": (COMMANDS, []),
     "f114170": (COMMANDS + COMMANDS_OF_0_3, []),
     "2f7a978": (COMMANDS + COMMANDS_OF_0_3 + COMMANDS_OF_0_4, ["--metrics-by-bucket"]),
+    "004e2329": (COMMANDS + COMMANDS_OF_0_3 + COMMANDS_OF_0_4 + COMMANDS_OF_0_5, ["--metrics-by-bucket"]),
 }
 
 POLICY = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]}

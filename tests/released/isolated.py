@@ -4,7 +4,6 @@ import contextlib
 import fcntl
 import json
 import os
-import shutil
 import socket
 import struct
 import sys
@@ -22,9 +21,9 @@ IFF_UP = 1
 
 
 def enter_own_network() -> None:
-    """Restarts the script in a new network namespace. There the ports of an archive are always free."""
+    """Restarts the script in new namespaces. There the ports of an archive are free, and disks can be mounted."""
     if "CAIRN_TEST_OWN_NETWORK" not in os.environ:
-        unshare = ["unshare", "--net", *(["--map-root-user"] if os.geteuid() else [])]
+        unshare = ["unshare", "--net", "--mount", *(["--map-root-user"] if os.geteuid() else [])]
         os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv], os.environ | {"CAIRN_TEST_OWN_NETWORK": "1"})
     with socket.socket() as handle:
         fcntl.ioctl(handle, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
@@ -42,9 +41,7 @@ def killed_afterwards(daemon: Daemon) -> Iterator[Daemon]:
 
 
 def pack_servers(archive: str, directory: str, answers: Answers) -> None:
-    """Leaves out the logs, and the 48 MiB of ballast that each server creates again."""
-    for ballast in Path(directory).glob("*/meta/ballast"):
-        shutil.rmtree(ballast)
+    """Leaves out the daemons' output."""
     for output in [*Path(directory).glob("*.log"), *Path(directory).glob("*.out")]:
         output.unlink()
     file = Path(directory).with_name("answers.json")

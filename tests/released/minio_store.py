@@ -102,7 +102,8 @@ def make(binary: str, archive: str) -> None:
         Path(data, "folder").mkdir(parents=True)
         with serve(binary, data, "minio") as server:
             fill(server)
-        pack_servers(archive, data, use_under_each_name(binary, shutil.copytree(data, f"{scratch}/copy")))
+        copy = shutil.copytree(data, f"{scratch}/copy", symlinks=True)
+        pack_servers(archive, data, use_under_each_name(binary, copy))
 
 
 def check(binary: str, archive: str) -> None:

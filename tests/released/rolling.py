@@ -10,7 +10,7 @@ from pathlib import Path
 
 import cluster
 import encryption
-import fourth
+import later
 import reencoding
 import replication
 import second
@@ -45,16 +45,10 @@ RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
         "rights": third.rights,
         "archives": third.swift_archives,
         "gateway": third.old_gateway_archives,
-        "deleted": third.deleted_accounts,
+        "deleted": third.deleted,
     },
-    "2f7a978": {
-        "cluster": fourth.upgrade,
-        "back": fourth.back,
-        "s3": second.s3,
-        "rights": third.rights,
-        "sets": fourth.sets,
-        "mirror": fourth.mirror,
-    },
+    "2f7a978": later.Release("2f7a978", 13).parts(),
+    "004e2329": later.Release("004e2329", 14).parts(),
 }
 
 

@@ -48,7 +48,7 @@ def key_pair(user: str) -> tuple[str, str]:
 def client(server: Server, user: str, service: str = "s3") -> Any:
     access_key, secret_key = key_pair(user)
     # A cluster on a busy machine may answer 503 while it elects a leader.
-    retries = 8 if "--peers" in server.daemon.arguments else 0
+    retries = 8 if {"--peers", "--meta"} & set(server.daemon.arguments) else 0
     return boto3.client(
         service,
         endpoint_url=server.daemon.ready()["s3"],

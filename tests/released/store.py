@@ -352,8 +352,9 @@ def accept(binary: str, archive: str) -> None:
 
 
 def pack(archive: str, data: str, answers: pathlib.Path) -> None:
+    """Leaves out the 48 MiB of ballast that each metadata node creates again."""
     with tarfile.open(archive, "w:xz", preset=9) as packed:
-        packed.add(data, "store")
+        packed.add(data, "store", filter=lambda member: None if member.name.endswith("/ballast") else member)
         packed.add(answers, "answers.json")
 
 

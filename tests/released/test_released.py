@@ -1,19 +1,9 @@
 """The scripts of tests/released that need boto3."""
 
-import pathlib
-import subprocess
-import sys
-
 import pytest
+from scripts import RELEASED, run_script
 
 from support.build import binary
-
-RELEASED = pathlib.Path(__file__).parent
-
-
-def run_script(name: str, *arguments: str | pathlib.Path) -> None:
-    done = subprocess.run([sys.executable, "-B", RELEASED / name, *arguments], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
 
 
 def test_a_store_of_release_0_2_responds_as_before() -> None:
@@ -29,6 +19,17 @@ def test_a_store_of_release_0_3_responds_as_before(kind: str) -> None:
 @pytest.mark.parametrize("kind", ["s3", "rights", "minio", "mirror", "sets"])
 def test_a_store_of_release_0_4_responds_as_before(kind: str) -> None:
     run_script(f"{kind}_store.py", "check", binary(), RELEASED / f"2f7a978-{kind}.tar.xz")
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("kind", ["s3", "rights", "minio", "mirror", "sets"])
+def test_a_store_of_release_0_5_responds_as_before(kind: str) -> None:
+    run_script(f"{kind}_store.py", "check", binary(), RELEASED / f"004e2329-{kind}.tar.xz")
+
+
+@pytest.mark.parametrize("kind", ["disks", "minio-disks"])
+def test_a_server_of_release_0_5_starts_from_the_copies_of_its_metadata(kind: str) -> None:
+    run_script("disks_store.py", "check", binary(), RELEASED / f"004e2329-{kind}.tar.xz")
 
 
 @pytest.mark.timeout(900)

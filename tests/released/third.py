@@ -3,10 +3,12 @@
 import contextlib
 from pathlib import Path
 
+import deleted_accounts
 import rights_store
 import second
 from cluster import ROOT, MixedCluster
-from s3_store import ask, client, key_pair, policy
+from deleted_accounts import create_admin
+from s3_store import ask, client, policy
 
 from support.server import Server
 from support.waiting import expect, wait_until
@@ -31,51 +33,12 @@ def rights(old: str, new: str, scratch: str) -> None:
     rights_store.check(new, f"{scratch}/store.tar.xz")
 
 
-def create_admin(server: Server, account: str) -> str:
-    user = f"{account}:admin"
-    access_key, secret_key = key_pair(user)
-    server.cli("user", "create", user, "--role", "admin", "--key", f"key of {user}")
-    server.cli("key", "create", user, "--access-key", access_key, "--secret-key", secret_key)
-    return user
-
-
-def deleted_accounts(old: str, new: str, scratch: str) -> None:
+def deleted(old: str, new: str, scratch: str) -> None:
     """the name of an account that has no user left, or was deleted without a trace, inherits no grant"""
-    deleted, data = ["bypolicy", "bybucket", "byobject", "bycondition"], f"{scratch}/store"
-    with Server(old, data) as server:
-        s3 = client(server, create_admin(server, "acme"))
-        for account in [*deleted, "emptied"]:
-            server.cli("account", "create", account)
-        server.cli("user", "create", "stays:first", "--role", "reader")
-        s3.create_bucket(Bucket="shared", GrantRead="id=bybucket, id=emptied, id=stays")
-        listing = policy(Action="s3:ListBucket", Principal={"AWS": "bypolicy"}, Resource="arn:aws:s3:::shared")
-        s3.put_bucket_policy(Bucket="shared", Policy=listing)
-        s3.create_bucket(Bucket="tested")
-        condition = {"StringEquals": {"aws:PrincipalAccount": "bycondition"}}
-        listing = policy(Action="s3:ListBucket", Principal="*", Resource="arn:aws:s3:::tested", Condition=condition)
-        s3.put_bucket_policy(Bucket="tested", Policy=listing)
-        # The grant is not in the first page of records.
-        for number in range(1100):
-            s3.put_object(Bucket="shared", Key=str(number))
-        s3.put_object(Bucket="shared", Key="last", GrantRead="id=byobject")
-        for account in deleted:
-            server.cli("account", "delete", account)
-
-    def may_read(server: Server, account: str) -> bool:
-        s3 = client(server, f"{account}:admin")
-        answers = [ask(s3.list_objects_v2, Bucket=bucket) for bucket in ("shared", "tested")]
-        answers.append(ask(s3.get_object, Bucket="shared", Key="last"))
-        return answers != ["AccessDenied"] * 3
-
-    deleted.append("emptied")
-    with Server(new, data) as server:
-        for account in [*deleted, "stays"]:
-            create_admin(server, account)
-            expect(may_read(server, account) == (account == "stays"), f"the grants of {account} are wrong")
-        for account in deleted:
-            server.cli("account", "set", account, "--inherit-grants")
-    with Server(new, data) as server:
-        expect(all(may_read(server, account) for account in deleted), "--inherit-grants has no effect")
+    with Server(old, f"{scratch}/store") as server:
+        deleted_accounts.fill(server, deleted_accounts.MANY_OBJECTS)
+    with Server(new, f"{scratch}/store") as server:
+        deleted_accounts.check(server, LEVEL)
 
 
 def swift_archives(old: str, new: str, scratch: str) -> None:

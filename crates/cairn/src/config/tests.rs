@@ -318,6 +318,7 @@ fn the_settings_of_earlier_releases_are_still_understood() {
         include_str!("../../../../tests/released/ba7f173.toml"),
         include_str!("../../../../tests/released/f114170.toml"),
         include_str!("../../../../tests/released/2f7a978.toml"),
+        include_str!("../../../../tests/released/004e2329.toml"),
     ] {
         file(text).unwrap().policies().unwrap();
     }

@@ -34,6 +34,11 @@ async fn the_log_of_each_release_makes_the_state_that_it_made_then() {
         ("2f7a978-rights", "store"),
         ("2f7a978-mirror", "store/source"),
         ("2f7a978-mirror", "store/target"),
+        ("004e2329", "store"),
+        ("004e2329-s3", "store"),
+        ("004e2329-rights", "store"),
+        ("004e2329-mirror", "store/source"),
+        ("004e2329-mirror", "store/target"),
     ] {
         assert_same_state_after_replay(&format!("{ARCHIVES}/{store}.tar.xz"), server).await;
     }
