@@ -66,7 +66,7 @@ fn a_disk_that_spins_up_is_neither_down_nor_dropped_and_proofs_wait_for_it() {
         let frozen_at = Instant::now();
         let put = threads.spawn(|| store.cli(&["object", "put", "stones", "during", &file]).ok());
         let proof =
-            threads.spawn(|| store.cli(&["cluster", "health", "--require-tolerance", "2"]).ok());
+            threads.spawn(|| store.cli(&["cluster", "health", "--require-full-redundancy"]).ok());
         eventually("the disk has spun up", TIMEOUT, || {
             let volumes = store.cli(&["volume", "list", "--json"]).lines();
             let entry = volumes.iter().find(|entry| entry["id"] == volume).unwrap();

@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -314,3 +315,92 @@ def test_a_server_exits_when_another_directory_takes_the_place_of_its_data_direc
         os.makedirs(store.data, exist_ok=True)
         assert store.process.wait(TIMEOUT_SECONDS) == 1
         assert "another directory is now at" in store.log()
+
+
+def put_film(store, name):
+    """Stores an object, and returns its policy."""
+    store.cairn("object", "put", "films", name, "-", input=os.urandom(300_000))
+    return store.json("object", "show", "films", name)["policy"]
+
+
+def default_policy(store):
+    return store.json("cluster", "status")["default_policy"]
+
+
+def assert_survives(store, disks):
+    """Checks that exactly this many disks may fail, and returns why one more may not."""
+    store.cairn("cluster", "health", "--require-tolerance", str(disks), "--wait", "60s")
+    assert store.json("status")["disk_losses_survived"] == disks
+    check = ["cluster", "health", "--require-tolerance", str(disks + 1), "--credentials", store.ready["credentials"]]
+    done = subprocess.run([store.binary, *check], env=store.environment, capture_output=True, text=True,
+                          timeout=TIMEOUT_SECONDS)
+    assert done.returncode == 1, done.stdout
+    return done.stderr
+
+
+def test_a_trial_has_full_redundancy_and_survives_no_disk():
+    with new_store([]) as store:
+        assert "may not survive the loss of one disk" in assert_survives(store, 0)
+        assert put_film(store, "film") == "EC42"
+        assert "volumes that share a disk count as one" in assert_survives(store, 0)
+        store.cairn("cluster", "health", "--require-full-redundancy")
+
+
+@pytest.mark.needs("mounts")
+def test_six_directories_on_two_disks_survive_one(tmp_path):
+    with MountedDisks(tmp_path, 2) as disks, new_store([disk / name for disk in disks.paths for name in "abc"]) as store:
+        assert store.ready["default_policy"] == "TWOCOPIES"
+        for number in range(8):
+            put_film(store, str(number))
+        assert "only 1 disk" in assert_survives(store, 1)
+        assert b"too few disks" in store.cairn("volume", "drain", "1", "2", "3", code=6)
+        assert store.json("redundancy", "set", "--disk-failures", "1", "--yes")["shared_disks"] is False
+        store.cairn("redundancy", "show", "--wait", "60s")
+        for chunk in disks.paths[0].glob("*/chunks/*/*"):
+            chunk.unlink()
+        for number in range(8):
+            store.cairn("object", "get", "films", str(number), "-")
+
+
+@pytest.mark.needs("mounts")
+def test_the_default_rises_with_the_disks_and_status_leads_the_older_objects_there(tmp_path):
+    with MountedDisks(tmp_path, 6) as disks, new_store(disks.paths[:1]) as store:
+        assert put_film(store, "first") == "SINGLE"
+        reload(store, disks.paths[:2])
+        wait_until("the default rises", lambda: default_policy(store) == "TWOCOPIES")
+        store.stop()
+        list_disks(store, disks.paths)
+        store.start()
+        assert put_film(store, "second") == "EC42"
+
+        store.stop()
+        disks.unmount(disks.paths[5])
+        store.start()
+        assert default_policy(store) == "EC42"
+        store.stop()
+        disks.mount(disks.paths[5])
+        store.start()
+
+        store.cairn("cluster", "status", "--wait", "60s")
+        assert "SINGLE objects" in assert_survives(store, 0)
+        status = store.cairn("status").decode()
+        assert "needs attention" in status, status
+        store.cairn(*re.search("`cairn (redundancy set[^`]*)`", status)[1].split())
+        assert_survives(store, 2)
+
+
+@pytest.mark.needs("mounts")
+@pytest.mark.parametrize("by_setting", [True, False])
+def test_a_chosen_policy_stays(tmp_path, by_setting):
+    with MountedDisks(tmp_path, 3) as disks:
+        store = new_store(disks.paths[:1])
+        if by_setting:
+            store.environment["CAIRN_DEFAULT_POLICY"] = "SINGLE"
+        with store:
+            if not by_setting:
+                store.cairn("storage-policy", "set", "SINGLE", "--default")
+            store.stop()
+            store.environment.pop("CAIRN_DEFAULT_POLICY", None)
+            list_disks(store, disks.paths)
+            store.start()
+            assert put_film(store, "film") == "SINGLE"

@@ -132,7 +132,7 @@ def test_three_servers_return_with_five_commands_of_which_each_prints_the_next(t
         commands, restored = servers.follow(*servers.start_and_ask())
         assert commands == ["restore", "show", "put-back", "drop-lost", "finish"]
         assert "1 bucket: default/files" in restored and "restored 1 bucket " in restored
-        root.cli("cluster", "health", "--require-tolerance", "2", "--wait", "1m")
+        root.cli("cluster", "health", "--require-full-redundancy", "--wait", "1m")
         wait_until("a backup is stored", lambda: b"was backed up" in root.run("cluster", "health").stdout)
         servers.assert_has(unchanged=2, overwritten=3, added=4)
 

@@ -59,6 +59,8 @@ pub struct Volume {
     health: Arc<HealthMonitor>,
     /// The disk's device, model and serial number at the time of opening.
     pub(crate) drive: Drive,
+    /// The whole disks below the volume; none if it is remote.
+    pub(crate) disks: std::collections::BTreeSet<String>,
     pub(crate) state: Mutex<VolumeStateFile>,
     save_lock: Arc<tokio::sync::Mutex<()>>,
     /// When the metadata nodes last confirmed the volume's ID.

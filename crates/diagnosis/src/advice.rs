@@ -102,6 +102,38 @@ impl Health {
         health_advice(self, warnings, HostLoss::Unknown, &[])
     }
 
+    /// Why readable objects fall short of surviving `losses` more lost disks, after the loss of a domain if one is given.
+    pub fn shortfall(&self, without: Option<&str>, losses: u32) -> Option<String> {
+        if losses == 0 || !self.counted || !self.is_readable() {
+            return None;
+        }
+        let (objects, disks, are_intact) = match self.weaker_than(losses, without) {
+            Some((row, disks)) => {
+                (format!("some {} objects", row.policy), disks, row.now.losses >= row.at_best)
+            }
+            None if self.tolerates(losses) => return None,
+            None => ("new objects".to_owned(), self.new_disk_losses, true),
+        };
+        let survival = match disks {
+            ..1 => "may not survive the loss of one disk".to_owned(),
+            _ => format!(
+                "survive the loss of only {}",
+                format_count(disks.unsigned_abs().into(), "disk")
+            ),
+        };
+        let cause = match without {
+            Some(domain) => format!(" besides {domain}"),
+            None if !are_intact => ", because they may lack chunks".to_owned(),
+            None if self.volumes_per_shared_disk.is_empty() => {
+                "; `cairn redundancy set --plan` shows what the disks allow".to_owned()
+            }
+            None => ", and volumes that share a disk count as one; --require-full-redundancy checks only \
+                     that no chunk is missing"
+                .to_owned(),
+        };
+        Some(format!("a tolerance of {losses} is required, but {objects} {survival}{cause}"))
+    }
+
     /// Formats a policy's loss tolerance for a table: `2`, `1 (26 of them)` or `lost`.
     pub fn margin_text(&self, row: &PolicyHealth, margin: Margin) -> String {
         let losses = match margin.losses {

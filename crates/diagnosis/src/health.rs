@@ -1,4 +1,4 @@
-//! Computes from the partitions' censuses how many more lost volumes each policy's objects survive.
+//! Computes from the partitions' censuses how many more lost volumes and disks each policy's objects survive.
 //!
 //! If volumes went offline or chunks were lost after a census, lower bounds replace its numbers.
 
@@ -8,7 +8,8 @@ use crate::{
     survey::{is_in, volumes_in},
 };
 use model::{
-    Administrative, Liveness, Margin, Method, PartitionReport, PolicyCount, PolicyName, Volume,
+    Administrative, Encoding, Liveness, Margin, Method, PartitionReport, PolicyCount, PolicyName,
+    Volume, VolumeId, disk_losses, volumes_by_disk,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +27,11 @@ pub struct Health {
     pub counted: bool,
     /// The metachunks by policy, and by method where a policy was redefined.
     pub policies: Vec<PolicyHealth>,
+    /// The number of disks that a new object with the default policy could lose.
+    pub new_disk_losses: i32,
+    /// The number of volumes on each disk that has several.
+    #[serde(skip)]
+    pub volumes_per_shared_disk: Vec<usize>,
     /// The effect of the loss of each site, rack and host.
     pub domains: Vec<DomainHealth>,
     /// The number of inline objects that are not packed yet. They are as durable as the metadata.
@@ -79,6 +85,8 @@ pub struct PolicyHealth {
     pub at_best: i32,
     /// The current tolerance of the weakest metachunks.
     pub now: Margin,
+    /// The number of further disks that can be lost. Volumes on one disk are lost together.
+    pub disk_losses: i32,
     /// The tolerance of the weakest metachunks after the worst loss of one host.
     pub without_host: Margin,
 }
@@ -134,26 +142,43 @@ impl Health {
         self.policies.iter().filter(move |row| !is_partial || row.now.losses < row.at_best)
     }
 
-    /// Whether every object survives `losses` more lost volumes, or its policy's maximum if that is lower.
+    /// Whether a finished census shows that every object has all its chunks.
+    pub fn has_full_redundancy(&self) -> bool {
+        self.counted && matches!(self.verdict, Verdict::Whole { .. } | Verdict::Empty)
+    }
+
+    /// How many more disks may fail, whichever they are, for stored and new objects alike.
+    pub fn disk_losses(&self) -> i32 {
+        self.policies.iter().map(|row| row.disk_losses).fold(self.new_disk_losses, i32::min)
+    }
+
+    /// Whether stored and new objects survive `losses` more lost disks.
     pub fn tolerates(&self, losses: u32) -> bool {
-        self.meets_tolerance(losses, self.policies.iter().map(|row| row.now.losses))
+        self.counted && self.is_readable() && i64::from(self.disk_losses()) >= losses.into()
     }
 
     /// Like [`Self::tolerates`], after the loss of a site, rack or host, given by its full name.
     pub fn tolerates_without(&self, domain: &str, losses: u32) -> bool {
-        match self.domains.iter().find(|entry| entry.name == domain) {
-            Some(domain) => self.meets_tolerance(losses, domain.survives.iter().copied()),
-            None => self.tolerates(losses),
-        }
+        self.tolerates(losses) && self.weaker_than(losses, Some(domain)).is_none()
     }
 
-    fn meets_tolerance(&self, losses: u32, survives: impl Iterator<Item = i32>) -> bool {
-        let losses = i32::try_from(losses).unwrap_or(i32::MAX);
-        self.counted
-            && self.is_readable()
-            && survives
-                .zip(&self.policies)
-                .all(|(tolerance, row)| tolerance >= losses.min(row.at_best))
+    /// The weakest policy that may not survive `losses` more lost disks, after the loss of a domain if one is given,
+    /// and the number of disks that it does survive.
+    pub(crate) fn weaker_than(
+        &self,
+        losses: u32,
+        domain: Option<&str>,
+    ) -> Option<(&PolicyHealth, i32)> {
+        let domain = self.domains.iter().find(|entry| Some(&*entry.name) == domain);
+        let rows = self.policies.iter().enumerate().map(|(index, row)| {
+            let volumes = domain.and_then(|domain| domain.survives.get(index).copied());
+            let shared = self.volumes_per_shared_disk.iter().copied();
+            match volumes.filter(|volumes| *volumes < row.now.losses) {
+                Some(volumes) => (row, disk_losses(volumes, shared)),
+                None => (row, row.disk_losses),
+            }
+        });
+        rows.min_by_key(|(_, disks)| *disks).filter(|(_, disks)| i64::from(*disks) < losses.into())
     }
 }
 
@@ -164,6 +189,8 @@ impl Survey {
         let names: BTreeSet<_> =
             locations.flat_map(|location| location.domains().chain([location.host()])).collect();
         let (hosts, mut rows) = (self.hosts(), BTreeMap::new());
+        let disks = volumes_by_disk(self.volumes()).into_iter().map(|volumes| volumes.len());
+        let shared: Vec<_> = disks.filter(|volumes| *volumes > 1).collect();
         for report in self.partitions.values() {
             let newly_offline: Vec<_> = self.newly_offline(report).collect();
             for count in report.census.iter().flat_map(|census| &census.policies) {
@@ -174,6 +201,7 @@ impl Survey {
                 let bound = LowerBound { survey: self, report, count, newly_off: &newly_offline };
                 row.metachunks += count.metachunks;
                 row.now = row.now.with(bound.current());
+                row.disk_losses = row.disk_losses.min(bound.disk_losses(&shared));
                 for (name, margin) in names.iter().zip(without) {
                     *margin = margin.with(bound.without(name));
                 }
@@ -193,7 +221,14 @@ impl Survey {
             };
             let host_margins = names.iter().zip(without).filter(|(name, _)| is_host(name));
             let worst = host_margins.map(|(_, margin)| margin).reduce(worse_margin);
-            PolicyHealth { without_host: worst.unwrap_or(row.now), ..row }
+            let is_intact = row.now.losses >= row.at_best;
+            let encoding =
+                Encoding { method: row.method, class: self.map.classes.get(&row.policy) };
+            let disk_losses = match is_intact && self.map.is_at_provider(encoding) {
+                true => self.map.parity(encoding) as i32,
+                false => row.disk_losses,
+            };
+            PolicyHealth { without_host: worst.unwrap_or(row.now), disk_losses, ..row }
         };
         let policies: Vec<_> = rows.into_values().map(with_hosts).collect();
         let (headroom, workers) = (self.repair_headroom(), self.worker_health());
@@ -206,10 +241,37 @@ impl Survey {
             waiting: WaitingStatus::sum(leaders(&self.nodes).values().map(|leader| leader.1))
                 .contents,
             policies,
+            new_disk_losses: self.new_disk_losses(),
+            volumes_per_shared_disk: shared,
             domains,
             room: headroom,
             workers,
         }
+    }
+
+    fn new_disk_losses(&self) -> i32 {
+        let default = self.map.policy(self.goals().resolve(&self.map.default_policy));
+        default.map_or(0, |policy| self.disk_losses_with(&policy.name, policy.method, &[]))
+    }
+
+    /// How many disks an object of a policy could lose, if it were written now without some volumes.
+    pub(crate) fn disk_losses_with(
+        &self,
+        policy: &PolicyName,
+        method: Method,
+        without: &[VolumeId],
+    ) -> i32 {
+        let class = self.map.classes.get(policy);
+        if self.map.is_at_provider(Encoding { method, class }) {
+            return self.map.parity(Encoding { method, class }) as i32;
+        }
+        let stays = |volume: &&Volume| {
+            matches!(volume.administrative, Administrative::In | Administrative::Locked)
+                && volume.liveness == Liveness::Up
+                && !without.contains(&volume.id)
+        };
+        let volumes: Vec<_> = self.pool(class).filter(stays).collect();
+        placement::disk_losses_after_placing(&volumes, self.goals().spread(policy, method))
     }
 
     fn verdict(&self, policies: &[PolicyHealth]) -> Verdict {
@@ -290,6 +352,7 @@ impl PolicyHealth {
             metachunks: 0,
             at_best: count.method.parity() as i32,
             now: Margin::NONE,
+            disk_losses: i32::MAX,
             without_host: Margin::NONE,
         }
     }
@@ -315,6 +378,14 @@ impl LowerBound<'_> {
             domains.map(|name| self.census_margin_without(name)).fold(one_by_one, better),
             0,
         )
+    }
+
+    /// The current tolerance in disks. Unless the census proves more, each volume of a shared disk may hold a chunk.
+    fn disk_losses(&self, volumes_per_shared_disk: &[usize]) -> i32 {
+        let is_exact = self.report.current && self.newly_off.is_empty();
+        let at_worst =
+            || disk_losses(self.current().losses, volumes_per_shared_disk.iter().copied());
+        self.count.disk_losses.filter(|_| is_exact).unwrap_or_else(at_worst)
     }
 
     fn without(&self, domain: &str) -> Margin {

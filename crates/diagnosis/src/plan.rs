@@ -56,6 +56,11 @@ pub enum Obstacle {
         /// The goal's policy.
         policy: PolicyName,
     },
+    /// The remaining volumes share so few disks that objects would no longer survive the loss of one.
+    Disks {
+        /// The policy of those objects.
+        policy: PolicyName,
+    },
 }
 
 /// The effect of declaring a volume lost.
@@ -142,6 +147,15 @@ impl Survey {
         }
     }
 
+    /// Whether a single server's objects survive the loss of a disk only with these volumes. In a cluster, the plan
+    /// warns of crowded hosts instead.
+    fn disk_shortage(&self, class: Option<&model::Class>, ids: &[VolumeId]) -> Option<Obstacle> {
+        let (policy, method) = self.widest_policy(class).filter(|_| self.hosts().len() == 1)?;
+        let survives = |without| self.disk_losses_with(&policy, method, without) > 0;
+        let needs_volumes = survives(&[]) && !survives(ids);
+        needs_volumes.then_some(Obstacle::Disks { policy })
+    }
+
     fn drain_plan_for_class(&self, class: Option<&model::Class>, ids: &[VolumeId]) -> DrainPlan {
         let selected = || self.map.volumes.iter().filter(|volume| ids.contains(&volume.id));
         let current_targets = || self.pool(class).filter(|volume| is_target(volume));
@@ -167,7 +181,8 @@ impl Survey {
                 .goals_that_need(ids)
                 .next()
                 .map(|goal| Obstacle::Goal { policy: goal.policy })
-                .or_else(|| self.shortage(class, others(), bytes)),
+                .or_else(|| self.shortage(class, others(), bytes))
+                .or_else(|| self.disk_shortage(class, ids)),
         };
         let counts = self.censuses().flat_map(|census| &census.policies);
         let mut counts = counts.filter(|count| self.map.classes.get(&count.policy) == class);

@@ -1,4 +1,4 @@
-//! Counts how many lost volumes the metachunks survive: now, and after the loss of each host, rack and site.
+//! Counts how many lost volumes and disks the metachunks survive, and how many volumes after the loss of each host, rack and site.
 
 use model::{
     BlobId, Census, DataKind, Extent, ExtentUse, Load, LockedData, Margin, Method, PolicyCount,
@@ -115,10 +115,10 @@ impl CensusBuilder {
         let (method, policy_index) =
             (extent.method, self.policy_index(&extent.policy, extent.method));
         let (count, without) = &mut self.policies[policy_index];
-        let mut domains = Vec::new();
+        let (mut domains, mut usable) = (Vec::new(), Vec::new());
         for (metachunk_index, metachunk) in (0..).zip(&extent.metachunks) {
-            let (lost_positions, mut usable) =
-                (queued.get(&metachunk_index).copied().unwrap_or(0), 0);
+            let lost_positions = queued.get(&metachunk_index).copied().unwrap_or(0);
+            usable.clear();
             domains.clear();
             for (position, volume) in metachunk.volumes.iter().enumerate() {
                 let Some(volume) = *volume else { continue };
@@ -127,13 +127,18 @@ impl CensusBuilder {
                 if lost_positions >> position & 1 == 1 {
                     self.damaged.insert(volume);
                 } else if !self.off.contains(&volume) {
-                    usable += 1;
+                    usable.push(volume);
                     domains.extend(self.domains.domains_of(volume));
                 }
             }
-            let losses = usable - method.data() as i32;
+            let losses = usable.len() as i32 - method.data() as i32;
             count.metachunks += 1;
             count.now = count.now.with(Margin { losses, metachunks: 1 });
+            count.disk_losses = count
+                .disk_losses
+                .into_iter()
+                .chain([self.domains.disk_losses(losses, &usable)])
+                .min();
             count.crowded += u64::from(self.domains.is_crowded(spread, &metachunk.volumes));
             if losses < 0 {
                 count.lost += 1;
@@ -165,6 +170,7 @@ impl CensusBuilder {
             count.lost += added.lost;
             count.crowded += added.crowded;
             count.now = count.now.with(added.now);
+            count.disk_losses = count.disk_losses.into_iter().chain(added.disk_losses).min();
             for (margin, added_margin) in without.iter_mut().zip(added_without) {
                 *margin = margin.with(added_margin);
             }
@@ -190,6 +196,7 @@ impl CensusBuilder {
                 lost: 0,
                 crowded: 0,
                 now: Margin::NONE,
+                disk_losses: None,
                 without: BTreeMap::new(),
             };
             self.policies.push((count, vec![Margin::NONE; self.domains.names().len()]));

@@ -37,6 +37,14 @@ pub enum Warning {
         /// The operator's next step.
         remedy: String,
     },
+    /// Objects of a former default policy do not survive the loss of a disk, although new objects do.
+    #[non_exhaustive]
+    UnprotectedObjects {
+        /// Their policies.
+        policies: Vec<PolicyName>,
+        /// The operator's next step.
+        remedy: String,
+    },
     /// Volumes are full, and others have space for their chunks.
     #[non_exhaustive]
     RebalanceNeeded {
@@ -349,6 +357,7 @@ impl Warning {
     /// The names of the kinds that metrics report.
     pub const KINDS: &'static [&'static str] = &[
         "shared_disk",
+        "unprotected_objects",
         "metadata_rolled_back",
         "host_needed",
         "below_goal",
@@ -449,6 +458,7 @@ impl Warning {
             Self::SharedDisk { .. } => "shared_disk",
             Self::MetadataRolledBack { .. } => "metadata_rolled_back",
             Self::TrialVolumes { .. } => "trial_volumes",
+            Self::UnprotectedObjects { .. } => "unprotected_objects",
             Self::RebalanceNeeded { .. } => "rebalance_needed",
             Self::HostNeeded { .. } => "host_needed",
             Self::BelowGoal { .. } => "below_goal",

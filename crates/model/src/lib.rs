@@ -47,6 +47,7 @@ pub use clock_and_random::{Clock, Random};
 pub use cluster::absence::{self, Absence, EmptyPath};
 pub use cluster::capacity::Capacity;
 pub use cluster::class::{Class, VolumeKind, most_common};
+pub use cluster::disks::{disk_losses, fitting_policy, volumes_by_disk};
 pub use cluster::goal::{Failures, Goal, Goals, Spread};
 pub use cluster::location::Location;
 pub use cluster::map::{

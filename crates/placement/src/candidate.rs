@@ -1,13 +1,18 @@
 //! The volumes that can accept chunks, in their order on the sampling line; see the crate's documentation.
 
-use crate::seed::{hash, mix};
+use crate::{
+    disks::DiskLayout,
+    quota::{interval_at, running_sums},
+    seed::{SeededRng, hash, mix},
+};
 use model::{Location, Volume, VolumeId};
+use std::collections::BTreeMap;
 
 /// The number of levels of failure domains above a volume: site, rack and host. A location with fewer levels repeats
 /// its host for the remaining ones, so the last level is always the host.
 pub(crate) const LEVELS: usize = Location::MAX_LEVELS - 1;
 
-/// Weights are scaled to stay below this, so that quota x weight fits 64 bits.
+/// Weights are scaled to stay below this, so that sums of them, times the width, fit 64 bits.
 const MAX_WEIGHT_BITS: u32 = 26;
 
 pub(crate) struct CandidateVolume {
@@ -16,6 +21,8 @@ pub(crate) struct CandidateVolume {
     pub(crate) weight: u64,
     /// The index of the volume's domain at each level, the widest first.
     pub(crate) domains: [usize; LEVELS],
+    /// The index of the first volume on its disk.
+    pub(crate) disk: usize,
 }
 
 impl CandidateVolume {
@@ -41,17 +48,22 @@ impl CandidateList {
 
         let mut counts = [0; LEVELS];
         let mut previous_key: Option<[u64; LEVELS + 1]> = None;
-        let list = keyed.into_iter().map(|(key, volume)| {
+        let mut disks = BTreeMap::new();
+        let list = keyed.into_iter().enumerate().map(|(index, (key, volume))| {
             for level in 0..LEVELS {
                 if previous_key.is_none_or(|b| b[..=level] != key[..=level]) {
                     counts[level] += 1;
                 }
             }
             previous_key = Some(key);
+            let host = counts[LEVELS - 1];
             CandidateVolume {
                 id: volume.id,
                 weight: ((weight(volume) >> shift) as u64).max(1),
                 domains: counts.map(|count| count - 1),
+                disk: volume
+                    .disk()
+                    .map_or(index, |name| *disks.entry((host, name)).or_insert(index)),
             }
         });
         Self { list: list.collect(), counts }
@@ -64,6 +76,40 @@ impl CandidateList {
             sizes[candidate.host()] += 1;
         }
         sizes
+    }
+
+    /// The indexes of the volumes on each disk.
+    fn disks(&self) -> impl Iterator<Item = Vec<usize>> {
+        let mut disks = vec![Vec::new(); self.list.len()];
+        for (index, candidate) in self.list.iter().enumerate() {
+            disks[candidate.disk].push(index);
+        }
+        disks.into_iter().filter(|volumes| !volumes.is_empty())
+    }
+
+    pub(crate) fn disk_layout(&self) -> DiskLayout {
+        let mut hosts = vec![Vec::new(); self.counts[LEVELS - 1]];
+        for volumes in self.disks() {
+            hosts[self.list[volumes[0]].host()].push(volumes.len());
+        }
+        DiskLayout(hosts)
+    }
+
+    /// The weight of each volume on the line. On a disk with more than `per_disk` volumes, that many are drawn by
+    /// weight. They divide the disk's weight, and the others get none.
+    pub(crate) fn line_weights(&self, per_disk: usize, seed: u64) -> Vec<u64> {
+        let mut weights: Vec<_> = self.list.iter().map(|candidate| candidate.weight).collect();
+        let mut random = SeededRng::new(mix(seed));
+        for mut volumes in self.disks().filter(|volumes| volumes.len() > per_disk) {
+            let total: u64 = volumes.iter().map(|index| weights[*index]).sum();
+            for _ in 0..per_disk {
+                let ends = running_sums(volumes.iter().map(|index| weights[*index]));
+                let drawn = interval_at(&ends, random.below(ends[ends.len() - 1]));
+                weights[volumes.swap_remove(drawn)] = total / per_disk as u64;
+            }
+            volumes.iter().for_each(|index| weights[*index] = 0);
+        }
+        weights
     }
 }
 

@@ -1,10 +1,10 @@
 //! The failure domains of a map's volumes, numbered so that many metachunks can be checked quickly.
 
-use crate::candidate::LEVELS;
-use model::{Class, Extent, HostMargins, Method, Spread, Volume, VolumeId};
+use crate::{candidate::LEVELS, disks::DiskLayout};
+use model::{Class, Extent, HostMargins, Method, Spread, Volume, VolumeId, volumes_by_disk};
 use std::collections::BTreeMap;
 
-/// The sites, racks and hosts of some volumes.
+/// The sites, racks, hosts and shared disks of some volumes.
 #[derive(Debug, Clone)]
 pub struct FailureDomains {
     names: Vec<String>,
@@ -13,6 +13,18 @@ pub struct FailureDomains {
     /// By class and level: how many volumes of each domain accept chunks.
     sizes: BTreeMap<Option<Class>, [Vec<usize>; LEVELS]>,
     classes: BTreeMap<VolumeId, Class>,
+    /// The disk of each volume that shares it with others.
+    shared_disks: BTreeMap<VolumeId, SharedDisk>,
+    /// By class: the disks of the volumes that accept chunks.
+    disk_layouts: BTreeMap<Option<Class>, DiskLayout>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SharedDisk {
+    /// The first volume on the disk.
+    first: VolumeId,
+    /// Whether its host has no other disk that works. The host's limit then decides what moves.
+    is_whole_host: bool,
 }
 
 impl FailureDomains {
@@ -35,6 +47,12 @@ impl FailureDomains {
             });
             by_volume.insert(volume.id, domains);
         }
+        let layout = |class: &Option<Class>| {
+            let pool =
+                volumes.iter().filter(|it| it.takes_chunks() && it.class() == class.as_ref());
+            (class.clone(), DiskLayout::new(pool))
+        };
+        let disk_layouts = sizes.keys().map(layout).collect();
         let sizes = sizes
             .into_iter()
             .map(|(class, levels)| (class, levels.map(|item| item.into_values().collect())));
@@ -42,7 +60,8 @@ impl FailureDomains {
             .iter()
             .filter_map(|volume| Some((volume.id, volume.class()?.clone())))
             .collect();
-        Self { names, by_volume, sizes: sizes.collect(), classes }
+        let shared_disks = shared_disks(volumes);
+        Self { names, by_volume, sizes: sizes.collect(), classes, shared_disks, disk_layouts }
     }
 
     /// The volume class of a metachunk: the most common one among its chunk locations.
@@ -97,13 +116,54 @@ impl FailureDomains {
         levels.chunk_by(PartialEq::eq).map(|same| same[0])
     }
 
-    /// Whether a domain has more chunks of a metachunk than its limit, although a better placement exists.
+    /// Whether a domain or a disk has more chunks of a metachunk than its limit, although a better placement exists.
     pub fn is_crowded(&self, spread: impl Into<Spread>, locations: &[Option<VolumeId>]) -> bool {
         let (spread, class) = (spread.into(), self.class_of(locations));
-        (0..LEVELS).any(|level| {
+        let is_level_crowded = |level| {
             self.chunk_limit(class, level, spread)
                 .is_some_and(|bound| self.max_chunks_per_domain(level, locations) > bound)
-        })
+        };
+        (0..LEVELS).any(is_level_crowded) || self.on_crowded_disk(spread, locations).is_some()
+    }
+
+    /// How many disks may fail, whichever they are, if `chunk_losses` of the chunks on these volumes may be lost.
+    pub fn disk_losses(&self, chunk_losses: i32, volumes: &[VolumeId]) -> i32 {
+        let mut disks = Vec::from_iter(volumes.iter().filter_map(|id| self.shared_disks.get(id)));
+        disks.sort_unstable();
+        model::disk_losses(chunk_losses, disks.chunk_by(PartialEq::eq).map(<[_]>::len))
+    }
+
+    /// The position of a chunk whose disk holds more of the metachunk than it must. `None` also if no placement
+    /// survives the loss of a disk.
+    pub(crate) fn on_crowded_disk(
+        &self,
+        spread: Spread,
+        locations: &[Option<VolumeId>],
+    ) -> Option<usize> {
+        let is_movable =
+            |id: &VolumeId| self.shared_disks.get(id).is_some_and(|disk| !disk.is_whole_host);
+        let loads = locations.iter().enumerate().filter_map(|(position, volume)| {
+            Some((self.chunks_on_same_disk(volume.filter(is_movable)?, locations), position))
+        });
+        let (chunks, position) = loads.max().filter(|(chunks, _)| *chunks > 1)?;
+        let limit = self.disk_limit(self.class_of(locations), spread);
+        (chunks > limit && limit <= spread.method.parity()).then_some(position)
+    }
+
+    /// The lowest limit on a metachunk's chunks per disk that the writable volumes can keep.
+    pub(crate) fn disk_limit(&self, class: Option<&Class>, spread: Spread) -> usize {
+        let layout = self.disk_layouts.iter().find(|item| item.0.as_ref() == class);
+        layout.map_or(usize::MAX, |(_, layout)| layout.chunk_limit(spread))
+    }
+
+    /// How many of a metachunk's chunks are on a volume's disk, if that is shared; otherwise 0.
+    pub(crate) fn chunks_on_same_disk(
+        &self,
+        volume: VolumeId,
+        locations: &[Option<VolumeId>],
+    ) -> usize {
+        let Some(disk) = self.shared_disks.get(&volume) else { return 0 };
+        locations.iter().flatten().filter(|id| self.shared_disks.get(id) == Some(disk)).count()
     }
 
     /// Whether a metachunk survives the loss of any one host.
@@ -162,4 +222,17 @@ impl FailureDomains {
         domains[..count].sort_unstable();
         domains[..count].chunk_by(PartialEq::eq).map(<[usize]>::len).max().unwrap_or(0)
     }
+}
+
+fn shared_disks(volumes: &[Volume]) -> BTreeMap<VolumeId, SharedDisk> {
+    let disks = volumes_by_disk(volumes.iter().filter(|volume| volume.disk().is_some()));
+    let mut disks_per_host = BTreeMap::<_, usize>::new();
+    disks.iter().for_each(|disk| *disks_per_host.entry(disk[0].location.host()).or_default() += 1);
+    let mut shared = BTreeMap::new();
+    for volumes in disks.iter().filter(|volumes| volumes.len() > 1) {
+        let is_whole_host = disks_per_host[volumes[0].location.host()] == 1;
+        let disk = SharedDisk { first: volumes[0].id, is_whole_host };
+        shared.extend(volumes.iter().map(|volume| (volume.id, disk)));
+    }
+    shared
 }

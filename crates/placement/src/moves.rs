@@ -16,8 +16,8 @@ pub enum MoveDecision {
 
 /// Finds one chunk that should move. A chunk on a draining volume moves to where repair would put it.
 ///
-/// With a `balance`, a chunk also leaves a failure domain whose loss would make the metachunk unreadable, or a volume
-/// above its share. Such a move never raises the metachunk's maximum number of chunks per site, rack or host, unless
+/// With a `balance`, a chunk also leaves a failure domain whose loss would make the metachunk unreadable, a disk that
+/// holds more of its chunks than it must, or a volume above its share. Such a move never raises the metachunk's maximum number of chunks per site, rack or host, unless
 /// the metachunk cannot survive the loss of that domain anyway, or a goal's limit per host requires it. Chunks stay in
 /// the metachunk's volume class. `volumes` must be sorted by ID.
 pub fn plan_move(
@@ -83,7 +83,10 @@ pub fn plan_move(
             return MoveDecision::Move(position, to);
         }
     }
+    let on_crowded_disk = domains.on_crowded_disk(spread, &metachunk.volumes);
+    let disk_limit = domains.disk_limit(class, spread);
     for (position, from) in readable {
+        let must_leave_disk = on_crowded_disk == Some(position.into());
         let crowded = (0..LEVELS).find_map(|level| {
             let bound = domains
                 .chunk_limit(class, level, spread)
@@ -92,7 +95,7 @@ pub fn plan_move(
                 .then_some((level, bound))
         });
         let sample = random.below(1 << 32) as f64 / (1u64 << 32) as f64;
-        if crowded.is_none() && !balance.offers(from.id, sample) {
+        if crowded.is_none() && !must_leave_disk && !balance.offers(from.id, sample) {
             continue;
         }
         let mut others = metachunk.volumes.clone();
@@ -107,6 +110,11 @@ pub fn plan_move(
                     && domains.chunk_limit(class, *wider, spread).is_none()
             };
             (0..level).filter(is_hopeless).for_each(|wider| limits[wider] = usize::MAX);
+        } else if must_leave_disk {
+            for (level, limit) in limits.iter_mut().enumerate() {
+                *limit =
+                    domains.chunk_limit(class, level, spread).unwrap_or(usize::MAX).max(*limit);
+            }
         } else {
             // If one domain is crowded, a rebalance must not crowd a second one: the chunk would move back.
             for (level, limit) in limits.iter_mut().enumerate() {
@@ -115,6 +123,7 @@ pub fn plan_move(
         }
         let fits = |to: &&Volume| {
             accepts(to)
+                && (crowded.is_some() || domains.chunks_on_same_disk(to.id, &others) < disk_limit)
                 && (0..LEVELS).all(|level| {
                     domains.chunks_in_same_domain(level, to.id, &others) < limits[level]
                 })
@@ -124,7 +133,7 @@ pub fn plan_move(
         let Some((fill, to)) = targets_with_fill.min_by(|a, b| a.0.total_cmp(&b.0)) else {
             continue;
         };
-        if crowded.is_some() || balance.improves_balance(from.id, fill, bytes) {
+        if crowded.is_some() || must_leave_disk || balance.improves_balance(from.id, fill, bytes) {
             balance.record_move(from.id, to, bytes);
             return MoveDecision::Move(position, to);
         }

@@ -49,7 +49,7 @@ impl VolumeLine {
     /// Skips volumes that accept no chunks or are in `avoid`.
     pub fn new(
         volumes: &[Volume],
-        Spread { method, per_host }: Spread,
+        spread @ Spread { method, per_host }: Spread,
         avoid: &[VolumeId],
         seed: u64,
     ) -> Result<Self, Error> {
@@ -61,8 +61,10 @@ impl VolumeLine {
         }
         let tolerated = per_host.max(1);
         let bound = quota::host_bound(&candidates.volumes_per_host(), width, tolerated);
-        let ends = running_sums(quota::quotas(&candidates, width, bound));
-        let shares = FairShares::new(&candidates, width, bound);
+        let per_disk = candidates.disk_layout().chunk_limit(spread);
+        let weights = candidates.line_weights(per_disk, seed);
+        let ends = running_sums(quota::quotas(&candidates, &weights, width, bound));
+        let shares = FairShares::new(&candidates, width, bound, per_disk);
         Ok(Self { candidates, shares, ends, width, misplaced: bound > tolerated })
     }
 

@@ -1,6 +1,6 @@
 //! Quotas: the expected number of a metachunk's chunks on each volume.
 
-use crate::candidate::{CandidateList, CandidateVolume};
+use crate::candidate::CandidateList;
 
 /// One chunk, in the fixed-point unit of quotas.
 pub(crate) const ONE_CHUNK: u64 = 1 << 32;
@@ -13,8 +13,14 @@ pub(crate) fn host_bound(per_host: &[usize], width: usize, preferred: usize) -> 
 }
 
 /// Divides `width` chunks among the volumes in proportion to their weights, with at most one per volume and `bound` per
-/// host. The excess is divided among the others, again in proportion. The sum is exact.
-pub(crate) fn quotas(candidates: &CandidateList, width: usize, bound: usize) -> Vec<u64> {
+/// host. The excess is divided among the others, again in proportion. The sum is exact. A volume without weight gets
+/// nothing.
+pub(crate) fn quotas(
+    candidates: &CandidateList,
+    weights: &[u64],
+    width: usize,
+    bound: usize,
+) -> Vec<u64> {
     let list = &candidates.list;
     let host_limit = bound as u64 * ONE_CHUNK;
     let mut quota = vec![0; list.len()];
@@ -23,13 +29,14 @@ pub(crate) fn quotas(candidates: &CandidateList, width: usize, bound: usize) -> 
     // A host that has reached its limit stays there, because the other volumes' quotas only grow. So each round but
     // the last fills at least one more host.
     loop {
-        let on_open_hosts: Vec<_> =
-            (0..list.len()).filter(|index| !full[list[*index].host()]).collect();
-        divide(list, &on_open_hosts, remaining, &mut quota);
+        let on_open_hosts: Vec<_> = (0..list.len())
+            .filter(|index| weights[*index] > 0 && !full[list[*index].host()])
+            .collect();
+        divide(weights, &on_open_hosts, remaining, &mut quota);
         let mut changed = false;
         for volumes in on_open_hosts.chunk_by(|a, b| list[*a].host() == list[*b].host()) {
             if volumes.iter().map(|index| quota[*index]).sum::<u64>() > host_limit {
-                divide(list, volumes, host_limit, &mut quota);
+                divide(weights, volumes, host_limit, &mut quota);
                 full[list[volumes[0]].host()] = true;
                 remaining -= host_limit;
                 changed = true;
@@ -43,14 +50,15 @@ pub(crate) fn quotas(candidates: &CandidateList, width: usize, bound: usize) -> 
 
 /// Divides `total` among the volumes at the indexes `among`, in proportion to their weights, with at most one chunk
 /// each.
-fn divide(list: &[CandidateVolume], among: &[usize], total: u64, quota: &mut [u64]) {
+fn divide(weights: &[u64], among: &[usize], total: u64, quota: &mut [u64]) {
     let mut uncapped = among.to_vec();
     let mut remaining = total;
     loop {
-        let weights = uncapped.iter().map(|index| list[*index].weight).sum::<u64>().max(1);
+        let sum = uncapped.iter().map(|index| weights[*index]).sum::<u64>().max(1);
         let (previous_len, share) = (uncapped.len(), remaining);
         uncapped.retain(|index| {
-            quota[*index] = (share * list[*index].weight / weights).min(ONE_CHUNK);
+            let part = u128::from(share) * u128::from(weights[*index]) / u128::from(sum);
+            quota[*index] = (part as u64).min(ONE_CHUNK);
             let keep = quota[*index] < ONE_CHUNK;
             if !keep {
                 remaining -= ONE_CHUNK;

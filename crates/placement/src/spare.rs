@@ -1,7 +1,7 @@
 //! Volumes for single chunks: spares of a write, targets of a rebuild.
 
 use crate::{
-    candidate::{CandidateList, LEVELS},
+    candidate::{CandidateList, CandidateVolume, LEVELS},
     quota::{self, interval_at, running_sums},
     seed::SeededRng,
 };
@@ -12,8 +12,8 @@ const MAX_GUESSES: usize = 8;
 
 /// Chooses up to `count` volumes for the lost chunks of a metachunk whose other chunks are on `keep`, best first. They
 /// are drawn by weight from the first of these sets that is not empty: volumes that keep every domain within its fair
-/// share, volumes that keep every host within its limit, and volumes of the hosts that exceed it least. Volumes in
-/// `keep` or `avoid` are skipped.
+/// share, volumes that keep every host and disk within its limit, and volumes of the hosts and disks that exceed it
+/// least. Volumes in `keep` or `avoid` are skipped.
 pub fn replacements<'a>(
     volumes: impl IntoIterator<Item = &'a Volume>,
     spread: impl Into<Spread>,
@@ -25,10 +25,11 @@ pub fn replacements<'a>(
     // Kept volumes count against their domains, even if they accept no more chunks.
     let usable = |v: &&Volume| keep.contains(&v.id) || (v.takes_chunks() && !avoid.contains(&v.id));
     let candidates = CandidateList::new(volumes.into_iter().filter(usable), seed);
-    let Spread { method, per_host } = spread.into();
+    let spread @ Spread { method, per_host } = spread.into();
     let width = method.width();
     let bound = quota::host_bound(&candidates.volumes_per_host(), width, per_host.max(1));
-    let shares = FairShares::new(&candidates, width, bound);
+    let per_disk = candidates.disk_layout().chunk_limit(spread);
+    let shares = FairShares::new(&candidates, width, bound, per_disk);
     let mut loads = DomainLoads::new(&candidates, &shares);
     for (index, candidate) in candidates.list.iter().enumerate() {
         if keep.contains(&candidate.id) {
@@ -44,12 +45,19 @@ pub(crate) struct FairShares {
     domains: [Vec<usize>; LEVELS],
     /// The limit of each host.
     bound: usize,
+    /// The limit of each disk.
+    per_disk: usize,
     /// For each candidate, the sum of the weights up to and including its own.
     weight_sums: Vec<u64>,
 }
 
 impl FairShares {
-    pub(crate) fn new(candidates: &CandidateList, width: usize, bound: usize) -> Self {
+    pub(crate) fn new(
+        candidates: &CandidateList,
+        width: usize,
+        bound: usize,
+        per_disk: usize,
+    ) -> Self {
         let weight_sums = running_sums(candidates.list.iter().map(|c| c.weight));
         let total = weight_sums.last().copied().unwrap_or(1);
         let domains = std::array::from_fn(|level| {
@@ -58,7 +66,7 @@ impl FairShares {
             let fair = |weight: u64| (width as u64 * weight).div_ceil(total) as usize;
             weights.into_iter().map(fair).collect()
         });
-        Self { domains, bound, weight_sums }
+        Self { domains, bound, per_disk, weight_sums }
     }
 }
 
@@ -69,17 +77,34 @@ pub(crate) struct DomainLoads<'a> {
     taken: Vec<bool>,
     /// By level and domain.
     loads: [Vec<usize>; LEVELS],
+    /// The disk of each chunk.
+    disks: Vec<usize>,
+}
+
+/// The rules that one more chunk on a volume would violate, the most important first.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Violation {
+    above_host_limit: usize,
+    above_disk_limit: usize,
+    exceeds_fair_share: bool,
 }
 
 impl<'a> DomainLoads<'a> {
     pub(crate) fn new(candidates: &'a CandidateList, shares: &'a FairShares) -> Self {
         let loads = candidates.counts.map(|domains| vec![0; domains]);
-        Self { candidates, shares, taken: vec![false; candidates.list.len()], loads }
+        Self {
+            candidates,
+            shares,
+            taken: vec![false; candidates.list.len()],
+            loads,
+            disks: Vec::new(),
+        }
     }
 
     /// Counts a chunk on the candidate volume at `index`.
     pub(crate) fn add(&mut self, index: usize) {
         self.taken[index] = true;
+        self.disks.push(self.candidates.list[index].disk);
         for (level, domain) in self.candidates.list[index].domains.iter().enumerate() {
             self.loads[level][*domain] += 1;
         }
@@ -106,7 +131,8 @@ impl<'a> DomainLoads<'a> {
         let is_level_full = |level: usize| {
             (0..self.candidates.counts[level]).all(|domain| self.has_its_share(level, domain))
         };
-        let unavoidable = usize::from((0..LEVELS).any(is_level_full));
+        let exceeds_fair_share = (0..LEVELS).any(is_level_full);
+        let unavoidable = Violation { exceeds_fair_share, ..Violation::default() };
         let mut guesses = (0..MAX_GUESSES).map(|_| interval_at(sums, random.below(total)));
         guesses.find(|index| !self.taken[*index] && self.violation(*index) == unavoidable)
     }
@@ -128,14 +154,16 @@ impl<'a> DomainLoads<'a> {
         })
     }
 
-    /// The rule that one more chunk on a volume would violate: 0 none, 1 a fair share, 2 or more the limit of its host.
-    fn violation(&self, index: usize) -> usize {
-        let domains = &self.candidates.list[index].domains;
+    fn violation(&self, index: usize) -> Violation {
+        let CandidateVolume { domains, disk, .. } = &self.candidates.list[index];
         let on_host = self.loads[LEVELS - 1][domains[LEVELS - 1]];
-        match (0..LEVELS).any(|level| self.has_its_share(level, domains[level])) {
-            _ if on_host >= self.shares.bound => 2 + on_host - self.shares.bound,
-            true => 1,
-            false => 0,
+        let on_disk = self.disks.iter().filter(|other| *other == disk).count();
+        let above_host_limit = (on_host + 1).saturating_sub(self.shares.bound);
+        Violation {
+            above_host_limit,
+            above_disk_limit: (on_disk + 1).saturating_sub(self.shares.per_disk),
+            exceeds_fair_share: above_host_limit == 0
+                && (0..LEVELS).any(|level| self.has_its_share(level, domains[level])),
         }
     }
 }

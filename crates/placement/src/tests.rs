@@ -1,3 +1,4 @@
+mod disks;
 mod goals;
 mod sets;
 
@@ -264,7 +265,7 @@ proptest! {
         let candidates = CandidateList::new(volumes.iter(), 1);
         let capacity: usize = candidates.volumes_per_host().iter().map(|n| bound.min(*n)).sum();
         prop_assume!(capacity >= width);
-        let quotas = quotas(&candidates, width, bound);
+        let quotas = quotas(&candidates, &candidates.line_weights(1, 1), width, bound);
         prop_assert_eq!(quotas.iter().sum::<u64>(), width as u64 * ONE_CHUNK);
         prop_assert!(quotas.iter().all(|q| *q <= ONE_CHUNK));
         let mut hosts = vec![0; candidates.counts[LEVELS - 1]];

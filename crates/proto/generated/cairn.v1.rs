@@ -700,6 +700,9 @@ pub struct Vitals {
     /// The exhausted resource, if the volume is full.
     #[prost(string, optional, tag = "10")]
     pub shortage: ::core::option::Option<::prost::alloc::string::String>,
+    /// The name of its disk. Volumes of one server that have any disk in common report the same name.
+    #[prost(string, optional, tag = "11")]
+    pub disk: ::core::option::Option<::prost::alloc::string::String>,
     /// Metadata nodes set this if the volume's server runs without the volume.
     #[prost(message, optional, tag = "20")]
     pub absence: ::core::option::Option<Absence>,
@@ -8321,6 +8324,8 @@ pub mod census {
             ::prost::alloc::string::String,
             Margin,
         >,
+        #[prost(sint32, optional, tag = "8")]
+        pub disk_losses: ::core::option::Option<i32>,
     }
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Load {

@@ -433,6 +433,8 @@ pub enum Command {
     NoteRecovery(model::RecoveryNote),
     /// Records in the directory which accounts have a quota. Returns `Done`.
     MarkQuotas(MarkQuotas),
+    /// Makes a policy the default, unless an operator has chosen one. Returns `Done`.
+    FitDefaultPolicy(model::PolicyName),
 }
 
 impl From<Conversion> for Command {

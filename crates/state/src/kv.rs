@@ -215,6 +215,8 @@ kinds! {
     QuotaMark = 0x9F,
     /// A partition whose quotas are all marked.
     MarkedPartition = 0xA0,
+    /// Whether an operator has chosen the default policy.
+    DefaultChoice = 0xA1,
 }
 
 /// A type that is stored as the value of a key.

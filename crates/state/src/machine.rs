@@ -225,6 +225,7 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
             goal::permit_definition(cx, policy, None)?;
             cluster::set_policy(cx, policy, *make_default)
         }
+        Command::FitDefaultPolicy(name) => cluster::fit_default_policy(cx, name),
         Command::UpdateNode { id, address } => cluster::update_node(cx, *id, address),
         Command::StagePage(command) => staging::page(cx, command),
         Command::Truncate(command) => truncate::truncate(cx, command),

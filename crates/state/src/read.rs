@@ -48,7 +48,8 @@ pub use account::{
 pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{
-    cluster_map, former_codes, goals, map_epoch, newer_volumes, volume_by_identity, volume_starts,
+    cluster_map, former_codes, goals, is_default_chosen, map_epoch, newer_volumes,
+    volume_by_identity, volume_starts,
 };
 pub use container::{
     bucket_usage, bucket_usages, find_container, find_containers, irreversible_changes,

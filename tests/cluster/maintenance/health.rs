@@ -44,10 +44,18 @@ fn health_follows_the_loss_and_the_return_of_hosts() {
         ],
         [20, 2, 0]
     );
-    for flags in ["--require-tolerance 5", "--may-stop host0", "--without host0"] {
+    for flags in [
+        "--require-full-redundancy",
+        "--require-tolerance 1",
+        "--may-stop host0",
+        "--without host0",
+    ] {
         assert_eq!(exit_code(&cluster, flags), Some(0), "{flags}");
     }
-    assert_eq!(exit_code(&cluster, "--without host0 --require-tolerance 1"), Some(1));
+    // The two volumes of each host are on one disk.
+    for flags in ["--require-tolerance 2", "--without host0 --require-tolerance 1"] {
+        assert_eq!(exit_code(&cluster, flags), Some(1), "{flags}");
+    }
     run(&cluster.store, "cluster health --may-stop host9")
         .assert_error(5, &["host9", "cairn volume list"]);
     assert!(
@@ -101,7 +109,7 @@ fn health_follows_the_loss_and_the_return_of_hosts() {
     );
 
     cluster.restart(&[DaemonId::Chunk(0), DaemonId::Chunk(1)]);
-    run(&cluster.store, "cluster health --require-tolerance 2 --wait 50s").ok();
+    run(&cluster.store, "cluster health --require-full-redundancy --wait 50s").ok();
 }
 
 /// The file of a chunk of an object's first metachunk.

@@ -47,7 +47,7 @@ fn one_lost_chunk_triggers_a_search_for_others() {
     eventually("the chunk is rebuilt", TIMEOUT, || {
         (chunk_files(&volumes[1]).len() == 1 && store.status()["repairs_queued"] == 0).then_some(())
     });
-    let rejected = run(store, "cluster health --require-tolerance 2");
+    let rejected = run(store, "cluster health --require-full-redundancy");
     let printed = String::from_utf8(rejected.stdout).unwrap();
     assert!(rejected.code == Some(1) && printed.contains("has lost a chunk"), "{printed}");
     run(store, "worker set comparison --resume").ok();
@@ -60,7 +60,7 @@ fn one_lost_chunk_triggers_a_search_for_others() {
     eventually("all damaged chunks are replaced", TIMEOUT, || {
         corrupted.iter().all(|file| !file.exists()).then_some(())
     });
-    run(store, "cluster health --require-tolerance 2 --wait 50s").ok();
+    run(store, "cluster health --require-full-redundancy --wait 50s").ok();
     check_objects(&scene, store, 0..6);
 }
 
@@ -97,7 +97,7 @@ fn chunks_are_spread_after_a_reboot_and_a_crash_fails_the_next_check() {
         run(&cluster.store, &format!("cluster health --may-stop {host} --wait 50s")).ok();
     }
 
-    for health_check in ["cluster status --check", "cluster health --require-tolerance 2"] {
+    for health_check in ["cluster status --check", "cluster health --require-full-redundancy"] {
         run(&cluster.store, "cluster status --wait 50s").ok();
         cluster.kill(DaemonId::Chunk(0));
         assert_eq!(run(&cluster.store, health_check).code, Some(1), "{health_check}");
@@ -119,7 +119,7 @@ fn a_file_that_vanishes_in_a_crash_is_rebuilt_without_a_read() {
     run(&cluster.store, "worker set repair --pause 1h").ok();
     cluster.restart(&[DaemonId::Chunk(0)]);
     eventually("health reports the loss", TIMEOUT, || {
-        let output = run(&cluster.store, "cluster health --require-tolerance 2");
+        let output = run(&cluster.store, "cluster health --require-full-redundancy");
         assert_eq!(output.code, Some(1), "the volume counts before its files are checked");
         (cluster.store.status()["repairs_queued"] == 1).then_some(())
     });
@@ -152,7 +152,7 @@ fn three_damaged_chunks_are_read_and_repaired_unless_one_stripe_has_all_the_dama
 
     assert!(damage_and_read(140_000).unwrap() == data);
     run(store, "object repair c 0").ok();
-    run(store, "cluster health --require-tolerance 2 --wait 50s").ok();
+    run(store, "cluster health --require-full-redundancy --wait 50s").ok();
 
     assert!(damage_and_read(0).is_none());
     eventually("the repair gives up", TIMEOUT, || {

@@ -105,7 +105,7 @@ fn damage_in_a_pack_that_is_merged_is_reported() {
     corrupt(&loss_detection::chunk_file(&cluster, 0, 0));
     put(&scene, store, "EC42", 1..2);
     eventually("health reports the volume", TIMEOUT, || {
-        let printed = stdout_of(store, "cluster health --require-tolerance 2");
+        let printed = stdout_of(store, "cluster health --require-full-redundancy");
         printed.contains("has lost a chunk").then_some(())
     });
     check_objects(&scene, store, 0..2);

@@ -106,7 +106,7 @@ fn the_first_peer_returns_without_its_disks_and_replaces_itself() {
     let store = servers.store(0);
     wait_for_log(&daemons[0], "rebuilding it");
     store.cli(&["member", "list", "--voters", "3", "--wait", "2m"]).ok();
-    store.cli(&["cluster", "health", "--require-tolerance", "2", "--wait", "2m"]).ok();
+    store.cli(&["cluster", "health", "--require-full-redundancy", "--wait", "2m"]).ok();
     let map = scene.run(client.cluster().map()).unwrap();
     let out = map.volumes.iter().filter(|volume| volume.administrative == Administrative::Out);
     assert_eq!(out.map(|volume| volume.location.to_string()).collect::<Vec<_>>(), ["host0.a"]);

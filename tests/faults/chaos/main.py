@@ -43,7 +43,7 @@ class Faults:
 
     def heal(self) -> None:
         wait_until("a scrub starts", lambda: not self.cluster.root.run("worker", "run", "scrub").returncode)
-        self.cluster.root.cli("cluster", "health", "--require-tolerance", "2", "--wait", "200s")
+        self.cluster.root.cli("cluster", "health", "--require-full-redundancy", "--wait", "200s")
 
     def kill(self) -> None:
         (daemon := self.daemon()).kill()
@@ -104,7 +104,7 @@ def verify_chunks(cluster: HostCluster, objects: list[tuple[str, str]]) -> str:
     store.cli("worker", "set", "packs", "--pause", "1h")
     for worker in ("scrub", "comparison"):
         store.cli("worker", "run", worker, "--wait", "200s")
-    store.cli("cluster", "health", "--require-tolerance", "2", "--wait", "200s")
+    store.cli("cluster", "health", "--require-full-redundancy", "--wait", "200s")
     located = (store.cli("object", "locate", *names, "-a", ACCOUNT)["chunks"] for names in objects)
     named = {(chunk["volume"], chunk["chunk"]) for chunks in located for chunk in chunks}
     disks = {json.loads((disk.path / "volume.json").read_text())["id"]: disk for disk in cluster.all_disks()}

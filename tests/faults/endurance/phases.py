@@ -153,7 +153,7 @@ def rebuild(load: Workload, judge: Judge) -> None:
     store.cli("volume", "rebuild", str(volume["id"]), "--no-wait")
     mixed(load, judge, clients=32)
     judge.settle("the new disk is in use", lambda status: status["volumes"]["up"] == len(store.disks.all))
-    store.cli("cluster", "health", "--require-tolerance", "2", "--wait", "3m")
+    store.cli("cluster", "health", "--require-full-redundancy", "--wait", "3m")
 
 
 def hung_disks(load: Workload, judge: Judge) -> None:

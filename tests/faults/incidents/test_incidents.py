@@ -148,7 +148,7 @@ def test_lost_chunks_of_the_quick_start_are_rebuilt(binary: str, trial: int) -> 
         assert_intact(server, "films", objects)
         wait_until("the chunks are back", lambda: len(chunk_files()) >= count, pause=0.2, seconds=60)
         print(f"trial {trial}: the chunks are back after {time.monotonic() - began:.0f} s")
-        server.cairn("cluster", "health", "--require-tolerance", "2", "--wait", "30s")
+        server.cairn("cluster", "health", "--require-full-redundancy", "--wait", "30s")
     assert not server.faults()
 
 

@@ -55,7 +55,8 @@ The figures come from a redundancy scan of all chunk locations. The exit code is
 is readable, nothing is stalled, and the requested checks pass. It is 1 otherwise, or if no scan confirms the result.
 
 Examples:
-  cairn cluster health --require-tolerance 2 --wait 30m
+  cairn cluster health --require-tolerance 2
+  cairn cluster health --require-full-redundancy --wait 30m
   cairn cluster health --without paris.r2
   cairn cluster health --may-stop chunk4 --wait 10m && ssh chunk4 reboot")]
     Health(HealthArgs),

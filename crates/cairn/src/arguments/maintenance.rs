@@ -9,10 +9,13 @@ use std::str::FromStr;
 /// `cairn cluster health`.
 #[derive(Debug, Args)]
 pub struct HealthArgs {
-    /// Fail unless every object tolerates this many more volume failures, or the maximum that its
-    /// policy allows
+    /// Fail unless stored and new objects survive the loss of this many more disks. Volumes on one
+    /// disk count once
     #[arg(long, value_name = "NUMBER")]
     pub require_tolerance: Option<u32>,
+    /// Fail unless every object has all the chunks of its policy, whatever disks they are on
+    #[arg(long, conflicts_with_all = ["without", "may_stop", "lost"])]
+    pub require_full_redundancy: bool,
     /// Report the health as if this host, rack or site were down
     #[arg(long, value_name = "NAME")]
     pub without: Option<String>,

@@ -6,7 +6,7 @@ use super::{
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     metadata_lag::MetadataLag,
-    policy::{fitting_cluster_policy, fitting_policy},
+    policy::fitting_cluster_policy,
     remote_volume::{self, RemoteVolumeSpec},
     section::{ArgExt, section},
     store_path::store_directory,
@@ -148,8 +148,9 @@ impl ServerSettings {
         }
         let data = store;
         let volumes = server_volumes(&section, &data, minio_store)?;
+        // A single server corrects this choice before it is ready, once it knows the disks of its volumes.
         let fitting =
-            if section.peers.is_empty() { fitting_policy } else { fitting_cluster_policy };
+            if section.peers.is_empty() { model::fitting_policy } else { fitting_cluster_policy };
         let policy = fitting(volumes.iter().filter(|volume| volume.class.is_none()).count());
         let is_swift_optional = section.swift_listen.is_none();
         let swift = ListenAddress::new(section.swift_listen, None, DEFAULT_SWIFT_LISTEN);

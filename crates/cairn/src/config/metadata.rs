@@ -27,8 +27,8 @@ section! {
         #[arg(long, value_name = "NUMBER", variable = "CAIRN_PARTITIONS",
               help_default = default(|config| config.partitions))]
         partitions: Option<u32>,
-        /// Default storage policy of a new cluster [default: EC42, or a policy that fits if a
-        /// single server has fewer than six volumes]
+        /// Default storage policy of a new cluster [default: EC42; on a single server, a policy
+        /// that fits its disks, and rises when disks are added]
         #[arg(long, value_name = "POLICY", variable = "CAIRN_DEFAULT_POLICY")]
         default_policy: Option<String>,
         /// Delay before deleted chunks are removed from disk; running downloads keep their chunks
@@ -213,6 +213,11 @@ impl MetadataSettings {
         policy::check_exists(&default_policy, &policies)?;
         section.check()?;
         Ok(Self { section, default_policy, policies, join, tls })
+    }
+
+    /// The default policy, if the operator has set one.
+    pub fn chosen_policy(&self) -> Option<&PolicyName> {
+        self.section.default_policy.is_some().then_some(&self.default_policy)
     }
 
     /// The addresses of the cluster that a new node joins.

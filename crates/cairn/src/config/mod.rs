@@ -45,7 +45,6 @@ pub use log::{LogFlags, LogFormat};
 pub use metadata::MetadataFlags;
 pub use metrics::{MetricsDetail, MetricsFlags};
 pub use peers::Peers;
-pub use policy::fitting_policy;
 pub use remote_volume::read_key;
 pub use s3::S3Flags;
 pub use section::ArgExt;

@@ -65,39 +65,11 @@ impl PolicySection {
     }
 }
 
-/// The cheapest built-in policy that survives the loss of two of these volumes, or of as many as possible.
-pub fn fitting_policy(volumes: usize) -> &'static str {
-    match volumes {
-        0 | 1 => "SINGLE",
-        2 => "TWOCOPIES",
-        3 => "THREECOPIES",
-        4 => "EC22",
-        5 => "EC32",
-        _ => "EC42",
-    }
-}
-
 /// The best built-in policy with which three servers of this many volumes accept writes while one of them is off.
 pub fn fitting_cluster_policy(volumes: usize) -> &'static str {
     match volumes {
         0 | 1 => "THREECOPIES",
         2 => "EC22",
         _ => "EC42",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_new_store_uses_up_to_six_volumes_and_survives_the_loss_of_two() {
-        let policies = Policy::built_in();
-        for volumes in 1..=8 {
-            let policy = policies.iter().find(|it| it.name.as_str() == fitting_policy(volumes));
-            let method = policy.unwrap().method;
-            assert_eq!(method.width(), volumes.min(6));
-            assert_eq!(method.parity(), (volumes - 1).min(2));
-        }
     }
 }

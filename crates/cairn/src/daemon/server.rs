@@ -208,6 +208,7 @@ pub async fn run(
             never = replacement::run(&server, &directory) => never,
             never = Box::pin(secret_copies.watch(&server)) => never,
             never = Box::pin(volumes::trial::remove_when_drained(&server, &client)) => never,
+            never = Box::pin(volumes::default_policy::follow_disks(node, &config)) => never,
             never = process::watch_links(&client, &address) => never,
         }
     };
@@ -248,6 +249,7 @@ pub async fn run(
         if tokio::time::timeout(VOLUMES_TIMEOUT, registered).await.is_err() {
             tracing::warn!("some volumes have not registered yet: starting without them");
         }
+        Box::pin(volumes::default_policy::fit_at_start(node, &config)).await;
         Box::pin(reset_master_key_if_ordered(&config, &data, &keys.secret, &client)).await?;
         let public_key = config.tls.public_key(&keys.secret);
         let taken_over = data.path().join(copies::TAKEN_OVER);

@@ -1,5 +1,6 @@
 //! Opens this machine's chunk server, and keeps its volumes registered with the cluster.
 
+pub mod default_policy;
 pub mod trial;
 
 use super::{meta::READY_POLL_INTERVAL, stop::StopSignal};

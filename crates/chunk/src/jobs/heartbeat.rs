@@ -20,7 +20,7 @@ use model::{
     Backoff, ChunkName, ClusterId, Drive, Error, ErrorKind, Location, RequestId, Subject, Vitals,
     VolumeId, VolumeReport, Worker, WorkerSetting, error_condition::SERVER_STOPPED,
 };
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::ClusterTime;
 
@@ -343,7 +343,9 @@ impl HeartbeatSender {
             &self.context;
         let generation = self.volumes.generation.current().number;
         let mut heartbeats = Vec::new();
-        for ((volume, state), score) in self.states.iter().zip(scores) {
+        let disks =
+            disk_names(&Vec::from_iter(self.states.iter().map(|(volume, _)| &volume.disks)));
+        for (((volume, state), score), disk) in self.states.iter().zip(scores).zip(disks) {
             let (true, Some(id)) = (state.registered, volume.id()) else { continue };
             let failed = volume.health().problem().or_else(|| failure.map(str::to_owned));
             let DiskSpace { total, free, .. } = state.space();
@@ -352,6 +354,7 @@ impl HeartbeatSender {
                 scrub: volume.remote.is_none().then(|| scrub_settings.status(volume)),
                 trouble: volume.remote_problem(),
                 shortage: state.score.full_reason().map(|shortage| shortage.to_string()),
+                disk,
                 ..Vitals::default()
             };
             // A score of 0 without a reason counts as full. A hang, for example, may have ended since the measurement.
@@ -548,6 +551,16 @@ fn publish_space(volume: &Volume, space: DiskSpace) {
     let path = volume.path().display().to_string();
     metrics::gauge!("cairn_volume_free_bytes", "volume" => path.clone()).set(space.free as f64);
     metrics::gauge!("cairn_volume_capacity_bytes", "volume" => path).set(space.total as f64);
+}
+
+/// Names the disk of each volume, from the whole disks below it. Volumes that have a disk in common get the same name.
+fn disk_names(below: &[&BTreeSet<String>]) -> Vec<Option<String>> {
+    let mut names = vec![None; below.len()];
+    for group in disk::group_overlapping(below.iter().map(|disks| BTreeSet::from_iter(*disks))) {
+        let name = group.iter().flat_map(|index| below[*index]).min();
+        group.iter().for_each(|index| names[*index] = name.cloned());
+    }
+    names
 }
 
 /// Applies the timeout to a call to the directory.

@@ -150,13 +150,14 @@ impl OpenContext {
         let cached_files = self.cached_files.clone();
         let (raw_disk, bucket, engine_identity) =
             (self.dependencies.disk.clone(), config.remote.clone(), identity.clone());
-        let (lock, (engine, remote), drive, state) = offload(&*self.dependencies.disk, move || {
+        let opening = offload(&*self.dependencies.disk, move || {
             let lock =
                 dependencies.disk.lock(&paths.lock()).map_err(|source| match source.kind() {
                     io::ErrorKind::WouldBlock => VolumeOpenError::Locked { path: path.clone() },
                     _ => VolumeOpenError::Io { action: "lock", path: paths.lock(), source },
                 })?;
-            let disk::DiskHardware { device, model, serial, .. } = raw_disk.hardware(&path);
+            let disk::DiskHardware { device, disks, model, serial, .. } = raw_disk.hardware(&path);
+            let disks = if bucket.is_some() { Default::default() } else { disks };
             let drive = match &bucket {
                 Some(remote) => Drive { path: remote.bucket.settings().url(), ..Drive::default() },
                 None => Drive { path: path.display().to_string(), device, model, serial },
@@ -177,9 +178,9 @@ impl OpenContext {
                 path,
                 source,
             })?;
-            Ok::<_, VolumeOpenError>((lock, engine, drive, state))
-        })
-        .await?;
+            Ok::<_, VolumeOpenError>((lock, engine, drive, disks, state))
+        });
+        let (lock, (engine, remote), drive, disks, state) = opening.await?;
         Ok(Volume {
             config: config.clone(),
             location: Mutex::new(config.location.clone()),
@@ -190,6 +191,7 @@ impl OpenContext {
             engine,
             health,
             drive,
+            disks,
             state: Mutex::new(state),
             save_lock: Arc::default(),
             id_confirmed_at: Mutex::default(),

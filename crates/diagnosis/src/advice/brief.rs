@@ -33,9 +33,9 @@ pub struct BriefReport {
 impl BriefReport {
     /// Shortens the report on a survey.
     pub fn new(survey: &Survey, report: &SafetyReport) -> Self {
-        let disks = volumes_per_disk(survey);
+        let disks = model::volumes_by_disk(working_volumes(survey)).len();
         let verdict = report.health.verdict;
-        let losses = disk_losses(&disks, survey.volumes_survived());
+        let losses = usize::try_from(report.health.disk_losses()).unwrap_or(0);
         let is_intact = matches!(verdict, Verdict::Whole { .. } | Verdict::Empty);
         let may_lack_objects = has_problem(&report.health, Kind::ObjectsLost)
             || has_problem(&report.health, Kind::Recovering)
@@ -44,11 +44,11 @@ impl BriefReport {
             matches!(warning, Warning::MetadataCopies { further_disks: 0.., .. })
         };
         Self {
-            disks: disks.len(),
+            disks,
             capacity: working_volumes(survey).map(|it| it.capacity).fold(0, u64::saturating_add),
             free: working_volumes(survey).map(|it| it.free).fold(0, u64::saturating_add),
             losses_survived: (report.health.is_readable() && !may_lack_objects).then_some(losses),
-            safety: is_intact.then(|| safety_note(survey, report, disks.len(), losses)),
+            safety: is_intact.then(|| safety_note(survey, report, disks, losses)),
             repairs: repairs_note(report),
             backup: backup_note(&report.health),
             system_disk: report.warnings.iter().find(is_about_system_disk).map(Warning::note),
@@ -62,27 +62,6 @@ fn working_volumes(survey: &Survey) -> impl Iterator<Item = &Volume> {
             && volume.administrative != Administrative::Out
             && !survey.is_drained_trial(volume)
     })
-}
-
-/// The number of volumes on each working disk, the largest first.
-fn volumes_per_disk(survey: &Survey) -> Vec<usize> {
-    let mut disks = Vec::new();
-    for warning in survey.shared_disks() {
-        if let Warning::SharedDisk { volumes, .. } = warning {
-            disks.push(volumes.len());
-        }
-    }
-    disks.sort_unstable_by(|a, b| b.cmp(a));
-    let alone = working_volumes(survey).count().saturating_sub(disks.iter().sum());
-    disks.extend(std::iter::repeat_n(1, alone));
-    disks
-}
-
-/// How many disks may fail if `volume_losses` volumes may. The worst case takes the disks with the most volumes.
-fn disk_losses(volumes_per_disk: &[usize], volume_losses: i32) -> usize {
-    let spare = usize::try_from(volume_losses).unwrap_or(0);
-    let is_survived = |count: &usize| volumes_per_disk[..*count].iter().sum::<usize>() <= spare;
-    (1..volumes_per_disk.len()).take_while(is_survived).count()
 }
 
 fn repairs_note(report: &SafetyReport) -> Option<Note> {
@@ -122,25 +101,4 @@ fn safety_note(survey: &Survey, report: &SafetyReport, disks: usize, losses: usi
     }
     let step = "before you store data that matters, add disks; `cairn cluster health` says how";
     super::note("safety", text, (losses == 0 && is_shared).then(|| step.to_owned()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn volumes_on_one_disk_are_lost_together() {
-        for (disks, volume_losses, expected) in [
-            (&[1, 1, 1, 1, 1, 1][..], 2, 2),
-            (&[6], 2, 0),
-            (&[2, 2, 2], 2, 1),
-            (&[2, 1, 1, 1, 1], 3, 2),
-            (&[3, 1, 1, 1], 2, 0),
-            (&[1], 2, 0),
-            (&[1, 1], -1, 0),
-            (&[], 2, 0),
-        ] {
-            assert_eq!(disk_losses(disks, volume_losses), expected, "{disks:?}");
-        }
-    }
 }

@@ -139,8 +139,8 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
         Finding::Crowded { metachunks } => note(
             "places",
             format!(
-                "a single host or rack holds too many chunks of {}, so some objects would not \
-                 survive its loss",
+                "a single host or rack, or one disk, holds too many chunks of {}, so some objects \
+                 survive fewer failures than they could",
                 format_metachunks(*metachunks)
             ),
             "wait while Cairn spreads the chunks; `cairn rebalance --wait 1h` reports any \

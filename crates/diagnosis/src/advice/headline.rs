@@ -75,7 +75,7 @@ impl SafetyReport {
                 Headline::new(SafetyLevel::Warning, text, "No object is known to be damaged.")
             }
             Verdict::Empty => self.intact(None),
-            Verdict::Whole { survives } => self.intact(Some(survives)),
+            Verdict::Whole { .. } => self.intact(Some(self.health.disk_losses())),
         }
     }
 
@@ -131,7 +131,7 @@ impl SafetyReport {
         Headline::new(SafetyLevel::Warning, text, "All objects are readable.")
     }
 
-    /// The headline of a store without faults. `survives` is `None` if the volumes hold no objects.
+    /// The headline of a store without faults. `survives` counts disks, and is `None` if the volumes hold no objects.
     fn intact(&self, survives: Option<i32>) -> Headline {
         let needs_system_disk = self.warnings.iter().any(|warning| {
             matches!(
@@ -145,23 +145,23 @@ impl SafetyReport {
                 "Working, but all on one disk",
                 "If that disk fails, all data is lost. Add disks before you store data that matters.",
             ),
-            (Some(false), _) => (
+            (Some(false), _) if self.health.disk_losses() < 1 => (
                 "Working, but disks are shared",
                 "Some directories of the store are on the same disk, and would fail together.",
             ),
-            (None, Some(..1)) => {
+            (_, Some(..1)) => {
                 ("Working, without redundancy", "Some objects would not survive a lost disk.")
             }
             _ if needs_system_disk => (
                 "Working, but needs its system disk",
                 "The loss of the system disk could cost objects. Keep a metadata backup elsewhere.",
             ),
-            (None, None) if self.health.waiting > 0 => (
+            (_, None) if self.health.waiting > 0 => (
                 "Working: only small objects so far",
                 "Until Cairn packs them, small objects are as safe as the metadata.",
             ),
-            (None, None) => ("Ready: no data yet", "No object data is stored on the disks yet."),
-            (None, Some(survives)) => {
+            (_, None) => ("Ready: no data yet", "No object data is stored on the disks yet."),
+            (_, Some(survives)) => {
                 let text = format!(
                     "Safe: survives {}",
                     format_count(survives.unsigned_abs().into(), "lost disk")

@@ -1,8 +1,9 @@
-//! Chunks that an operator should move: off the trial volumes, or onto a new disk.
+//! Data that an operator should move or re-encode after adding disks.
 
 use super::volume_arguments;
 use crate::{GoalRequest, Obstacle, Survey, Topic, Warning, goal::goal_flags, words::format_count};
-use model::{Administrative, Liveness, Volume, VolumeId, trial::is_trial};
+use model::{Administrative, Liveness, PolicyName, Volume, VolumeId, trial::is_trial};
+use std::collections::BTreeSet;
 
 impl Survey {
     /// Whether a trial volume has no chunks in use and gets none, so that its server is about to remove it.
@@ -32,6 +33,41 @@ impl Survey {
         Some(Warning::TrialVolumes { volumes, remedy })
     }
 
+    /// The former default policies whose objects cannot survive the loss of a disk, if new objects do.
+    fn unprotected_policies(&self) -> BTreeSet<PolicyName> {
+        let goals = self.goals();
+        let survives = |policy: &PolicyName, method| self.disk_losses_with(policy, method, &[]) > 0;
+        let default = self.map.policy(goals.resolve(&self.map.default_policy));
+        if !default.is_ok_and(|default| survives(&default.name, default.method)) {
+            return BTreeSet::new();
+        }
+        let counts = self.censuses().flat_map(|census| &census.policies);
+        let former = counts.filter(|count| {
+            goals.former_defaults.contains_key(&count.policy)
+                && goals.covering(&count.policy).is_none()
+                && count.now.losses >= count.method.parity() as i32
+                && count.disk_losses == Some(0)
+                && !survives(&count.policy, count.method)
+        });
+        former.map(|count| count.policy.clone()).collect()
+    }
+
+    pub(crate) fn unprotected_warning(&self) -> Option<Warning> {
+        let policies = Vec::from_iter(self.unprotected_policies());
+        if policies.is_empty() {
+            return None;
+        }
+        let request = GoalRequest { include: policies.clone(), ..GoalRequest::default() };
+        let plan = self.goal_plan(&request).ok().filter(|plan| !plan.weakens());
+        let mut flags = match plan.filter(|plan| plan.method.parity() > 0) {
+            Some(plan) => format!("--yes {}", goal_flags(&plan.policy, plan.failures, false)),
+            None => "--plan".to_owned(),
+        };
+        flags.extend(policies.iter().map(|name| format!(" --include {name}")));
+        let remedy = format!("re-encode them with `cairn redundancy set {flags}`");
+        Some(Warning::UnprotectedObjects { policies, remedy })
+    }
+
     fn step_to_drain(&self, volumes: &[VolumeId]) -> String {
         let plan = self.drain_plan(volumes);
         let ids = volume_arguments(volumes);
@@ -39,7 +75,7 @@ impl Survey {
             None => self.step_to_add_redundancy(volumes).or_else(|| Some(format!(
                 "move the objects off the trial volumes with `cairn volume drain {ids} --wait 1d`"
             ))),
-            Some(Obstacle::Volumes { .. } | Obstacle::Goal { .. }) => {
+            Some(Obstacle::Volumes { .. } | Obstacle::Disks { .. } | Obstacle::Goal { .. }) => {
                 self.step_to_reencode(volumes)
             }
             Some(_) => None,
@@ -55,7 +91,8 @@ impl Survey {
         let default = self.map.policy(&self.map.default_policy).ok()?;
         let staying = self.pool(None).filter(|it| it.takes_chunks() && !leaving.contains(&it.id));
         let has_goal = self.goals().covering(&default.name).is_some();
-        if has_goal || default.method.parity() > 0 || staying.count() < 2 {
+        let has_no_parity = !has_goal && default.method.parity() == 0 && staying.count() >= 2;
+        if !has_no_parity && self.unprotected_policies().is_empty() {
             return None;
         }
         self.step_to_reencode(leaving)
@@ -64,8 +101,10 @@ impl Survey {
     /// The step that makes the objects fit the other volumes, if there is one.
     fn step_to_reencode(&self, leaving: &[VolumeId]) -> Option<String> {
         let without = Vec::from_iter(leaving.iter().map(ToString::to_string));
-        let request = GoalRequest { without, force: true, ..GoalRequest::default() };
-        let include = Vec::from_iter(self.goal_plan(&request).ok()?.blocking);
+        let request = GoalRequest { without, ..GoalRequest::default() };
+        let request = GoalRequest { force: self.goal_plan(&request).is_err(), ..request };
+        let blocking = self.goal_plan(&request).ok()?.blocking;
+        let include = Vec::from_iter(&blocking | &self.unprotected_policies());
         let request = GoalRequest { include, ..request };
         let plan = self.goal_plan(&request).ok()?;
         if plan.locks_block_drain {

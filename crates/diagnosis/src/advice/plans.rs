@@ -54,6 +54,10 @@ pub(super) fn drain(plan: &DrainPlan) -> Advice {
              objects with `cairn redundancy set --include {policy} {without}`",
             format_count((needed - left) as u64, "disk")
         ),
+        Some(Obstacle::Disks { policy }) => format!(
+            "the other volumes share too few disks for {policy} objects to survive the loss of one: add a \
+             disk first, or re-encode the objects with `cairn redundancy set --include {policy} {without}`"
+        ),
         Some(Obstacle::Bytes { lacking }) => {
             format!(
                 "the other volumes need {} more free space: add a disk first, or delete \

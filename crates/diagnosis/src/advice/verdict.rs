@@ -104,7 +104,11 @@ fn layout_limit(health: &Health, warnings: &[Warning], hosts: HostLoss) -> Strin
     let text = match (shared_disk, hosts) {
         (Some(true), _) => ", but all volumes share one disk",
         (_, HostLoss::ObjectsLost) => ", but some objects depend on a single host",
-        (Some(false), _) => ", but some volumes share a disk",
+        (Some(false), _) => {
+            let disks = health.policies.iter().map(|row| row.disk_losses).min().unwrap_or(0);
+            let count = format_count(disks.max(0).unsigned_abs().into(), "disk");
+            return format!(", but some volumes share a disk, so {count} may fail");
+        }
         (None, HostLoss::OnlyHost) => ", but all volumes are on one host",
         (None, HostLoss::MetadataAtRisk) => ", but the metadata may depend on a single host",
         (None, HostLoss::Survived) if without_host > 0 => {

@@ -40,6 +40,11 @@ impl Warning {
                 format!("the trial volumes in the data directory are still in use: {}", volume_list(volumes)),
                 remedy.clone(),
             ),
+            Self::UnprotectedObjects { policies, remedy } => {
+                let names = Vec::from_iter(policies.iter().map(ToString::to_string)).join(" and ");
+                let text = format!("new objects survive the loss of a disk, but older {names} objects do not");
+                note("goal", text, remedy.clone())
+            }
             Self::RebalanceNeeded { volumes } => note(
                 "disks",
                 format!("other volumes have space for chunks of the full {}", volume_list(volumes)),

@@ -2,13 +2,14 @@
 
 use super::implies;
 use crate::{
-    NodeStatus, Survey, Warning,
+    NodeStatus, Survey,
     node_hosts::{hosts_depended_on, nodes_left},
     quorums::Quorums,
     words::{format_bytes, format_count},
 };
 use model::{
-    Administrative, Class, Failures, Goal, MAX_VOTERS, Method, NodeId, SetsReport, Volume, VolumeId,
+    Administrative, Class, Failures, Goal, MAX_VOTERS, Method, NodeId, SetsReport, Volume,
+    VolumeId, volumes_by_disk,
 };
 use placement::{CodeChoice, assess_code, choose_code};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,11 +18,14 @@ use std::collections::{BTreeMap, BTreeSet};
 const RECOMMENDED: [(u8, u8); 6] = [(2, 1), (1, 1), (1, 0), (0, 2), (0, 1), (0, 0)];
 
 /// The disks of one volume class, and the metadata nodes.
+#[derive(Clone)]
 pub(super) struct Hardware<'a> {
     survey: &'a Survey,
     class: Option<&'a Class>,
     /// The volumes that stay in service. They may be down, so that a reboot does not change the choice of a code.
     pub volumes: Vec<&'a Volume>,
+    /// If a code must give each chunk a disk of its own: one volume for each disk, with the capacity of all its volumes.
+    disks: Option<Vec<Volume>>,
     /// The possible hosts of each metadata node that is sure to stay.
     hosts: BTreeMap<NodeId, BTreeSet<&'a str>>,
     /// The voters that may stay, by replica set. Never empty. A voter that may also leave counts as lost.
@@ -58,6 +62,7 @@ impl Survey {
             survey: self,
             class,
             volumes: self.pool(class).filter(stays).collect(),
+            disks: None,
             sets: self.voters_by_set(&may_stay),
             hosts,
         }
@@ -92,19 +97,39 @@ impl Survey {
 impl Hardware<'_> {
     /// The usable space of a code, if the disks can hold it so that it survives the failures.
     pub fn assess(&self, failures: Failures, method: Method) -> Option<CodeChoice> {
-        assess_code(&self.volumes, failures, method)
+        assess_code(&self.places(), failures, method)
     }
 
     pub fn capacity(&self) -> u64 {
         model::Capacity::of(self.volumes.iter().copied()).total
     }
 
-    /// Whether two of the volumes are on one device.
+    /// Whether volumes on one disk are counted as separate disks.
     pub fn shares_disks(&self) -> bool {
-        let is_used = |id: &&VolumeId| self.volumes.iter().any(|volume| volume.id == **id);
-        self.survey.shared_disks().iter().any(|warning| {
-            matches!(warning, Warning::SharedDisk { volumes, .. } if volumes.iter().filter(is_used).count() > 1)
-        })
+        self.disks.is_none()
+            && volumes_by_disk(self.volumes.iter().copied()).len() < self.volumes.len()
+    }
+
+    /// The same hardware, with the volumes on one disk counted once. `None` if that changes nothing.
+    pub fn on_real_disks(&self) -> Option<Self> {
+        let merge = |disk: Vec<&Volume>| Volume {
+            capacity: disk.iter().map(|volume| volume.capacity).sum(),
+            ..disk[0].clone()
+        };
+        let disks =
+            || volumes_by_disk(self.volumes.iter().copied()).into_iter().map(merge).collect();
+        self.shares_disks().then(|| Self { disks: Some(disks()), ..self.clone() })
+    }
+
+    /// Whether volumes share disks, and the code survives a goal's lost disks all the same.
+    pub fn fits_despite_sharing(&self, failures: Failures, method: Method) -> bool {
+        let fits = |real: Self| real.assess(failures, method).is_some();
+        failures.disks > 0 && self.on_real_disks().is_some_and(fits)
+    }
+
+    /// The volumes or disks that can each hold one chunk of a metachunk.
+    fn places(&self) -> Vec<&Volume> {
+        self.disks.as_ref().map_or_else(|| self.volumes.clone(), |disks| disks.iter().collect())
     }
 
     /// The number of voters in the smallest replica set.
@@ -144,7 +169,7 @@ impl Hardware<'_> {
     /// because a change rewrites all data.
     pub fn code_for(&self, goal: &Goal, current: Method) -> Result<CodeChoice, String> {
         let failures = goal.failures;
-        let best = match (self.missing_voters(failures), choose_code(&self.volumes, failures)) {
+        let best = match (self.missing_voters(failures), choose_code(&self.places(), failures)) {
             (None, Some(best)) => best,
             (None, None) => return Err(self.missing_disks(failures)),
             (Some(voters), Some(_)) => return Err(voters),
@@ -207,7 +232,8 @@ impl Hardware<'_> {
     }
 
     fn missing_disks(&self, Failures { hosts, disks }: Failures) -> String {
-        let left = left_without(self.volumes.iter().map(|volume| volume.location.host()), hosts);
+        let left =
+            left_without(self.places().into_iter().map(|volume| volume.location.host()), hosts);
         let needed = format_count(u64::from(disks) + 1, "disk");
         match hosts {
             _ if left > disks.into() => {

@@ -123,6 +123,14 @@ impl Survey {
         self.check_class(class)?;
         let leaving = self.volumes_named(&request.without)?;
         let hardware = self.hardware(class, &leaving);
+        // A goal counts real disks. If they are too few, the refusal below offers to count volumes.
+        let allows_goal = |real: &Hardware<'_>| {
+            let failures =
+                request.failures.or_else(|| recommendation(real, &goal, previous, base.method));
+            let goal = Goal { failures: failures.unwrap_or_default(), ..goal.clone() };
+            !request.force && goal.failures.disks > 0 && real.code_for(&goal, base.method).is_ok()
+        };
+        let hardware = hardware.on_real_disks().filter(allows_goal).unwrap_or(hardware);
         goal.failures = request
             .failures
             .or_else(|| recommendation(&hardware, &goal, previous, base.method))

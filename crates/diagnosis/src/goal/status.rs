@@ -9,7 +9,9 @@ use crate::{
     Kind, Survey, Warning,
     words::{format_bytes, format_method},
 };
-use model::{Class, Failures, Goal, Goals, Method, PolicyName, WorkerId, trial::is_trial};
+use model::{
+    Class, Failures, Goal, Goals, Method, PolicyCount, PolicyName, WorkerId, trial::is_trial,
+};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,7 +87,15 @@ impl Survey {
             && self.partitions.values().all(|report| report.proves_goals(self.map.epoch))
             && !self.problems.iter().any(|problem| is_in_doubt(problem.kind));
         let keeps_majority = failures.hosts == 0 || hardware.keeps_majority(failures.hosts);
-        let met = exact && keeps_majority && count.below_bytes == 0;
+        // `count` is in volumes, and older chunks may still be together on one disk.
+        let on_real_disks = hardware.fits_despite_sharing(failures, method);
+        let is_spread = |count: &PolicyCount| {
+            let losses = i32::from(failures.hosts) + i32::from(failures.disks);
+            !goal.covers(&count.policy) || (count.crowded == 0 && count.disk_losses >= Some(losses))
+        };
+        let mut counts = self.censuses().flat_map(|census| &census.policies);
+        let survives = count.below_bytes == 0 && (!on_real_disks || counts.all(is_spread));
+        let met = exact && keeps_majority && survives;
 
         let below = (count.below_bytes > 0).then(|| Warning::BelowGoal {
             policy: policy.clone(),
@@ -104,7 +114,8 @@ impl Survey {
             }),
             false => self.reencode_stuck(),
         };
-        let warnings = below.into_iter().chain(stuck).chain(fit_warnings(&hardware, goal, method));
+        let fit = if on_real_disks { Vec::new() } else { fit_warnings(&hardware, goal, method) };
+        let warnings = below.into_iter().chain(stuck).chain(fit);
         Some(GoalStatus {
             met,
             done: met && count.rewrite_bytes == 0,
@@ -112,7 +123,7 @@ impl Survey {
             counted_at: self.worker(model::Worker::Census).proof,
             voters: hardware.voters(),
             keeps_majority,
-            shared_disks: failures.disks > 0 && hardware.shares_disks(),
+            shared_disks: failures.disks > 0 && hardware.shares_disks() && !on_real_disks,
             bytes: count.bytes,
             bytes_below: count.below_bytes,
             bytes_to_rewrite: count.rewrite_bytes,

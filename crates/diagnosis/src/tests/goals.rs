@@ -198,7 +198,9 @@ fn shared_devices_providers_and_old_levels_are_refused() {
     for volume in &mut map_of(&mut survey).volumes {
         volume.standing.drive = Some(Drive { device: "8:0".into(), ..Default::default() });
     }
-    assert!(plan(&survey, 1, 1).unwrap_err().message.contains("--force"));
+    let on_three_disks = plan(&survey, 1, 1).unwrap();
+    assert!(on_three_disks.method.width() == 3 && !on_three_disks.shared_disks);
+    assert!(plan(&survey, 1, 2).unwrap_err().message.contains("--force"));
     plan(&survey, 1, 0).unwrap();
     map_of(&mut survey).volumes.iter_mut().for_each(|volume| volume.standing.kind.remote = true);
     assert!(plan(&survey, 1, 0).unwrap_err().message.contains("provider"));

@@ -313,6 +313,45 @@ fn volumes_on_one_disk_are_reported() {
     assert!(!text(1).contains("one disk"));
 }
 
+/// A survey of one server, with a letter for the disk of each of its eight volumes.
+fn survey_on_disks(disks: &str) -> Survey {
+    let mut map = on_hosts([1; 8]);
+    for (volume, disk) in map.volumes.iter_mut().zip(disks.chars()) {
+        volume.vitals.disk = Some(disk.to_string());
+    }
+    survey(&map, &map)
+}
+
+#[test]
+fn the_tolerance_counts_disks_and_is_never_lowered() {
+    for (disks, expected) in [("abcdefgh", 2), ("aabbccdd", 1), ("aaaabbbb", 0), ("aaaaaaaa", 0)] {
+        let mut survey = survey_on_disks(disks);
+        let health = survey.health();
+        assert!(health.has_full_redundancy() && health.tolerates(expected), "{disks}");
+        assert!(!health.tolerates(expected + 1), "{disks}");
+        assert_eq!(health.shortfall(None, expected), None);
+        assert!(health.shortfall(None, expected + 1).unwrap().contains("EC42 objects"));
+        let brief = crate::BriefReport::new(&survey, &crate::SafetyReport::new(&survey));
+        assert_eq!(brief.losses_survived, Some(expected as usize));
+
+        survey.partitions.values_mut().for_each(|report| report.current = false);
+        assert!(!survey.health().tolerates(expected + 1), "{disks}");
+        for report in survey.partitions.values_mut() {
+            report.census = Some(Default::default());
+        }
+        let empty = survey.health();
+        assert!(empty.tolerates(expected) && !empty.tolerates(expected + 1), "{disks}");
+    }
+}
+
+#[test]
+fn a_drain_must_leave_enough_disks() {
+    let survey = survey_on_disks("aaabbbcd");
+    let obstacle = |ids: [u32; 2]| survey.drain_plan(&ids.map(VolumeId)).obstacle;
+    assert!(matches!(obstacle([7, 8]), Some(Obstacle::Disks { .. })));
+    assert_eq!(obstacle([1, 4]), None);
+}
+
 #[test]
 fn advice_never_says_to_pull_a_replacement_disk() {
     let volume_at = |id: u32, location: &str, path: &str| {

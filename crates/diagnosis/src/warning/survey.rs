@@ -1,7 +1,7 @@
 //! Finds the warnings that follow from a [`Survey`] alone, such as shared disks and too few hosts.
 
 use crate::{Health, PolicyHealth, Survey, Warning};
-use model::{Administrative, PolicyName, Volume};
+use model::{Administrative, PolicyName, Volume, volumes_by_disk};
 use std::collections::BTreeMap;
 
 impl Survey {
@@ -11,7 +11,9 @@ impl Survey {
         // A goal states whether its objects must survive the loss of a host.
         let rows = rows.filter(|(_, row)| goals.covering(&row.policy).is_none());
         let hosts = rows.filter_map(|(index, row)| self.host_needed(health, index, row));
-        let moves = self.trial_warning().into_iter().chain(self.rebalance_warning());
+        // The steps for trial volumes include the re-encoding.
+        let growth = self.trial_warning().or_else(|| self.unprotected_warning());
+        let moves = growth.into_iter().chain(self.rebalance_warning());
         let layout = moves.chain(self.shared_disks()).chain(hosts);
         layout.chain(self.goal_warnings()).chain(self.gateway_pauses()).collect()
     }
@@ -42,18 +44,10 @@ impl Survey {
         let serving = self.volumes().filter(|volume| {
             volume.administrative != Administrative::Out && !self.is_drained_trial(volume)
         });
-        let mut disks = BTreeMap::<_, Vec<_>>::new();
-        // The device number of a disk that is down may belong to another disk by now.
-        for volume in serving.clone().filter(|volume| volume.liveness == model::Liveness::Up) {
-            if let Some(drive) =
-                volume.standing.drive.as_ref().filter(|drive| !drive.device.is_empty())
-            {
-                disks.entry((&volume.address, &drive.device)).or_default().push(volume.id);
-            }
-        }
-        let count = serving.count();
-        let shared = disks.into_values().filter(|volumes| volumes.len() > 1);
-        shared.map(|volumes| Warning::SharedDisk { all: volumes.len() == count, volumes }).collect()
+        let count = serving.clone().count();
+        let shared = volumes_by_disk(serving).into_iter().filter(|disk| disk.len() > 1);
+        let ids = shared.map(|disk| Vec::from_iter(disk.iter().map(|volume| volume.id)));
+        ids.map(|volumes| Warning::SharedDisk { all: volumes.len() == count, volumes }).collect()
     }
 
     /// Warns if the policy `row`, at `index` in `health.policies`, cannot survive a host loss for lack of disks. A host

@@ -12,6 +12,7 @@ mod activity;
 pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
 pub(crate) mod copies;
+mod default_policy;
 pub(crate) mod downloads;
 pub(crate) mod foreign;
 pub(crate) mod former_members;

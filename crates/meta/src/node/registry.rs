@@ -309,7 +309,7 @@ impl ClusterRegistry {
     /// Records a volume's heartbeat, and the lag of its server.
     pub fn record_heartbeat(&self, report: VolumeReport, lag: Duration) {
         let id = report.id;
-        let failed = report.failed.clone();
+        let (failed, disk) = (report.failed.clone(), report.vitals.disk.clone());
         let is_full = report.score == 0;
         let previous = self
             .heartbeats
@@ -317,10 +317,11 @@ impl ClusterRegistry {
             .insert(id, LastHeartbeat { age: Stopwatch::start(), lag, report });
         let is_unchanged = previous.is_some_and(|previous| {
             previous.report.failed == failed
+                && previous.report.vitals.disk == disk
                 && (previous.report.score == 0) == is_full
                 && previous.age.started().elapsed() <= self.heartbeat_timeout
         });
-        // A volume that has failed, filled up or come back must show in the cached map at once.
+        // A volume that has failed, filled up, come back or named its disk must show in the cached map at once.
         if !is_unchanged {
             self.current.lock().take();
         }

@@ -61,9 +61,11 @@ impl PartitionLeader {
         // has not been reconciled since.
         let unavailable =
             map.volumes.iter().filter(|volume| volume.is_off(now) || reconciliation.doubts(volume));
+        let shared = model::volumes_by_disk(&map.volumes).into_iter().filter(|disk| disk.len() > 1);
         Ok(CensusInputs {
             epoch: map.epoch,
             unavailable_volumes: unavailable.map(|volume| volume.id).collect(),
+            shared_disks: shared.map(|disk| disk.iter().map(|it| it.id).collect()).collect(),
             queued: read::status(&*view).map_err(internal_error)?.repairs,
             changes: state.changes,
         })

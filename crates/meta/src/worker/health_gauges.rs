@@ -13,7 +13,10 @@ use diagnosis::{Finding, GatewayWorker, Health, VaultStatus, Warning, replicatio
 use metrics::gauge;
 use model::{ContainerId, Error, PolicyName, SetId};
 use state::read;
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use tokio::time::Instant;
 
 /// Interval between surveys of the other nodes.
@@ -30,7 +33,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SOURCES_PAGE: usize = 64;
 
 pub async fn run(node: Node) {
-    let mut policies = BTreeMap::new();
+    let mut policies = BTreeSet::new();
     let mut set_warnings = BTreeMap::new();
     let interval =
         if node.set == SetId::FIRST { SURVEY_INTERVAL } else { FURTHER_SET_SURVEY_INTERVAL };
@@ -146,21 +149,22 @@ async fn add_replication_warnings(
     }
 }
 
-/// Publishes the current and the best possible tolerance of each policy. `policies` holds the previous values. A
-/// policy's values become NaN if it has no objects, or the survey failed.
-fn publish_policies(health: Option<&Health>, policies: &mut BTreeMap<PolicyName, (f64, f64)>) {
-    policies.values_mut().for_each(|values| *values = (f64::NAN, f64::NAN));
-    // A policy that was redefined has one entry per definition. The weakest one counts.
-    for entry in health.into_iter().flat_map(Health::proved) {
-        let (tolerance, best_tolerance) =
-            policies.entry(entry.policy.clone()).or_insert((f64::NAN, f64::NAN));
-        if tolerance.is_nan() || f64::from(entry.now.losses) < *tolerance {
-            (*tolerance, *best_tolerance) = (entry.now.losses.into(), entry.at_best.into());
+/// Publishes the tolerances of each policy. `policies` holds those that were published before. A policy's values become
+/// NaN if it has no objects, or the survey failed.
+fn publish_policies(health: Option<&Health>, policies: &mut BTreeSet<PolicyName>) {
+    let rows = || health.into_iter().flat_map(Health::proved);
+    policies.extend(rows().map(|row| row.policy.clone()));
+    for policy in policies.iter() {
+        // A policy that was redefined has one entry per definition. The weakest one counts.
+        let entries = || rows().filter(|row| row.policy == *policy);
+        let weakest = entries().min_by_key(|row| row.now.losses);
+        for (name, losses) in [
+            ("cairn_survives", weakest.map(|row| row.now.losses)),
+            ("cairn_survives_at_best", weakest.map(|row| row.at_best)),
+            ("cairn_survives_disks", entries().map(|row| row.disk_losses).min()),
+        ] {
+            gauge!(name, "policy" => policy.to_string()).set(losses.map_or(f64::NAN, f64::from));
         }
-    }
-    for (policy, (tolerance, best_tolerance)) in policies {
-        gauge!("cairn_survives", "policy" => policy.to_string()).set(*tolerance);
-        gauge!("cairn_survives_at_best", "policy" => policy.to_string()).set(*best_tolerance);
     }
 }
 

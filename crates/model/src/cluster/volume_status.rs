@@ -73,6 +73,9 @@ pub struct Vitals {
     /// The exhausted resource, if the volume is full. Servers of older releases do not report it.
     #[serde(skip)]
     pub shortage: Option<String>,
+    /// The name of its disk, such as `sda`. Volumes of one server that have any disk in common report the same name.
+    #[serde(default)]
+    pub disk: Option<String>,
     /// Present if the volume's server runs without the volume.
     #[serde(skip)]
     pub absence: Option<crate::Absence>,

@@ -66,11 +66,13 @@ pub struct PolicyCount {
     pub metachunks: u64,
     /// Unreadable metachunks.
     pub lost: u64,
-    /// Metachunks that would not survive the loss of a host or rack, or exceed their goal's limit per host, although a
-    /// better placement exists.
+    /// Metachunks that would not survive the loss of a host or rack, exceed their goal's limit per host, or have too
+    /// many chunks on one disk, although a better placement exists.
     pub crowded: u64,
     /// The margin of these metachunks at the time of the census.
     pub now: Margin,
+    /// The number of further disks that the weakest of them could lose then; `None` from an older release.
+    pub disk_losses: Option<i32>,
     /// For each host, rack and site: the margin after losing it. Covers the metachunks that have a chunk there
     /// or are unreadable.
     pub without: BTreeMap<String, Margin>,

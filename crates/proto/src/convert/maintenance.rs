@@ -75,7 +75,7 @@ convert!(PartitionReport <=> report::Partition {
 });
 
 convert!(PolicyCount <=> census::Policy {
-    policy, method, metachunks, lost, crowded, without,
+    policy, method, metachunks, lost, crowded, disk_losses, without,
     now: Required("margin"),
 });
 

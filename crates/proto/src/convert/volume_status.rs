@@ -15,7 +15,7 @@ convert_infallible!(EmptyPath <=> v1::EmptyPath { path, identity, has_new_disk, 
 convert_infallible!(Absence <=> v1::Absence { unopened_paths, empty_path: optional });
 
 convert_infallible!(Vitals <=> v1::Vitals {
-    latency_micros, slow, clock_ahead_seconds, trouble, shortage,
+    latency_micros, slow, clock_ahead_seconds, trouble, shortage, disk,
     scrub: optional,
     absence: optional,
 });

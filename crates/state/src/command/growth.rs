@@ -72,6 +72,7 @@ impl Command {
                 | Self::NoteRecovery(_)
                 | Self::SetAdministrative { .. }
                 | Self::SetPolicy { .. }
+                | Self::FitDefaultPolicy(_)
                 | Self::SetGoal(_)
                 | Self::SetMinParity(_)
                 | Self::FinishTransition(_)

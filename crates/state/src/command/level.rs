@@ -168,6 +168,7 @@ impl Command {
             Self::ChangeSets(_) => level::SETS,
             Self::NoteRecovery(_) => level::RECOVERY_STEPS,
             Self::MarkQuotas(_) => level::QUOTA_MARKS,
+            Self::FitDefaultPolicy(_) => level::CHOSEN_DEFAULT,
             Self::SetSite(command) => site(command),
             Self::SetBucketSite(command) => bucket_site(&command.change),
             Self::HealData(command) => level::HEALING.max(method(command.extent.method)),

@@ -87,6 +87,15 @@ pub fn goals(view: &dyn Read) -> Result<Goals, Failure> {
     })
 }
 
+/// Whether an operator has chosen the default policy. Below the feature level that records this, only an operator
+/// could change the default, and that has left a former default.
+pub fn is_default_chosen(view: &dyn Read) -> Result<bool, Failure> {
+    match kv::get::<cluster::DefaultChoice>(view, cluster::default_choice_key().as_bytes())? {
+        Some(choice) => Ok(choice.is_chosen),
+        None => Ok(!goals(view)?.former_defaults.is_empty()),
+    }
+}
+
 /// The codes that a policy had before it got less parity.
 pub fn former_codes(
     view: &dyn Read,

@@ -70,3 +70,25 @@ fn classes_survive_older_commands_and_never_mix_disks_with_remote_volumes() {
     let after = read::cluster_map(&partition.memory).unwrap().unwrap();
     assert!(after.classes.is_empty() && after.epoch > map.epoch);
 }
+
+#[test]
+fn the_default_policy_is_fitted_only_until_an_operator_chooses_one() {
+    let fit = |partition: &mut super::harness::TestPartition, name: &str| {
+        partition.apply_ok(Command::FitDefaultPolicy(name.parse().unwrap()));
+        read::cluster_map(&partition.memory).unwrap().unwrap().default_policy.to_string()
+    };
+    let mut partition = partition_at(level::CHOSEN_DEFAULT);
+    partition.apply_ok(Command::SetPolicy { policy: cold_policy(), make_default: false });
+    assert_eq!(fit(&mut partition, "TWOCOPIES"), "TWOCOPIES");
+    assert_eq!(fit(&mut partition, "COLD"), "COLD");
+    // To choose the present default is a choice too.
+    partition.apply_ok(Command::SetPolicy { policy: cold_policy(), make_default: true });
+    assert_eq!(fit(&mut partition, "EC42"), "COLD");
+
+    for (make_default, expected) in [(false, "EC42"), (true, "COLD")] {
+        let mut older = partition_at(level::CHOSEN_DEFAULT - 1);
+        older.apply_ok(Command::SetPolicy { policy: cold_policy(), make_default });
+        older.apply_ok(Command::RaiseFeatureLevel { level: level::CHOSEN_DEFAULT });
+        assert_eq!(fit(&mut older, "EC42"), expected);
+    }
+}

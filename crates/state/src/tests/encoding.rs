@@ -88,7 +88,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..114).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..115).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -323,6 +323,7 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::goal::FormerDefault>(key, value);
     let _ = kv::decode::<kv::admin::goal::FormerCode>(key, value);
     let _ = kv::decode::<kv::admin::goal::MinParity>(key, value);
+    let _ = kv::decode::<kv::admin::cluster::DefaultChoice>(key, value);
     let _ = kv::decode::<kv::objects::transition::TransitionRecord>(key, value);
     let _ = kv::decode::<kv::admin::iam::IdentityRecord>(key, value);
     let _ = kv::decode::<kv::admin::iam::NumberedAccount>(key, value);

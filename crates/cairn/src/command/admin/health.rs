@@ -99,11 +99,16 @@ async fn check_tolerance(
     };
     let passes = |health: &Health| match &without {
         Some(domain) => health.tolerates_without(domain, losses),
+        None if args.require_full_redundancy && !health.has_full_redundancy() => false,
         None if args.require_tolerance.is_some() => health.tolerates(losses),
         None => health.is_readable(),
     };
+    let shortfall = |health: &Health| health.shortfall(without.as_deref(), losses);
     let mut has_started_census = false;
-    let is_proof = without.is_some() || args.require_tolerance.is_some() || args.lost;
+    let is_proof = without.is_some()
+        || args.require_tolerance.is_some()
+        || args.require_full_redundancy
+        || args.lost;
     let request = async || {
         let survey = if is_proof {
             waiting::next_survey(cluster, &mut has_started_census).await?
@@ -132,7 +137,7 @@ async fn check_tolerance(
         let health = health_of(survey);
         match health.exact && (args.lost || passes(&health)) {
             true => obstacles.first().map(|note| note.text.clone()),
-            false => Some(SafetyReport::new(survey).advice.verdict),
+            false => shortfall(&health).or_else(|| Some(SafetyReport::new(survey).advice.verdict)),
         }
     };
     let timeout = args.wait.map(|span| span.0).unwrap_or_default();
@@ -173,6 +178,9 @@ async fn check_tolerance(
             "a part of the store is stalled: see `cairn cluster status`; --wait waits for it",
         );
         return Ok(false);
+    }
+    if let Some(reason) = shortfall(&health) {
+        output.note(&format!("the check fails: {reason}"));
     }
     Ok(passes(&health) && obstacles.is_empty())
 }

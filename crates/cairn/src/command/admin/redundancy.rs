@@ -41,14 +41,20 @@ fn request(args: &GoalArgs) -> anyhow::Result<GoalRequest> {
     request.policy = args.policy.clone();
     request.without = args.without.clone();
     request.include = args.include.clone();
-    // A dry run changes nothing, and its plan warns of shared disks.
-    request.force = args.force || args.plan;
+    request.force = args.force;
     Ok(request)
 }
 
 async fn set(cluster: &Cluster, args: &GoalArgs, output: Output) -> anyhow::Result<()> {
-    let request = request(args)?;
-    let plan = cluster.plan_goal(&request).await?;
+    let mut request = request(args)?;
+    let plan = match cluster.plan_goal(&request).await {
+        // A dry run changes nothing, and its plan warns of shared disks.
+        Err(client::Error::Conflict(_)) if args.plan && !args.force => {
+            request.force = true;
+            cluster.plan_goal(&request).await?
+        }
+        plan => plan?,
+    };
     let print = |applied| {
         let view = Advised { value: PlanView { plan: &plan, applied }, advice: plan.advice() };
         output.show(&view, Advised::text)

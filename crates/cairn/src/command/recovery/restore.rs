@@ -8,7 +8,7 @@ use super::{
 use crate::{
     arguments::{RescueCommand, RestoreOptions},
     command::common::readiness,
-    config::{ClusterTls, fitting_policy},
+    config::ClusterTls,
     daemon::{DataDir, restore_server_files, shell_quote},
     failure::usage,
     output::Output,
@@ -140,7 +140,8 @@ impl RestoreOrder {
         // The default policy and the number of partitions apply only to empty metadata.
         let any_policy: PolicyName = "EC42".parse()?;
         let config = |volumes: usize| {
-            let policy = fitting_policy(volumes).parse().unwrap_or_else(|_| any_policy.clone());
+            let policy =
+                model::fitting_policy(volumes).parse().unwrap_or_else(|_| any_policy.clone());
             let mut config = meta::Config::new(data.into(), self.options.address.clone(), policy);
             config.partitions = self.options.partitions.unwrap_or(config.partitions);
             config

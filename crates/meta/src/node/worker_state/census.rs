@@ -19,6 +19,8 @@ const CHEAP_DURATION: Duration = Duration::from_secs(10);
 pub(crate) struct CensusInputs {
     pub(crate) epoch: u64,
     pub(crate) unavailable_volumes: BTreeSet<VolumeId>,
+    /// The volumes of each disk that has several.
+    pub(crate) shared_disks: Vec<Vec<VolumeId>>,
     /// The length of the repair queue.
     pub(crate) queued: u64,
     /// The counter of [`CensusState::note_change`].

@@ -40,6 +40,7 @@ fn census() -> v1::Census {
         metachunks: 21,
         lost: 22,
         crowded: 23,
+        disk_losses: Some(-3),
         now: Some(census::Margin { losses: 24, metachunks: 25 }),
         without: [("host".into(), census::Margin { losses: 26, metachunks: 27 })].into(),
     };

@@ -39,7 +39,14 @@ pub(crate) struct PartitionReplicas {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SlotTable(pub(crate) Vec<(Slot, PartitionId)>);
 
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DefaultChoice {
+    /// Whether an operator has chosen the default policy.
+    pub(crate) is_chosen: bool,
+}
+
 impl Record for ClusterRecord {}
+impl Record for DefaultChoice {}
 impl Record for NodeRecord {}
 impl Record for PolicyRecord {}
 impl Record for PartitionReplicas {}
@@ -75,6 +82,10 @@ impl From<PolicyRecord> for model::Policy {
 
 pub(crate) fn key() -> RecordKey {
     RecordKey::new(RecordKind::Cluster)
+}
+
+pub(crate) fn default_choice_key() -> RecordKey {
+    RecordKey::new(RecordKind::DefaultChoice)
 }
 
 pub(crate) fn nodes() -> RecordKey {

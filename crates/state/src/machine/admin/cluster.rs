@@ -94,11 +94,36 @@ pub(crate) fn set_policy(
         kv::put(&mut cx.txn, key, &record)?;
         save_changed(cx, cluster)?;
     }
+    if make_default || (was_default && is_changed) {
+        record_choice(cx, true)?;
+    }
 
     // Only the default must have the minimum parity here. Other policies are checked when they are used.
     let default_policy = existing(cx)?.default_policy;
     check_min_parity(cx, &default_policy)?;
     Ok(CommandResponse::Done)
+}
+
+/// Makes a policy the default, unless an operator has chosen one.
+pub(crate) fn fit_default_policy(
+    cx: &mut ApplyContext,
+    name: &PolicyName,
+) -> Result<CommandResponse, ApplyError> {
+    if !read::is_default_chosen(&cx.txn)? {
+        let record: Option<cluster::PolicyRecord> =
+            kv::get(&cx.txn, cluster::policy_key(name).as_bytes())?;
+        let record = record.ok_or_else(|| Reason::NoSuchPolicy { policy: name.clone() })?;
+        set_policy(cx, &record.into(), true)?;
+        record_choice(cx, false)?;
+    }
+    Ok(CommandResponse::Done)
+}
+
+fn record_choice(cx: &mut ApplyContext, is_chosen: bool) -> Result<(), ApplyError> {
+    if cx.partition.feature_level >= level::CHOSEN_DEFAULT {
+        kv::put(&mut cx.txn, cluster::default_choice_key(), &cluster::DefaultChoice { is_chosen })?;
+    }
+    Ok(())
 }
 
 /// The policy that `policy` names for small objects must exist, and must be another one.

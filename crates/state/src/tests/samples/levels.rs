@@ -104,7 +104,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::sites::commands_of_one_writer(),
         ]
         .concat(),
-        15 => Vec::new(),
+        15 => vec![Command::FitDefaultPolicy("TWOCOPIES".parse().unwrap())],
         _ => panic!("level {level} needs samples"),
     }
 }
