@@ -60,9 +60,9 @@ pub enum Verdict {
         /// The number of further volumes that can be lost without losing an object.
         survives: i32,
     },
-    /// Some metachunks cannot be read.
+    /// Some objects cannot be read.
     Lost {
-        /// The number of unreadable metachunks.
+        /// The number of unreadable metachunks; 0 if only the keys of encrypted objects are lost.
         metachunks: u64,
     },
     /// The censuses do not prove that everything is readable, or a repair found too few chunks.

@@ -101,5 +101,5 @@ pub use stop::{Objection, StopVerdict};
 pub use survey::{Survey, domain, successor, volumes_in};
 pub use tally::CensusBuilder;
 pub use vault::VaultStatus;
-pub use warning::{Warning, copies::CopyStatus};
+pub use warning::{Warning, copies::CopyStatus, secret::ShareStatus};
 pub use workers::WorkerHealth;

@@ -1,6 +1,7 @@
 //! Weaknesses in a cluster's layout and access control, and conditions of its redundancy goals and replication.
 
 pub(crate) mod copies;
+pub(crate) mod secret;
 mod survey;
 
 use model::{
@@ -148,6 +149,26 @@ pub enum Warning {
     MetadataNotCopied {
         /// The cause.
         reason: String,
+    },
+    /// How the data disks of a single server hold its secret. This is no fault.
+    #[non_exhaustive]
+    SecretShares {
+        /// The working disks that have a share.
+        disks: u32,
+        /// The number of disks that give the secret together.
+        needed: u32,
+    },
+    /// A single server cannot keep the shares of its secret on some data disks.
+    #[non_exhaustive]
+    SecretNotShared {
+        /// The cause.
+        reason: String,
+    },
+    /// Encrypted objects are lost, because no key of the cluster opens them.
+    #[non_exhaustive]
+    KeysLost {
+        /// The number of their versions.
+        versions: u64,
     },
     /// A metadata node cannot write or upload its audit log.
     AuditLogFailing {
@@ -368,6 +389,8 @@ impl Warning {
         "log_time_ahead",
         "clock_unconfirmed",
         "metadata_not_copied",
+        "secret_not_shared",
+        "keys_lost",
         "audit_log_failing",
         "vault_failing",
         "vault_token_expiring",
@@ -421,6 +444,12 @@ impl Warning {
         (!volumes.is_empty()).then(|| Self::MetadataRolledBack { volumes: Vec::from_iter(volumes) })
     }
 
+    /// The warning about versions that no key opens, if there are any.
+    #[doc(hidden)]
+    pub fn of_lost_keys(versions: u64) -> Option<Self> {
+        (versions > 0).then_some(Self::KeysLost { versions })
+    }
+
     /// The warning about an account's mirror, if it has a problem.
     #[doc(hidden)]
     pub fn of_account_mirror(mirror: model::sites::AccountMirror) -> Option<Self> {
@@ -441,6 +470,7 @@ impl Warning {
             self,
             Self::LinkBroken { .. }
                 | Self::MetadataNotCopied { .. }
+                | Self::KeysLost { .. }
                 | Self::GatewayStalled { .. }
                 | Self::MetadataRolledBack { .. }
                 | Self::ClockOverdue { .. }
@@ -473,6 +503,9 @@ impl Warning {
             Self::NoMinParity { .. } => "no_min_parity",
             Self::MetadataCopies { .. } => "metadata_copies",
             Self::MetadataNotCopied { .. } => "metadata_not_copied",
+            Self::SecretShares { .. } => "secret_shares",
+            Self::SecretNotShared { .. } => "secret_not_shared",
+            Self::KeysLost { .. } => "keys_lost",
             Self::AuditLogFailing { .. } => "audit_log_failing",
             Self::DeclarationsUnapplied { .. } => "declarations_unapplied",
             Self::GatewayWorkerPaused { .. } => "worker_paused",

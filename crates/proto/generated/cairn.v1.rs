@@ -4759,6 +4759,10 @@ pub struct ListLostObjectsRequest {
     /// 32 bytes
     #[prost(bytes = "vec", optional, tag = "4")]
     pub only_in: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+    /// If set, lists the versions that no key opens instead, from this offset in the last census's list. Release 0.5
+    /// ignores it.
+    #[prost(uint32, optional, tag = "5")]
+    pub lost_keys_from: ::core::option::Option<u32>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListLostObjectsResponse {
@@ -4768,6 +4772,9 @@ pub struct ListLostObjectsResponse {
     /// Absent on the last page.
     #[prost(message, optional, tag = "2")]
     pub next: ::core::option::Option<LostMetachunk>,
+    /// With `lost_keys_from`: the offset of the next page, unless this is the last.
+    #[prost(uint32, optional, tag = "3")]
+    pub lost_keys_next: ::core::option::Option<u32>,
 }
 /// Nested message and enum types in `ListLostObjectsResponse`.
 pub mod list_lost_objects_response {
@@ -4871,6 +4878,12 @@ pub struct NodeStatus {
     /// The addresses of the processes that still run, although their metadata nodes are no longer members.
     #[prost(string, repeated, tag = "34")]
     pub former_members: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The encrypted versions that no key opens, in the partitions that the node leads.
+    #[prost(uint64, tag = "50")]
+    pub versions_without_key: u64,
+    /// Absent in a cluster, and if the data disks hold no shares of the secret.
+    #[prost(message, optional, tag = "51")]
+    pub shares: ::core::option::Option<node_status::Shares>,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {
@@ -4943,6 +4956,19 @@ pub mod node_status {
         /// The number of volumes that would be lost together with the metadata.
         #[prost(uint32, tag = "6")]
         pub volumes_on_system_disk: u32,
+    }
+    /// The shares of a single server's secret on its data disks.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Shares {
+        /// The working disks that have a share.
+        #[prost(uint32, tag = "1")]
+        pub disks: u32,
+        /// The number of disks that give the secret together.
+        #[prost(uint32, tag = "2")]
+        pub needed: u32,
+        /// Why shares cannot be read or written; otherwise empty.
+        #[prost(string, tag = "3")]
+        pub trouble: ::prost::alloc::string::String,
     }
     /// Small objects whose data is inline in the metadata and not packed yet.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

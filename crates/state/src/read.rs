@@ -39,7 +39,9 @@ pub use crate::kv::{
     packs::pack::PackUse,
     partition::SmallCounters,
 };
-pub use access_key::{find_access_key, list_access_keys, master_key};
+pub use access_key::{
+    EncryptedVersion, encrypted_versions, find_access_key, list_access_keys, master_key,
+};
 pub(crate) use account::existing as existing_account;
 pub use account::{
     account_quota, account_usage, are_quotas_marked, has_quota_mark, list_accounts,

@@ -210,6 +210,10 @@ impl Cluster {
         for (node, status) in nodes.into_iter().zip(statuses) {
             log_time_ahead = log_time_ahead.max(status.log_time_ahead);
             warnings.extend(super::copies::status_of(&status).and_then(|it| it.promise(survey)));
+            if let Some(v1::node_status::Shares { disks, needed, trouble }) = status.shares {
+                let trouble = Some(trouble).filter(|trouble| !trouble.is_empty());
+                warnings.push(diagnosis::ShareStatus { disks, needed, trouble }.warning());
+            }
             if !status.audit_trouble.is_empty() {
                 warnings.push(Warning::AuditLogFailing { node, reason: status.audit_trouble });
             }
@@ -390,28 +394,35 @@ impl Cluster {
     /// After a leader change, a partition needs some minutes to find its lost objects again.
     #[boxed]
     pub async fn lost_objects(&self) -> Result<Vec<LostObject>, Error> {
-        self.list_lost_objects(false).await
+        self.list_lost_objects(v1::ListLostObjectsRequest::default()).await
     }
 
     /// Returns the objects that the last census (redundancy scan) found unreadable, including those that no repair has
     /// attempted yet.
     #[boxed]
     pub async fn unreadable_objects(&self) -> Result<Vec<LostObject>, Error> {
-        self.list_lost_objects(true).await
+        let request = v1::ListLostObjectsRequest { counted: true, ..Default::default() };
+        self.list_lost_objects(request).await
     }
 
-    /// Lists the objects that the census found unreadable if `from_census`, and otherwise those that repair did.
-    async fn list_lost_objects(&self, from_census: bool) -> Result<Vec<LostObject>, Error> {
+    /// Returns the encrypted objects that no key opens, as of the last census: up to 10,000 of each partition.
+    #[boxed]
+    pub async fn objects_without_key(&self) -> Result<Vec<LostObject>, Error> {
+        let request = v1::ListLostObjectsRequest { lost_keys_from: Some(0), ..Default::default() };
+        self.list_lost_objects(request).await
+    }
+
+    /// Reads all pages of all partitions, each from the request `first` on.
+    async fn list_lost_objects(
+        &self,
+        first: v1::ListLostObjectsRequest,
+    ) -> Result<Vec<LostObject>, Error> {
         let mut lost_objects = BTreeSet::new();
         for partition in &self.map().await?.partitions {
-            let mut after = None;
+            let mut next =
+                v1::ListLostObjectsRequest { partition: partition.id.0, ..first.clone() };
             loop {
-                let request = v1::ListLostObjectsRequest {
-                    partition: partition.id.0,
-                    after,
-                    counted: from_census,
-                    only_in: None,
-                };
+                let request = next.clone();
                 let route = CallRoute::Partition(partition.id);
                 let page =
                     call!(self.metadata, route, Read, DirectoryClient::list_lost_objects, request)
@@ -424,8 +435,8 @@ impl Cluster {
                         version: Version(object.version),
                     });
                 }
-                after = page.next;
-                if after.is_none() {
+                (next.after, next.lost_keys_from) = (page.next, page.lost_keys_next);
+                if next.after.is_none() && next.lost_keys_from.is_none() {
                     break;
                 }
             }

@@ -207,6 +207,8 @@ fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> 
         .extend(statuses.iter().filter_map(|it| Warning::of_overdue_bucket(&it.overdue_bucket)));
     warnings
         .extend(statuses.iter().filter_map(|status| super::copies::status_of(status)?.problem()));
+    let without_key = statuses.iter().map(|status| status.versions_without_key);
+    warnings.extend(Warning::of_lost_keys(without_key.fold(0, u64::saturating_add)));
     let former = BTreeSet::from_iter(statuses.iter().flat_map(|status| &status.former_members));
     warnings
         .extend(former.into_iter().filter_map(|address| Warning::of_former_member(map, address)));

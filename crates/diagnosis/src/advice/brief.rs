@@ -28,6 +28,8 @@ pub struct BriefReport {
     pub backup: Note,
     /// What the loss of a single server's system disk would cost, unless that disk holds too many of the objects.
     pub system_disk: Option<Note>,
+    /// How the data disks of a single server hold its secret, if they do.
+    pub secret: Option<Note>,
 }
 
 impl BriefReport {
@@ -43,8 +45,10 @@ impl BriefReport {
         let is_about_system_disk = |warning: &&Warning| {
             matches!(warning, Warning::MetadataCopies { further_disks: 0.., .. })
         };
+        let is_about_secret = |warning: &&Warning| matches!(warning, Warning::SecretShares { .. });
         Self {
             disks,
+            secret: report.warnings.iter().find(is_about_secret).map(Warning::note),
             capacity: working_volumes(survey).map(|it| it.capacity).fold(0, u64::saturating_add),
             free: working_volumes(survey).map(|it| it.free).fold(0, u64::saturating_add),
             losses_survived: (report.health.is_readable() && !may_lack_objects).then_some(losses),

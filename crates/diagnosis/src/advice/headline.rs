@@ -91,7 +91,9 @@ impl SafetyReport {
 
     /// The headline if some objects cannot be reached now.
     fn unavailability(&self) -> Option<Headline> {
-        let (text, meaning) = if matches!(self.health.verdict, Verdict::Lost { .. }) {
+        let (text, meaning) = if self.health.verdict == (Verdict::Lost { metachunks: 0 }) {
+            ("Danger: objects are unreadable", "The key of some encrypted objects is lost.")
+        } else if matches!(self.health.verdict, Verdict::Lost { .. }) {
             ("Danger: objects are unreadable", "Too many disks are missing to read some objects.")
         } else if has_problem(&self.health, Kind::ObjectsLost) {
             ("Danger: objects may be lost", "The repair of some objects found too little of them.")

@@ -22,6 +22,9 @@ pub(super) fn next_step(
     {
         return Some(step.to_owned());
     }
+    if health.verdict == (Verdict::Lost { metachunks: 0 }) {
+        return super::safety::lost_keys(warnings)?.note().step;
+    }
     if matches!(health.verdict, Verdict::Lost { .. }) || has_problem(health, Kind::ObjectsLost) {
         let names = Vec::from_iter(down_hosts.iter().map(|host| host.name));
         let missing = match names.is_empty() {

@@ -69,6 +69,9 @@ impl SafetyReport {
             });
         }
         let warnings = [survey.warnings(&health), further].concat();
+        if lost_keys(&warnings).is_some() && !matches!(health.verdict, Verdict::Lost { .. }) {
+            health.verdict = Verdict::Lost { metachunks: 0 };
+        }
         let hosts = match host_loss(survey, &health, &warnings) {
             HostLoss::Survived if warnings.iter().any(Warning::is_broken_link) => {
                 HostLoss::MetadataAtRisk
@@ -98,6 +101,11 @@ impl SafetyReport {
         self.health.proved().map(|row| PolicyRow::new(row, self.health.exact)).collect()
     }
 
+    /// Whether encrypted objects are lost with their key. The verdict of [`Survey::health`] does not know that.
+    pub fn has_lost_keys(&self) -> bool {
+        lost_keys(&self.warnings).is_some()
+    }
+
     /// Whether a partition, a listing or a gateway is stalled.
     #[doc(hidden)]
     pub fn has_stall(&self) -> bool {
@@ -116,6 +124,7 @@ impl SafetyReport {
                     | Warning::DisksAsleep { .. }
                     | Warning::FormerMember { .. }
                     | Warning::MetadataCopies { .. }
+                    | Warning::SecretShares { .. }
                     | Warning::PoliciesBindS3
                     | Warning::NoMinParity { .. }
                     | Warning::LogTimeAhead { dates_follow_clock: true, .. }
@@ -126,6 +135,10 @@ impl SafetyReport {
             .filter(is_setup)
             .any(|warning| warning.note_among(&self.warnings) == *note)
     }
+}
+
+pub(super) fn lost_keys(warnings: &[Warning]) -> Option<&Warning> {
+    warnings.iter().find(|warning| matches!(warning, Warning::KeysLost { .. }))
 }
 
 pub(super) fn reports_outage(finding: &Finding) -> bool {

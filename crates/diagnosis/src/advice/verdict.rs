@@ -50,6 +50,9 @@ pub(super) fn state(health: &Health, warnings: &[Warning], hosts: HostLoss) -> S
     };
     let limit = layout_limit(health, warnings, hosts);
     match health.verdict {
+        Verdict::Lost { metachunks: 0 } => {
+            "Some objects cannot be read: they are encrypted, and their key is lost.".to_owned()
+        }
         Verdict::Lost { .. } if awaits_volumes(health) => {
             "Some objects cannot be read, because not all volumes are back since the restore.".to_owned()
         }

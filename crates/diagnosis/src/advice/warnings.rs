@@ -4,7 +4,7 @@ use super::{Note, goals::goal_text, note, replication::Route, volume_arguments, 
 use crate::{
     STALL_SECONDS, Warning,
     goal::goal_flags,
-    warning::copies::cost_of_loss,
+    warning::{copies::cost_of_loss, secret::shares_text},
     words::{format_bytes, format_count, format_duration, format_method},
 };
 
@@ -157,6 +157,19 @@ impl Warning {
                 "metadata",
                 format!("the metadata is not copied to enough data disks: {reason}"),
                 "bring back the disks that have failed, or free space on them; give up a dead data disk with `cairn volume rebuild VOLUME`".to_owned(),
+            ),
+            Self::SecretShares { disks, needed } => note("secret", shares_text(*disks, *needed), None),
+            Self::SecretNotShared { reason } => note(
+                "secret",
+                format!("the shares of the secret cannot be updated on {reason}"),
+                "check those disks, and keep a copy of the secret on another machine".to_owned(),
+            ),
+            Self::KeysLost { versions } => note(
+                "keys",
+                format!("no key opens {}", format_count(*versions, "encrypted version")),
+                "if the secret was replaced, put the right one back; otherwise delete the versions \
+                 that `cairn cluster lost` lists"
+                    .to_owned(),
             ),
             Self::AuditLogFailing { node, reason } => note(
                 "audit",

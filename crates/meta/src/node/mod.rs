@@ -211,6 +211,16 @@ impl Node {
         self.peer_set().nodes.into_keys().eq([self.id.0])
     }
 
+    /// The cluster map as far as this node has applied it, once there is one.
+    pub fn cluster_map(&self) -> Option<Arc<model::ClusterMap>> {
+        self.registry.logged_map().ok()
+    }
+
+    /// Sets what the node's status says about the shares of its server's secret.
+    pub fn set_share_status(&self, status: Option<diagnosis::ShareStatus>) {
+        *self.workers.secret_shares.lock() = status;
+    }
+
     /// Whether this node is responsible for backups: it leads the directory, the feature level supports backups, and no
     /// recovery is in progress.
     pub fn makes_backups(&self) -> bool {

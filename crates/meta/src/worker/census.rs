@@ -3,10 +3,11 @@
 //!
 //! A scan counts the versions and parts in concurrent ranges, and then the packs. It also notes the data that misses
 //! its *redundancy goal*, the failures that a policy must survive. The partition's *goal watch* raises an *alarm* when
-//! such data is stored after the scan has begun.
+//! such data is stored after the scan has begun. Before all that, a scan looks for encrypted versions whose key is lost.
 //!
 //! This file also builds the leader's report on its partition, around the last census.
 
+mod keys;
 mod range;
 
 use super::{PartitionLeader, internal_error};
@@ -16,6 +17,7 @@ use crate::{
 };
 use diagnosis::CensusBuilder;
 use futures::future::try_join_all;
+use keys::KeyScan;
 use model::{ClusterMap, Error, PartitionReport, VolumeId, Worker};
 use placement::GoalRules;
 use range::RangeScan;
@@ -163,6 +165,7 @@ pub(crate) struct CensusWorker {
 }
 
 struct CensusScan {
+    keys: KeyScan,
     ranges: Vec<RangeScan>,
     /// The number of alarms that the partition's goal watch had raised when the scan began.
     alarms: u64,
@@ -208,7 +211,9 @@ impl CensusWorker {
         if node.time() >= period_end || model::clock::is_future(last.census.began, node.time()) {
             return Ok(true);
         }
-        let has_changed = last.inputs != inputs || has_new_goal_work;
+        let has_changed = last.inputs != inputs
+            || has_new_goal_work
+            || keys::has_master_key_changed(node, &last.lost_keys)?;
         if has_changed && has_waited(DELAY_AFTER_CHANGE) {
             return Ok(true);
         }
@@ -235,7 +240,8 @@ impl CensusWorker {
         let alarms = partition.goal_watch().set(has_goals.then(|| check.clone()));
         let builder = CensusBuilder::new(&map.volumes, inputs.unavailable_volumes.clone());
         let ranges = RangeScan::new(builder, check, node.time()).split(&self.cuts);
-        Ok(Some(CensusScan { ranges, alarms, inputs, requests: state.requests, applied }))
+        let keys = KeyScan::new(node, state.last.as_ref().map(|last| &last.lost_keys))?;
+        Ok(Some(CensusScan { keys, ranges, alarms, inputs, requests: state.requests, applied }))
     }
 
     /// Scans the next page of a range, unless the range is finished.
@@ -272,6 +278,11 @@ impl BackgroundTask for CensusWorker {
             }
             return Ok(NextStep::More);
         };
+        scan.keys.advance(&self.leader).await?;
+        if !scan.keys.is_finished() {
+            self.scan = Some(scan);
+            return Ok(NextStep::More);
+        }
         let steps: Vec<_> = scan.ranges.drain(..).map(|range| self.advance(range, meter)).collect();
         scan.ranges = try_join_all(steps).await?;
         if !scan.ranges.iter().all(RangeScan::is_finished) {
@@ -289,12 +300,13 @@ impl BackgroundTask for CensusWorker {
             return Ok(NextStep::More);
         }
         let RangeScan { builder, outdated, has_goal_work, began, took, .. } = whole;
-        let CensusScan { alarms, inputs, requests, applied, .. } = scan;
-        let (mut census, lost) = builder.finish(began, took.as_micros() as u64);
+        let CensusScan { keys, alarms, inputs, requests, applied, .. } = scan;
+        let (mut census, lost) = builder.finish(began, (took + keys.took).as_micros() as u64);
         census.epoch = inputs.epoch;
         let result = CensusResult {
             census,
             lost,
+            lost_keys: keys.finish(),
             outdated,
             has_goal_work,
             alarms,

@@ -96,6 +96,9 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     let steps = node.directory().clock_steps(node.now()).unwrap_or_default();
     warnings.extend(Warning::of_clock_steps(&steps));
     warnings.extend(node.copies.status().and_then(|copies| copies.problem()));
+    let shares = node.workers.secret_shares.lock().clone();
+    warnings.extend(shares.filter(|it| it.trouble.is_some()).map(diagnosis::ShareStatus::warning));
+    warnings.extend(Warning::of_lost_keys(node.workers.census.versions_without_key()));
     if let Some(reason) = node.config.audit.problem() {
         warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
     }

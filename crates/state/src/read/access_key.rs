@@ -3,10 +3,19 @@
 use super::cursor::key_after;
 use crate::{
     Failure,
-    kv::{self, admin::access_key},
+    kv::{
+        self, RecordKind,
+        admin::access_key,
+        key::RecordKey,
+        objects::{metadata, version},
+    },
 };
 use kvstore::Read;
-use model::{AccessKey, AccessKeyDetails, AccessKeyId, Sealed, UserName};
+use model::{
+    AccessKey, AccessKeyDetails, AccessKeyId, ContainerId, Encryption, ObjectName, Sealed,
+    UserName, Version,
+};
+use std::ops::Bound;
 
 /// Maximum number of keys in a page: 5 MiB if all have the longest policy.
 const MAX_PAGE_KEYS: usize = 256;
@@ -67,4 +76,42 @@ pub fn list_access_keys(
         }
     }
     Ok((keys, false))
+}
+
+/// A version with its encrypted data key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EncryptedVersion {
+    /// The version's container.
+    pub container: ContainerId,
+    /// The name of its object.
+    pub object: ObjectName,
+    /// Its number.
+    pub version: Version,
+    /// Its sealed key.
+    pub encryption: Encryption,
+}
+
+/// The encrypted versions among the `limit` records of metadata that follow the key `after`, which is empty at first.
+/// Also returns the key after which the next page starts, unless this is the last.
+pub fn encrypted_versions(
+    view: &dyn Read,
+    after: &[u8],
+    limit: usize,
+) -> Result<(Vec<EncryptedVersion>, Option<Vec<u8>>), Failure> {
+    let all = RecordKey::new(RecordKind::ObjectProperties);
+    let (from, end) = (after.max(all.as_bytes()), all.clone().successor());
+    let mut versions = Vec::new();
+    for (count, pair) in (1..).zip(view.range(Bound::Excluded(from), Bound::Excluded(&end), false))
+    {
+        let (key, value) = pair?;
+        if let Some(encryption) = metadata::decode_access(&key, &value)?.encryption {
+            // The key differs from that of the version's record only in its kind.
+            let (container, object, version) = version::parse(&key)?;
+            versions.push(EncryptedVersion { container, object, version, encryption });
+        }
+        if count >= limit {
+            return Ok((versions, Some(key)));
+        }
+    }
+    Ok((versions, None))
 }

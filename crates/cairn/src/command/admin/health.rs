@@ -131,7 +131,7 @@ async fn check_tolerance(
     };
     let pending_reason = |(survey, obstacles, warnings): &(Survey, Vec<Note>, Vec<Warning>)| {
         let report = SafetyReport::with_warnings(survey, warnings.clone());
-        if report.has_stall() {
+        if report.has_stall() || (report.has_lost_keys() && !args.lost) {
             return Some(report.advice.verdict);
         }
         let health = health_of(survey);
@@ -147,7 +147,10 @@ async fn check_tolerance(
     // The verdict must not wait for a partition that has no leader.
     let listed = client.until(Instant::now() + VERDICT_TIMEOUT).list_replications(None).await;
     let report = report.with_replication(&listed.map(|all| all.sources).unwrap_or_default());
-    let health = Health { findings: report.health.findings.clone(), ..health_of(&survey) };
+    let mut health = Health { findings: report.health.findings.clone(), ..health_of(&survey) };
+    if report.has_lost_keys() {
+        health.verdict = report.health.verdict;
+    }
     let value = HealthOutput { health: &health, warnings: &report.warnings };
     match &without {
         _ if args.lost => drop(print_lost(cluster, &report.advice.verdict, true, output).await?),
@@ -322,7 +325,8 @@ async fn can_be_healed(client: &Client, lost: &LostObject, is_replica: bool) -> 
 }
 
 /// Lists the objects that the census or a repair found unreadable. The census finds them as soon as volumes are down;
-/// a repair also finds chunks whose loss the metadata does not record.
+/// a repair also finds chunks whose loss the metadata does not record. Also lists the objects whose key is lost,
+/// but returns only those that lack chunks.
 async fn print_lost(
     cluster: &Cluster,
     verdict: &str,
@@ -333,6 +337,8 @@ async fn print_lost(
     if with_census {
         objects.extend(cluster.unreadable_objects().await?);
     }
+    let lacking_chunks = Vec::from_iter(objects.iter().cloned());
+    objects.extend(cluster.objects_without_key().await?);
     let mut remedy = String::new();
     if !objects.is_empty() && !output.json {
         remedy = lost_remedy(cluster).await;
@@ -348,9 +354,8 @@ async fn print_lost(
         }
         format!("{verdict}\n\n{}\n{remedy}\n", table.render())
     };
-    let objects = Vec::from_iter(objects);
-    output.list(&objects, text)?;
-    Ok(objects)
+    output.list(&Vec::from_iter(objects), text)?;
+    Ok(lacking_chunks)
 }
 
 /// How to get rid of the listed versions. Without its number, a deletion would hit the current version.
@@ -361,7 +366,7 @@ async fn lost_remedy(cluster: &Cluster) -> String {
                 gone. Delete none by hand: without --version, that would hit the current version."
             .to_owned();
     }
-    "If no volume and no other site can bring a version back, `cairn object delete BUCKET OBJECT \
+    "If no volume, no key and no other site can bring a version back, `cairn object delete BUCKET OBJECT \
      --account ACCOUNT --version VERSION` removes it."
         .to_owned()
 }

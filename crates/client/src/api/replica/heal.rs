@@ -50,6 +50,7 @@ impl Replication {
                 .map(|(blob, metachunk)| v1::LostMetachunk { blob: blob.0.to_vec(), metachunk }),
             counted,
             only_in: Some(id.0.to_vec()),
+            lost_keys_from: None,
         };
         let route = self.handle.route();
         let page =

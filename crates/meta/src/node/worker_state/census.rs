@@ -2,7 +2,7 @@
 //!
 //! A *census* is a scan of a partition's metadata that finds how many losses each metachunk survives.
 
-use model::{BlobId, Census, PartitionId, VolumeId};
+use model::{BlobId, Census, ContainerId, ObjectName, PartitionId, Sealed, Version, VolumeId};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,11 +27,22 @@ pub(crate) struct CensusInputs {
     pub(crate) changes: u64,
 }
 
+/// The encrypted versions of a partition that no key opens.
+pub(crate) struct LostKeys {
+    pub(crate) count: u64,
+    /// The first few of them.
+    pub(crate) listed: Vec<(ContainerId, ObjectName, Version)>,
+    /// The encrypted copies of the master key when the scan began.
+    pub(crate) seals: Vec<Sealed>,
+    pub(crate) began: Instant,
+}
+
 /// A finished census.
 pub(crate) struct CensusResult {
     pub(crate) census: Census,
     /// The first few metachunks that cannot be read, as blob and index.
     pub(crate) lost: BTreeSet<(BlobId, u32)>,
+    pub(crate) lost_keys: LostKeys,
     /// The bytes that must be rewritten for their redundancy goals, by their margin: the further volumes that they can
     /// lose (see [`placement::GoalRules::margin`]).
     pub(crate) outdated: BTreeMap<i32, u64>,
@@ -77,6 +88,12 @@ impl CensusState {
     /// The last census of a partition.
     pub(crate) fn last(&self, partition: PartitionId) -> Option<Arc<CensusResult>> {
         self.get(partition).last
+    }
+
+    /// The encrypted versions that no key opens, in all partitions that have a census here.
+    pub(crate) fn versions_without_key(&self) -> u64 {
+        let partitions = self.partitions.lock();
+        partitions.values().flat_map(|state| &state.last).map(|last| last.lost_keys.count).sum()
     }
 
     /// Requests a new census. A partition keeps its last census if that was expensive, and its `applied` index is

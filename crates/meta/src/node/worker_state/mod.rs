@@ -58,6 +58,8 @@ pub(crate) struct WorkerState {
     /// A bucket in which a retention, a lifecycle rule or an expiry has waited too long for a confirmation of the
     /// clock, if the last search has found one.
     pub(crate) overdue_bucket: Mutex<Option<String>>,
+    /// What the node's server has last reported about the shares of its secret.
+    pub(crate) secret_shares: Mutex<Option<diagnosis::ShareStatus>>,
     /// The share of its recent time that this node has spent applying commands.
     pub(crate) apply_permille: AtomicU32,
     pub(crate) older_generation: Mutex<OtherGeneration>,

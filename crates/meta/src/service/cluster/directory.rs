@@ -490,6 +490,11 @@ impl Services {
         message.unresponsive_log = self.node.admission.hang_detector().is_unresponsive();
         message.slow_syncs = self.node.admission.loads.slow_syncs();
         message.copies = self.node.copies.status().map(crate::worker::status::copies_to_proto);
+        message.shares = self.node.workers.secret_shares.lock().clone().map(|status| {
+            let diagnosis::ShareStatus { disks, needed, trouble } = status;
+            v1::node_status::Shares { disks, needed, trouble: trouble.unwrap_or_default() }
+        });
+        message.versions_without_key = self.node.workers.census.versions_without_key();
         message.offers_to_lead = self.node.offers_to_lead();
         Ok(message)
     }

@@ -1,4 +1,4 @@
-//! Objects that have too few chunks left to be read.
+//! Objects that have too few chunks left to be read, or whose key is lost.
 //!
 //! The census and the repairs only name suspects. Operators delete what this list names, so the chunk servers verify
 //! the remaining chunks of each suspect first.
@@ -72,6 +72,13 @@ impl Services {
         let started = Instant::now();
         let partition = self.node.partition(PartitionId(message.partition))?;
         partition.linearizable_view().await?;
+        if let Some(offset) = message.lost_keys_from {
+            return Ok(self.without_key(
+                &*partition.local_view(),
+                partition.id(),
+                offset as usize,
+            )?);
+        }
         let map = self.node.registry.map()?;
         let after = match message.after {
             Some(after) => Some((BlobId::try_from(&after.blob[..])?, after.metachunk)),
@@ -100,6 +107,24 @@ impl Services {
             }
         }
         page.objects.dedup();
+        Ok(page)
+    }
+
+    /// A page of the versions for which the last census found no key.
+    fn without_key(
+        &self,
+        view: &dyn Read,
+        partition: PartitionId,
+        offset: usize,
+    ) -> Result<v1::ListLostObjectsResponse, Failure> {
+        let mut page = v1::ListLostObjectsResponse::default();
+        let Some(census) = self.node.workers.census.last(partition) else { return Ok(page) };
+        let listed = &census.lost_keys.listed;
+        for (container, object, version) in listed.iter().skip(offset).take(PAGE_SIZE) {
+            page.objects.extend(describe_object(view, container, object, *version)?);
+        }
+        let next = offset.saturating_add(PAGE_SIZE);
+        page.lost_keys_next = (next < listed.len()).then_some(next as u32);
         Ok(page)
     }
 

@@ -42,6 +42,8 @@ pub(crate) fn status_to_proto(
         unresponsive_volumes: Vec::new(),
         unresponsive_log: false,
         copies: None,
+        shares: None,
+        versions_without_key: 0,
         newer_volumes: Vec::new(),
         former_members: Vec::new(),
         overdue_bucket: String::new(),
