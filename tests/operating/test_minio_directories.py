@@ -47,12 +47,6 @@ def chunk_bytes(home: Path) -> int:
     return sum(path.stat().st_size for path in home.glob("*/_cairn*/**/chunks/*/*"))
 
 
-def secrets(home: Path) -> list[str]:
-    files = sorted(home.glob("disk*/_cairn/secret"))
-    assert all(file.stat().st_mode & 0o777 == 0o600 for file in files)
-    return [file.read_text() for file in files]
-
-
 def test_one_directory_takes_an_objects_size_and_is_restored_by_tar(home: Path) -> None:
     def shell(line: str) -> None:
         subprocess.run(line, shell=True, cwd=home, check=True)
@@ -98,9 +92,6 @@ def test_each_disk_has_a_volume_and_follows_the_secret(home: Path) -> None:
     with serve(home, DISKS, KEY) as server:
         fill(server)
         assert server.ready()["default_policy"] == "EC22"
-        assert "each disk keeps the store's secret" in server.log()
-        first = secrets(home)
-        assert first == first[:1] * 4
         credentials = server.ready()["credentials"]
         rotated = run(home, "cairn secret next disk1/_cairn/secret", {"CAIRN_CREDENTIALS": credentials})
         assert rotated.returncode == 0, rotated.stderr
@@ -108,13 +99,11 @@ def test_each_disk_has_a_volume_and_follows_the_secret(home: Path) -> None:
     refused = run(home, "minio server disk1", SETTINGS | KEY)
     assert refused.returncode == 2 and "name all of them" in refused.stderr, refused.stderr
 
-    # An empty mount point gets no secret.
+    # An empty mount point gets no share.
     shutil.rmtree(home / "disk4")
     (home / "disk4").mkdir()
     with serve(home, "minio server disk{3...4} disk{1...2}", KEY) as server:
         check(server)
-        second = secrets(home)
-        assert second == second[:1] * 3 and second[0] != first[0]
         assert not list((home / "disk4").iterdir())
 
 
@@ -237,38 +226,6 @@ def test_half_of_the_disks_is_read_only_if_the_other_half_could_start(home: Path
         cairn("volume rebuild 3 4")
         eventually_true(lambda: "read-only" not in cairn("cluster status"))
         s3.delete_object(Bucket="files", Key="plain")
-
-
-def test_a_named_secret_stays_off_the_disks(home: Path) -> None:
-    assert run(home, "cairn secret new secret", {}).returncode == 0
-    with serve(home, DISKS, KEY | {"CAIRN_SECRET_FILE": "secret"}) as server:
-        fill(server)
-        assert secrets(home) == [] and "each disk keeps" not in server.log()
-
-
-def test_a_copy_is_no_named_secret(home: Path) -> None:
-    with serve(home, DISKS, KEY) as server:
-        server.ready()
-    right = secrets(home)
-    for name in ("./disk1/.cairn/secret", "disk3/_cairn/secret"):
-        (home / "disk1/_cairn/secret").unlink()
-        with serve(home, DISKS, KEY | {"CAIRN_SECRET_FILE": str(home / name)}) as server:
-            server.ready()
-            assert secrets(home) == right and "delete it" not in server.log()
-
-
-def test_a_wrong_secret_destroys_no_copy_of_the_right_one(home: Path) -> None:
-    with serve(home, DISKS, KEY) as server:
-        server.ready()
-    right = secrets(home)[0]
-    (home / "disk1/_cairn/secret").unlink()
-    with serve(home, DISKS, KEY) as server:
-        server.ready()
-        assert secrets(home) == [right] * 4
-    (home / "disk1/_cairn/secret").write_text("0" * 64)
-    with serve(home, DISKS, KEY) as server:
-        server.ready()
-    assert right in [file.read_text() for file in home.glob("disk2/_cairn/secret*")]
 
 
 @pytest.mark.needs("mounts")

@@ -154,7 +154,8 @@ def test_a_directory_that_ran_without_its_newer_copies_stops_the_server(tmp_path
 
 
 def test_without_the_secret_one_printed_command_returns_what_is_not_encrypted(tmp_path):
-    with store_on_disks(tmp_path, 2) as (store, _):
+    # The data disks hold no shares of a secret that is named.
+    with store_on_disks(tmp_path, 2, "--secret", "data/secret") as (store, _):
         wait_for_note(store, "no acknowledged change")
         user = store.user()
         bucket = user.bucket()

@@ -18,6 +18,7 @@ mod identity;
 mod manual;
 mod minio;
 mod output;
+mod secret;
 
 use arguments::{Cli, Command, NoBuckets, UrlLine};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind};

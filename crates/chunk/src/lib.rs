@@ -43,6 +43,7 @@ pub use jobs::{
     rebuild,
 };
 pub use model::absence::DISK_VOLUME;
+pub use paths::SHARE_FILE;
 pub use server::ChunkServer;
 pub use state_file::CommittedEntry;
 pub use volume::{set::VolumeSet, wipe::OfflineVolume};

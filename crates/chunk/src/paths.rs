@@ -3,6 +3,9 @@
 use model::ChunkName;
 use std::path::{Path, PathBuf};
 
+/// The file of a volume in which `cairn server` keeps a share of its secret.
+pub const SHARE_FILE: &str = "secret.share";
+
 /// The paths of a volume.
 #[derive(Debug, Clone)]
 pub struct VolumePaths {
@@ -84,8 +87,10 @@ impl VolumePaths {
     }
 
     /// Everything that a volume stores, except its identity and its lock.
-    pub fn contents(&self) -> [PathBuf; 6] {
+    pub fn contents(&self) -> [PathBuf; 8] {
         [
+            self.root.join(SHARE_FILE),
+            self.root.join(SHARE_FILE).with_extension("tmp"),
             self.metadata_copy(),
             self.chunks(),
             self.trash(),

@@ -245,7 +245,9 @@ impl Credentials {
         let directories =
             [parent.to_owned(), parent.join(Self::MINIO_DATA), parent.join(Self::HIDDEN_DATA)];
         let data = directories.into_iter().find(|data| data.join("meta/node.json").exists())?;
-        let secret = Some(data.join("secret")).filter(|secret| secret.exists());
+        // If the file is absent and no other was named, its path stands for the shares on the data disks.
+        let is_own = |secret: &PathBuf| secret.exists() || !data.join("secret.external").exists();
+        let secret = Some(data.join("secret")).filter(is_own);
         let out = if data == parent { file.to_owned() } else { data.join(Self::FILE) };
         let command = Self::command_to_replace(&out, secret.as_deref(), DEFAULT_ADDRESS);
         Some(format!(

@@ -277,6 +277,18 @@ pub enum SecretAction {
         #[arg(long)]
         if_missing: bool,
     },
+    /// Write the secret that a server's data disks hold together to a file
+    #[command(after_help = "Examples:
+  cairn secret export /disks/a /disks/b --out /root/cairn.secret
+  cairn secret export /data1/_cairn/secret --out /root/cairn.secret")]
+    Export {
+        /// Directories of two or more volumes, or the path of a server's secret
+        #[arg(required = true, value_name = "SOURCE")]
+        sources: Vec<PathBuf>,
+        /// Secret file to create; must not exist
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+    },
     /// Show which daemons use the secrets in a file, the cluster's public key, and the next step
     #[command(
         after_help = "Example: cairn secret status /etc/cairn/secret --gateway gateway1:7820"

@@ -75,7 +75,8 @@ section! {
         /// server; the servers then form a cluster by themselves. A / begins a further replica set
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_PEERS", list())]
         peers: Vec<String>,
-        /// File with the cluster secret [default: DATA/secret, which a new store creates]
+        /// File with the cluster secret; the data disks then hold no shares of it [default: DATA/secret,
+        /// which a new store creates]
         #[arg(long, value_name = "FILE", variable = "CAIRN_SECRET_FILE")]
         secret: Option<PathBuf>,
         /// File of accounts, users, keys and buckets to apply at every start, as `cairn apply` does
@@ -109,6 +110,18 @@ pub struct ServerSettings {
 }
 
 impl ServerSettings {
+    /// The directories of the configured volumes that are not remote.
+    pub fn local_volumes(&self) -> Vec<PathBuf> {
+        let local = self.chunk.volumes.iter().filter(|volume| volume.remote.is_none());
+        local.map(|it| std::path::absolute(&it.path).unwrap_or(it.path.clone())).collect()
+    }
+
+    /// How long a start waits for a small file on a data disk.
+    pub fn disk_patience(&self) -> Duration {
+        let spin_up = self.chunk.disk_sleep_after.map_or(Duration::ZERO, |_| model::SPIN_UP_TIME);
+        Duration::from_secs(10) + spin_up
+    }
+
     /// Merges flags and file, and validates the result.
     pub fn new(mut args: ServerArgs, file: SettingsFile) -> anyhow::Result<Self> {
         let policies = file.policies();

@@ -4,9 +4,11 @@ use super::{TimeSpan, s3::S3Section};
 use crate::failure::usage;
 use chunk::identity::KnownVolumes;
 use client::Credentials;
-use disk::OsDisk;
+use disk::{Disk, OsDisk};
 use std::{
+    fs::DirBuilder,
     io::{self, ErrorKind},
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -44,6 +46,16 @@ impl MinioStore {
 
     pub fn write(self, store: &Path) -> io::Result<()> {
         disk::replace_file(&OsDisk, &store.join(MINIO_MARKER), self.text().as_bytes())
+    }
+
+    /// Records the kind in `store` on one of several disks. A start without the first disk needs the store's defaults
+    /// before it has the metadata.
+    pub fn mark_disk(self, store: &Path) -> io::Result<()> {
+        if !store.exists() {
+            DirBuilder::new().mode(0o700).create(store)?;
+            OsDisk.sync_dir(&store.with_file_name("."))?;
+        }
+        if Self::read(store) == Some(self) { Ok(()) } else { self.write(store) }
     }
 
     fn text(self) -> &'static str {

@@ -17,7 +17,7 @@ use crate::{
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use std::sync::Arc;
-use transport::{App, Health, HttpPool, Secret, Warnings};
+use transport::{App, Health, HttpPool, Warnings};
 
 /// Runs the chunk server until it is stopped, then shuts it down gracefully.
 pub async fn run(
@@ -27,7 +27,7 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
     data.exit_if_replaced()?;
-    let keys = Secret::read(&config.secret)?.keys();
+    let keys = crate::secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let metrics = process::record_metrics(MetricsDetail::Totals)?;
     process::watch_memory(config.memory.clone());

@@ -4,11 +4,12 @@ use super::{
     auto_upgrade::shell_quote,
     data_dir::DataDir,
     lost_metadata::{is_served_elsewhere, rejoin_if_lost, restore_command},
-    server_files::{SERVER_FILES, check_secret_of_copy, has_node},
+    server_files::{SERVER_FILES, ensure_secret_of_copy, has_node},
 };
 use crate::{
     config::{MinioStore, ServerSettings},
     output::time,
+    secret::KeeperHandle,
 };
 use anyhow::Context;
 use chunk::{ChunkServer, identity::VolumeIdentity};
@@ -20,14 +21,17 @@ use model::ClusterId;
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
 };
 use tokio::task::spawn_blocking;
 
 /// An empty file that says that the credentials file may be lost or outdated, because the metadata was taken over.
 pub const TAKEN_OVER: &str = "taken-over";
 
-pub fn settings(config: &ServerSettings, server: &ChunkServer) -> CopySettings {
+pub fn settings(
+    config: &ServerSettings,
+    server: &ChunkServer,
+    shares: KeeperHandle,
+) -> CopySettings {
     let volumes = server.volumes().clone();
     // The volumes of a container are often on one device, and are still removed one by one.
     let has_declared_disks = config.minio_store == Some(MinioStore::Disks);
@@ -37,7 +41,11 @@ pub fn settings(config: &ServerSettings, server: &ChunkServer) -> CopySettings {
         let is_beside_metadata = volume.path().parent().is_some_and(|disk| data.starts_with(disk));
         Some(CopyTarget {
             dir: VolumeDir { disk: volume.local_disk()?.clone(), path: volume.path().to_owned() },
-            cluster: identity.id.and(identity.cluster),
+            // A volume gets no copy until it has had the chance to get its share of the secret.
+            cluster: identity
+                .id
+                .and(identity.cluster)
+                .filter(|_| shares.has_visited(&identity.identity)),
             identity: identity.identity,
             is_working: volume.health().problem().is_none(),
             is_declared_disk: has_declared_disks && !is_beside_metadata,
@@ -51,15 +59,6 @@ pub fn settings(config: &ServerSettings, server: &ChunkServer) -> CopySettings {
     }
 }
 
-/// The directories of the configured volumes that are not remote.
-pub fn local_volumes(config: &ServerSettings) -> Vec<PathBuf> {
-    let local = config.chunk.volumes.iter().filter(|volume| volume.remote.is_none());
-    local.map(|volume| std::path::absolute(&volume.path).unwrap_or(volume.path.clone())).collect()
-}
-
-/// How long a start waits for a disk that does not sleep. A slower disk is compared once the server has opened it.
-const READ_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Replaces the metadata with its newest copy if it is missing, damaged or older. Returns whether it did.
 pub async fn take_over_if_needed(
     config: &mut ServerSettings,
@@ -70,9 +69,9 @@ pub async fn take_over_if_needed(
     }
     let meta = data.path().join("meta");
     let volumes =
-        local_volumes(config).into_iter().map(|path| VolumeDir { disk: Arc::new(OsDisk), path });
-    let spin_up = config.chunk.disk_sleep_after.map_or(Duration::ZERO, |_| model::SPIN_UP_TIME);
-    let mut copies = find_copies(volumes.collect(), READ_TIMEOUT + spin_up).await;
+        config.local_volumes().into_iter().map(|path| VolumeDir { disk: Arc::new(OsDisk), path });
+    // A slower disk is compared once the server has opened it.
+    let mut copies = find_copies(volumes.collect(), config.disk_patience()).await;
     let dir = meta.clone();
     let plan = move || {
         copies.retain(|copy| !is_served_elsewhere(copy.volume()));
@@ -94,7 +93,7 @@ pub async fn take_over_if_needed(
         return Ok(false);
     }
     if let Some(newest) = takeover.copies().first() {
-        check_secret_of_copy(config, data, newest.fingerprints())?;
+        ensure_secret_of_copy(config, data, newest).await?;
     }
     tracing::warn!(
         "the metadata in {} {}: taking over its newest copy",
@@ -149,7 +148,7 @@ fn check_has_own_volume(
     let cluster_of =
         |path: PathBuf| VolumeIdentity::read(&OsDisk, &path.join("volume.json")).ok()??.cluster;
     let has_own =
-        local_volumes(config).into_iter().filter_map(cluster_of).any(|cluster| cluster != other);
+        config.local_volumes().into_iter().filter_map(cluster_of).any(|cluster| cluster != other);
     let [meta, record] = ["meta", "volumes.json"].map(|name| shell_quote(&data.path().join(name)));
     let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     anyhow::ensure!(
@@ -157,7 +156,7 @@ fn check_has_own_volume(
         "the volumes belong to another store ({other}) than the metadata in {meta}. If the data disks \
          are not mounted, mount them: a start without them has left that store in their mount \
          points. If they are mounted, and you want their store, run `mv {meta} {meta}-{now} && rm -f \
-         {record}`, and start again with that store's secret"
+         {record}`, and start again"
     );
     Ok(())
 }
@@ -166,7 +165,7 @@ fn too_few_copies(config: &ServerSettings, data: &DataDir, takeover: &Takeover) 
     let meta = data.path().join("meta");
     let has_copy = |path: &PathBuf| takeover.copies().iter().any(|copy| copy.volume() == path);
     let (with_copy, without): (Vec<_>, Vec<_>) =
-        local_volumes(config).into_iter().partition(has_copy);
+        config.local_volumes().into_iter().partition(has_copy);
     let first_step = match without.is_empty() {
         true => "If a data disk is not in the settings, add it".to_owned(),
         false => {

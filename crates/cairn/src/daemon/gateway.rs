@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::Instant;
-use transport::{App, Health, Secret, Warnings};
+use transport::{App, Health, Warnings};
 
 /// The timeout and the interval of the gateway's requests for the cluster map.
 const MAP_POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -44,7 +44,7 @@ pub async fn run(
     if config.listeners.console_key_is_operator {
         config.gateway.operator_pair = Some(declared.operator_pair()?);
     }
-    let keys = Secret::read(&config.secret)?.keys();
+    let keys = crate::secret::read(&config.secret)?.keys();
     let (admin, admin_address) = listen::bind(&config.admin, "--admin-listen").await?;
     let metrics = process::record_metrics(config.metrics)?;
     let audit = DaemonAudit::open(config.audit)?;

@@ -14,7 +14,7 @@ use futures::future::join_all;
 use model::{ClusterId, MAX_VOTERS, SetId, absence::mount_point, text::shell_word};
 use std::{io::ErrorKind::WouldBlock, path::Path, sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::timeout};
-use transport::{Health, Secret};
+use transport::Health;
 
 /// The timeout for reading the volumes' identities, and for the other members' response.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -161,7 +161,7 @@ async fn is_any_waiting(
     cluster: ClusterId,
 ) -> bool {
     let file = config.secret.clone().unwrap_or_else(|| data.join("secret"));
-    let Ok(secret) = Secret::read(&file) else { return false };
+    let Ok(secret) = crate::secret::read(&file) else { return false };
     let connector = config.tls.connector(&secret);
     let key = secret.access_key();
     let responses = join_all(addresses.iter().map(|it| identify(it, &connector, &key))).await;
@@ -258,7 +258,7 @@ fn client_of_members(
     let others: Vec<_> =
         credentials.addresses().iter().filter(|other| *other != own_address).cloned().collect();
     let secret = config.secret.clone().unwrap_or_else(|| data.join("secret"));
-    let secret = Secret::read(&secret).ok().filter(|_| !others.is_empty())?;
+    let secret = crate::secret::read(&secret).ok().filter(|_| !others.is_empty())?;
     let client = Client::builder().seeds(others).access_key(secret.access_key());
     client.connector(config.tls.connector(&secret)).deadline(deadline).build().ok()
 }

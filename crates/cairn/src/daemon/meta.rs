@@ -22,7 +22,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 use tokio::{sync::mpsc::UnboundedReceiver, task::JoinHandle};
-use transport::{App, Connect, Health, Keys, Secret, Warnings};
+use transport::{App, Connect, Health, Keys, Warnings};
 
 /// The interval of readiness checks at startup.
 pub const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -35,7 +35,7 @@ const FIRST_VOLUMES_TIMEOUT: Duration = Duration::from_secs(7);
 pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
     data.exit_if_replaced()?;
-    let keys = Secret::read(&config.secret)?.keys();
+    let keys = crate::secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let peers = Box::pin(founding_peers(&mut config, &address, &keys)).await?;
     let connector = config.tls.connector(&keys.secret);

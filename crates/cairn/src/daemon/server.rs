@@ -24,6 +24,7 @@ use crate::{
     config::{ServerSettings, reject_minio_data},
     minio,
     output::Output,
+    secret::ShareKeeper,
 };
 use ::meta::{Node, Services, copies::RunningCopies};
 use anyhow::Context;
@@ -53,7 +54,7 @@ pub fn open_store(config: &mut ServerSettings, declared: &Declared) -> anyhow::R
     reject_minio_data(&config.data)?;
     let data = DataDir::open(&config.data)?;
     data.restore_private_modes(&["secret", Credentials::FILE]);
-    minio::prepare_store(config)?;
+    minio::prepare_store(config);
     Ok(data)
 }
 
@@ -79,7 +80,7 @@ pub async fn run(
     let meta_dir = data.path().join("meta");
     let has_node = !has_peers || all_peers.contains(&address) || has_node(&data);
     if has_peers {
-        let keys = cluster_secret(&config, &data)?.keys();
+        let keys = Box::pin(cluster_secret(&config, &data)).await?.secret.keys();
         let is_lost = Box::pin(lost_metadata::warn_if_lost(&config, data.path(), &address)).await;
         Box::pin(peers::join(&mut config, &address, &meta_dir, &keys, is_lost)).await?;
     }
@@ -89,7 +90,8 @@ pub async fn run(
     if is_new_store {
         output.note(&format!("creating a store in {} ...", data.path().display()));
     }
-    let keys = cluster_secret(&config, &data)?.keys();
+    let secret = Box::pin(cluster_secret(&config, &data)).await?;
+    let keys = secret.secret.keys();
     let key = keys.daemon.clone();
     let metrics = process::record_metrics(config.metrics)?;
     let audit = DaemonAudit::open(config.audit.clone())?;
@@ -105,7 +107,7 @@ pub async fn run(
     let (node, failures) = if has_node {
         let settings = config.metadata.config(meta_dir, address.clone(), vec![address.clone()]);
         let settings = ::meta::Config { audit: audit.log.clone(), ..settings };
-        auto_upgrade::copy_before_upgrade(&settings, &copies::local_volumes(&config)).await?;
+        auto_upgrade::copy_before_upgrade(&settings, &config.local_volumes()).await?;
         let seams = meta::seams(shared_connector.clone(), settings.cache_bytes);
         let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
         node.set_awaits_upgrade(node.is_bootstrapping() || node.is_single());
@@ -124,9 +126,10 @@ pub async fn run(
         let volumes = server.volumes();
         node.check_is_single(volumes.generation(), volumes.all().len()).await?;
     }
-    let copier =
-        node.map(|node| node.start_copies(copies::settings(&config, &server))).transpose()?;
-    let secret_copies = minio::SecretCopies::write(&config, &keys.secret, &server).await;
+    let (share_keeper, shares) =
+        Box::pin(ShareKeeper::start(&config, data.path(), secret, &server, node)).await?;
+    let copy_settings = copies::settings(&config, &server, shares.clone());
+    let copier = node.map(|node| node.start_copies(copy_settings)).transpose()?;
 
     let pool = HttpPool::new(shared_connector.clone(), &key);
     let routes = node.cloned().map_or_else(Routes::default, Services::routes);
@@ -206,7 +209,7 @@ pub async fn run(
             never = reload.serve(&server, &directory) => never,
             never = Box::pin(declared.watch()) => never,
             never = replacement::run(&server, &directory) => never,
-            never = Box::pin(secret_copies.watch(&server)) => never,
+            never = Box::pin(share_keeper.run(&client)) => never,
             never = Box::pin(volumes::trial::remove_when_drained(&server, &client)) => never,
             never = Box::pin(volumes::default_policy::follow_disks(node, &config)) => never,
             never = process::watch_links(&client, &address) => never,
@@ -251,6 +254,7 @@ pub async fn run(
         }
         Box::pin(volumes::default_policy::fit_at_start(node, &config)).await;
         Box::pin(reset_master_key_if_ordered(&config, &data, &keys.secret, &client)).await?;
+        shares.report_start().await;
         let public_key = config.tls.public_key(&keys.secret);
         let taken_over = data.path().join(copies::TAKEN_OVER);
         if taken_over.exists() {

@@ -4,15 +4,16 @@ use super::{auto_upgrade::shell_quote, data_dir::DataDir};
 use crate::{
     config::{MINIO_MARKER, ServerSettings},
     failure::usage,
-    minio::has_named_secret,
+    secret::{self, Origin, Place, ServerSecret},
 };
 use anyhow::Context;
 use client::Client;
+use meta::copies::FoundCopy;
 use std::{
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
-use transport::Secret;
+use transport::{Secret, SecretError};
 
 /// A file that says that the cluster secret is outside the data directory. It has the secret's path, unless an earlier
 /// release wrote it.
@@ -28,53 +29,99 @@ pub fn has_node(data: &DataDir) -> bool {
     data.path().join("meta/node.json").exists()
 }
 
-/// Reads the cluster secret. A server that stands alone creates one in its data directory.
-pub fn cluster_secret(config: &ServerSettings, data: &DataDir) -> anyhow::Result<Secret> {
-    let own = data.path().join("secret");
-    let marker = data.path().join(EXTERNAL_SECRET);
-    // CAIRN_SECRET_FILE may be meant for the command line, and name the file that this start creates.
-    // It may also name the copy on a disk that is away.
-    let is_own = |path: &Path| {
-        path == own
-            || path == config.data.join("secret")
-            || (!path.exists() && !has_named_secret(config))
-    };
-    if let Some(path) =
-        config.secret.as_ref().filter(|path| !config.peers.is_empty() || !is_own(path))
-    {
-        let secret = Secret::read(path)?;
-        let is_known = |fingerprint| secret.fingerprints().contains(&fingerprint);
-        if own.exists() && !Secret::read(&own)?.fingerprints().into_iter().any(is_known) {
-            return Err(usage!(
-                "{} differs from this store's secret in {}. Remove --secret \
-                 (CAIRN_SECRET_FILE), or move the second file away if you have rotated the secret",
-                path.display(),
-                own.display()
-            ));
-        }
-        let absolute = std::path::absolute(path)?;
-        if !own.exists() && external_secret(data.path()).as_ref() != Some(&absolute) {
-            let is_marked = marker.exists();
-            let written = std::fs::write(&marker, absolute.as_os_str().as_encoded_bytes());
-            // The path is only a convenience, for which a full disk must not stop the server.
-            if !is_marked {
-                written.with_context(|| format!("cannot write {}", marker.display()))?;
-            }
-        }
-        return Ok(secret);
+/// Reads the cluster secret, or gets it back from the data disks. A new server that stands alone creates one.
+pub async fn cluster_secret(
+    config: &ServerSettings,
+    data: &DataDir,
+) -> anyhow::Result<ServerSecret> {
+    let place = Place::of(config);
+    if let Place::Elsewhere(path) = &place {
+        return Ok(ServerSecret { secret: named_secret(path, data)?, origin: Origin::Stored });
     }
-    if has_node(data) && marker.exists() && !own.exists() {
+    let found = own_secret(config, data, &place).await?;
+    // The secret was named once, and is the store's own again. A marker that stays only changes advice.
+    let _ = std::fs::remove_file(data.path().join(EXTERNAL_SECRET));
+    Ok(found)
+}
+
+async fn own_secret(
+    config: &ServerSettings,
+    data: &DataDir,
+    place: &Place,
+) -> anyhow::Result<ServerSecret> {
+    let own = data.path().join(secret::FILE);
+    let joins = !config.peers.is_empty() || !config.metadata.join().is_empty();
+    let cluster = meta::cluster_of(&disk::OsDisk, &data.path().join("meta"));
+    let is_missing = !own.try_exists().unwrap_or(true);
+    let is_damaged = matches!(Secret::read(&own), Err(SecretError::Malformed { .. }));
+    if (has_node(data) || joins)
+        && (is_missing || is_damaged)
+        && let Some(found) = secret::recover_at_start(config, cluster, None).await
+    {
+        put_back(&own, &found.secret, place)?;
+        return Ok(found);
+    }
+    let is_in_use = has_node(data) && !secret::was_never_used(data.path());
+    if is_missing && is_in_use && data.path().join(EXTERNAL_SECRET).exists() {
         return Err(usage!(
             "this store's secret is not in its data directory: set --secret (CAIRN_SECRET_FILE)"
         ));
     }
-    if !config.metadata.join().is_empty() {
-        return Secret::read(&own).context("a server that joins needs the cluster's secret");
-    }
-    if has_node(data) && !own.exists() {
+    let secret = if joins {
+        Secret::read(&own).context("a server that joins needs the cluster's secret")?
+    } else if is_missing && is_in_use {
         return Err(missing_secret(&own));
+    } else if is_missing && *place == Place::DataDisks {
+        secret::mark_as_new(data.path())?;
+        return Ok(ServerSecret { secret: Secret::new(rand::random()), origin: Origin::New });
+    } else {
+        data.secret()?
+    };
+    Ok(ServerSecret { secret, origin: Origin::Stored })
+}
+
+/// Makes a secret from the data disks the server's own. Sets any other file at its path aside.
+fn put_back(own: &Path, secret: &Secret, place: &Place) -> anyhow::Result<()> {
+    if own.symlink_metadata().is_ok() {
+        let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let aside = own.with_file_name(format!("secret-replaced-{}", now.as_millis()));
+        std::fs::rename(own, &aside).with_context(|| format!("cannot move {}", own.display()))?;
+        tracing::warn!(
+            "{} was not this store's secret, and is now {}",
+            own.display(),
+            aside.display()
+        );
     }
-    data.secret()
+    if *place != Place::DataDisks {
+        secret.write(own)?;
+        tracing::warn!("the secret in {} is back from the data disks", own.display());
+    }
+    Ok(())
+}
+
+/// Reads a secret that the settings name outside the data directory, and notes its path.
+fn named_secret(path: &Path, data: &DataDir) -> anyhow::Result<Secret> {
+    let own = data.path().join(secret::FILE);
+    let marker = data.path().join(EXTERNAL_SECRET);
+    let secret = secret::read(path)?;
+    if own.exists() && !secret::are_related(&Secret::read(&own)?, &secret.fingerprints()) {
+        return Err(usage!(
+            "{} differs from this store's secret in {}. Remove --secret \
+             (CAIRN_SECRET_FILE), or move the second file away if you have rotated the secret",
+            path.display(),
+            own.display()
+        ));
+    }
+    let absolute = std::path::absolute(path)?;
+    if !own.exists() && external_secret(data.path()).as_ref() != Some(&absolute) {
+        let is_marked = marker.exists();
+        let written = std::fs::write(&marker, absolute.as_os_str().as_encoded_bytes());
+        // The path is only a convenience, for which a full disk must not stop the server.
+        if !is_marked {
+            written.with_context(|| format!("cannot write {}", marker.display()))?;
+        }
+    }
+    Ok(secret)
 }
 
 /// Where the server with this data directory has last read its secret, if that was outside the directory.
@@ -83,31 +130,48 @@ pub fn external_secret(data: &Path) -> Option<PathBuf> {
 }
 
 fn secret_path(config: &ServerSettings, data: &DataDir) -> PathBuf {
-    config.secret.clone().unwrap_or_else(|| data.path().join("secret"))
+    match Place::of(config) {
+        Place::Elsewhere(path) => path,
+        _ => data.path().join(secret::FILE),
+    }
 }
 
 fn missing_secret(path: &Path) -> anyhow::Error {
     usage!(
-        "this store's secret is missing: copy it to {path}, with mode 600, and start again. If it \
-         is lost for good, `cairn secret reset {path} --lose-keys` lets the next start bring back \
+        "this store's secret is missing, and the data disks do not hold it: mount the disks that are \
+         missing, or copy the secret to {path}, with mode 600, and start again. If it is lost for good, `cairn secret reset {path} --lose-keys` lets the next start bring back \
          everything but the access keys and the objects that the server encrypted",
         path = shell_quote(path)
     )
 }
 
-/// Fails unless the server has the secret with which a copy of the metadata was made, or that secret was given up.
-pub fn check_secret_of_copy(
+/// Gets the secret with which a copy of the metadata was made back from the data disks, unless the server has it. Fails
+/// if that is not possible, and the secret was not given up.
+pub async fn ensure_secret_of_copy(
     config: &ServerSettings,
     data: &DataDir,
-    fingerprints: &[String],
+    copy: &FoundCopy,
 ) -> anyhow::Result<()> {
     let path = secret_path(config, data);
+    let place = Place::of(config);
+    let read = || match &place {
+        Place::Elsewhere(path) => secret::read(path),
+        _ => Ok(Secret::read(&path)?),
+    };
+    if read().is_ok_and(|secret| secret::are_related(&secret, copy.fingerprints())) {
+        return Ok(());
+    }
+    let (cluster, fingerprints) = (Some(copy.cluster()), Some(copy.fingerprints()));
+    // This precedes an order to give the secret up, which took the secret for lost.
+    if !matches!(place, Place::Elsewhere(_))
+        && let Some(found) = secret::recover_at_start(config, cluster, fingerprints).await
+    {
+        return put_back(&path, &found.secret, &place);
+    }
     if !path.try_exists().unwrap_or(true) {
         return Err(missing_secret(&path));
     }
-    let secret = Secret::read(&path)?;
-    let is_known = secret.fingerprints().iter().any(|own| fingerprints.contains(own));
-    if is_known || replaces_lost_secret(&path, &secret) {
+    if replaces_lost_secret(&path, &read()?) {
         return Ok(());
     }
     Err(usage!(

@@ -11,7 +11,6 @@ mod env_file;
 mod https;
 mod layout;
 mod runtime_files;
-mod secret_copies;
 mod settings;
 mod store_files;
 #[cfg(test)]
@@ -19,7 +18,6 @@ mod tests;
 mod variables;
 
 pub use arguments::MinioArgs;
-pub use secret_copies::{SecretCopies, has_named_secret};
 pub use store_files::{mark_store, prepare_store};
 pub use variables::MinioVariables;
 

@@ -1,17 +1,15 @@
 //! The files that a start adds to a store of `minio server`, under either name of the binary.
 
-use super::secret_copies;
 use crate::config::ServerSettings;
 use anyhow::Context;
 use client::Credentials;
 use std::{os::unix::fs::symlink, path::Path};
 
-/// Call this with the data directory locked, and before anything reads the secret.
-pub fn prepare_store(config: &ServerSettings) -> anyhow::Result<()> {
+/// Call this with the data directory locked.
+pub fn prepare_store(config: &ServerSettings) {
     if config.minio_store.is_some() {
         link_hidden_name(&config.data);
     }
-    secret_copies::restore(config)
 }
 
 /// Records the kind of a new store.

@@ -168,7 +168,9 @@ impl StoreStatus {
             text += &note_lines(&self.brief.backup);
         }
         text.extend(self.brief.system_disk.as_ref().map(note_lines));
-        if let Some(file) = &self.secret_file {
+        if let Some(shares) = &self.brief.secret {
+            text += &note_lines(shares);
+        } else if let Some(file) = &self.secret_file {
             let advice = format!("keep a copy of {} on another machine", file.display());
             text += &line("secret", &advice);
         }
@@ -247,7 +249,8 @@ impl Stored {
 fn secret_file(access: &ConnectionArgs) -> Option<PathBuf> {
     let credentials = access.credentials.clone().or_else(Credentials::default_file)?;
     let data = credentials.parent()?;
-    external_secret(data).or_else(|| Some(data.join("secret")).filter(|file| file.is_file()))
+    external_secret(data)
+        .or_else(|| Some(data.join("secret")).filter(|file| crate::secret::exists(file)))
 }
 
 fn line(heading: &str, text: &str) -> String {

@@ -290,7 +290,7 @@ pub fn open_for_users(command: &UserAccess) -> anyhow::Result<AdminSession> {
             public_key,
         });
     };
-    open_with_secret(command, &Secret::read(secret)?)
+    open_with_secret(command, &crate::secret::read(secret)?)
 }
 
 /// Connects with a daemon's rights. If credentials supply the addresses, they also determine whether to use TLS.

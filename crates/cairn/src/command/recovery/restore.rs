@@ -12,6 +12,7 @@ use crate::{
     daemon::{DataDir, restore_server_files, shell_quote},
     failure::usage,
     output::Output,
+    secret,
 };
 use diagnosis::outage::Readiness;
 use disk::OsDisk;
@@ -19,7 +20,6 @@ use futures::future::BoxFuture;
 use model::PolicyName;
 use recovery::restore::{self, Error, Restored};
 use std::path::{Path, PathBuf};
-use transport::Secret;
 
 pub async fn rescue(command: RescueCommand, output: Output) -> anyhow::Result<()> {
     if let Some(source) = command.sources.iter().find(|it| !it.exists() && !is_server(it)) {
@@ -52,6 +52,7 @@ pub async fn run(
     if let Some(copy) = &restored.copy {
         restore_server_files(copy, &order.options.data)?;
     }
+    order.restore_secret(output)?;
     if let Some(plan) = &restored.plan {
         output.note(&plan.text());
     }
@@ -166,17 +167,44 @@ impl RestoreOrder {
             return Machine::new(&self.options.data, None);
         }
         let file = self.options.secret.clone().or_else(|| self.secret_of_server());
-        let file = file.ok_or_else(|| {
+        let secret = file.map(|file| secret::read(&file)).transpose()?;
+        let secret = secret.or_else(|| secret::from_disks(&self.sources)).ok_or_else(|| {
             usage!("contacting chunk servers requires the cluster's secret: add --secret FILE")
         })?;
         let tls = self.options.cluster_tls.unwrap_or_default();
-        Machine::new(&self.options.data, Some((Secret::read(&file)?, tls)))
+        Machine::new(&self.options.data, Some((secret, tls)))
     }
 
     /// The secret of the `cairn server` whose `meta` directory is restored.
     fn secret_of_server(&self) -> Option<PathBuf> {
         let data = &self.options.data;
-        Some(data.with_file_name("secret")).filter(|file| data.ends_with("meta") && file.exists())
+        Some(data.with_file_name("secret"))
+            .filter(|file| data.ends_with("meta") && secret::exists(file))
+    }
+
+    /// Gives the `cairn server` whose `meta` directory is restored the secret that the disks among the sources hold.
+    fn restore_secret(&self, output: Output) -> anyhow::Result<()> {
+        let data = std::path::absolute(&self.options.data)?;
+        if self.options.secret.is_some() || self.secret_of_server().is_some() {
+            return Ok(());
+        }
+        let Some(found) = secret::from_disks(&self.sources) else { return Ok(()) };
+        let file = data.with_file_name(secret::FILE);
+        // The data directory of `minio server` may be on a data disk, and then must not get the whole secret.
+        if data.ends_with("meta")
+            && !file.with_file_name("").ends_with(client::Credentials::MINIO_DATA)
+        {
+            secret::create(&file, &found)?;
+            output.note(&format!("the secret in {} is back from the data disks", file.display()));
+        } else {
+            let disks = Vec::from_iter(self.sources.iter().filter(|source| source.is_dir()));
+            output.note(&format!(
+                "the data disks hold the secret, and `cairn server` starts with it. For other \
+                 daemons, run `cairn secret export {} --out FILE`",
+                shell_words(&disks)
+            ));
+        }
+        Ok(())
     }
 
     fn is_occupied(&self) -> bool {

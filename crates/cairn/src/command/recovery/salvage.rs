@@ -18,7 +18,6 @@ use std::{
     ffi::OsString,
     path::{Path, PathBuf},
 };
-use transport::Secret;
 
 /// Where the packaged services keep the secret: that of `cairn server`, and that of separate daemons.
 const SERVICE_DIRECTORIES: [&str; 2] = ["/var/lib/cairn", "/etc/cairn"];
@@ -109,7 +108,7 @@ fn open(connection: &UserAccess) -> anyhow::Result<(Client, SealingKey)> {
              root or as the daemon's user, or add --secret-file FILE"
         )
     })?;
-    let secret = Secret::read(&file)?;
+    let secret = crate::secret::read(&file)?;
     Ok((session::open_with_secret(connection, &secret)?.client, secret.sealing_key()))
 }
 
@@ -119,5 +118,5 @@ fn find_secret(connection: &UserAccess) -> Option<PathBuf> {
     let beside = credentials.as_deref().and_then(Path::parent);
     let directories = beside.into_iter().chain(SERVICE_DIRECTORIES.iter().map(Path::new));
     let files = |directory: &Path| [Some(directory.join("secret")), external_secret(directory)];
-    directories.flat_map(files).flatten().find(|file| file.is_file())
+    directories.flat_map(files).flatten().find(|file| crate::secret::exists(file))
 }

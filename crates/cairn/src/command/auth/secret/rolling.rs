@@ -5,6 +5,7 @@ use crate::{
     command::common::session,
     daemon::{SECRET_GAUGE, shell_quote},
     output::{Output, Table},
+    secret,
 };
 use anyhow::Context;
 use client::Client;
@@ -12,7 +13,7 @@ use futures::future::join_all;
 use http_body_util::{BodyExt, Limited};
 use model::{Administrative, ErrorKind, Subject};
 use serde::Serialize;
-use std::{collections::BTreeSet, io::Write, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 use transport::{Bearer, HttpPool, Secret, TcpConnector, full_body};
 
 const METRICS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,7 +41,7 @@ struct DaemonSecrets {
 }
 
 pub async fn status(args: &SecretFile, output: Output) -> anyhow::Result<()> {
-    let secret = Secret::read(&args.file)?;
+    let secret = secret::read(&args.file)?;
     let client = session::open_with_secret(&args.connection, &secret)?.client;
     let (daemons, fingerprints) =
         (fetch_daemon_secrets(&client, &args.gateways).await?, secret.fingerprints());
@@ -76,7 +77,7 @@ pub async fn next(args: &SecretFile, skip_overlap: bool, output: Output) -> anyh
         step: u8,
         fingerprints: Vec<String>,
     }
-    let secret = Secret::read(&args.file)?;
+    let secret = secret::read(&args.file)?;
     let client = session::open_with_secret(&args.connection, &secret)?.client;
     if let Some(message) = lagging_daemons_advice(
         &fetch_daemon_secrets(&client, &args.gateways).await?,
@@ -89,9 +90,8 @@ pub async fn next(args: &SecretFile, skip_overlap: bool, output: Output) -> anyh
         client.access_keys().change_secret(&secret.sealing_key(), &swapped.sealing_key()).await?;
         (2, "the new secret is active, and the old one is still accepted", swapped)
     } else if let Some(retired) = secret.retire() {
-        if !skip_overlap
-            && args.file.metadata()?.modified()?.elapsed().is_ok_and(|age| age < OVERLAP)
-        {
+        let age = secret::changed_at(&args.file).and_then(|time| time.elapsed().ok());
+        if !skip_overlap && age.is_some_and(|age| age < OVERLAP) {
             let message = "logins and uploads that use the old secret would fail: wait a day after step 2, \
              or add --now";
             return Err(model::Error::new(ErrorKind::Conflict, Subject::Request, message).into());
@@ -107,28 +107,18 @@ pub async fn next(args: &SecretFile, skip_overlap: bool, output: Output) -> anyh
     } else {
         (1, "a new secret is accepted in addition to the old one", secret.announce(rand::random()))
     };
-    replace_secret_file(&args.file, &new)
+    secret::replace(&args.file, &secret, &new)
         .with_context(|| format!("cannot write {}", args.file.display()))?;
     Ok(output.show(&RotationStep { step, fingerprints: new.fingerprints() }, |_| {
         let file = shell_quote(&args.file);
-        format!("step {step} of 3: {summary}.\nCopy {file} to every machine, and restart the daemons one machine at a time.")
+        let next = match args.file.exists() {
+            true => format!(
+                "Copy {file} to every machine, and restart the daemons one machine at a time."
+            ),
+            false => "Restart the server.".to_owned(),
+        };
+        format!("step {step} of 3: {summary}.\n{next}")
     })?)
-}
-
-fn replace_secret_file(path: &Path, secret: &Secret) -> std::io::Result<()> {
-    let (path, old_metadata) = (path.canonicalize()?, path.metadata()?);
-    let dir = path.parent().unwrap_or(Path::new("/"));
-    let mut new = tempfile::NamedTempFile::new_in(dir)?;
-    new.write_all(secret.reveal().as_bytes())?;
-    // Keep the file's owner: the daemons may run as a different user than this command.
-    std::os::unix::fs::fchown(
-        new.as_file(),
-        Some(std::os::unix::fs::MetadataExt::uid(&old_metadata)),
-        None,
-    )?;
-    new.as_file().sync_all()?;
-    new.persist(&path)?;
-    std::fs::File::open(dir)?.sync_all()
 }
 
 /// Describes the daemons whose secrets differ from the file's, if any.
