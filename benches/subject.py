@@ -110,8 +110,6 @@ def started(binary: str, at_once: int, **settings: str) -> Iterator[Subject]:
     """Starts a server with no data. Settings are environment variables, so a release ignores unknown ones."""
     with (
         tempfile.TemporaryDirectory(prefix="cairn-bench-") as scratch,
-        # As the images and the systemd units do.
-        mock.patch.dict(ENVIRONMENT, MALLOC_ARENA_MAX="4"),
         mock.patch.dict(ENVIRONMENT, {f"CAIRN_{name.upper()}": value for name, value in settings.items()}),
         Server(os.path.abspath(binary), f"{scratch}/data") as server,
     ):

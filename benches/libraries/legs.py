@@ -49,8 +49,6 @@ class TlsCluster(Cluster):
             "CAIRN_DEFAULT_POLICY=EC42",
             # The bench waits for the packs, so that no sample pays for an earlier one.
             "CAIRN_PACK_AFTER=1s",
-            # As the images and the systemd units do.
-            "MALLOC_ARENA_MAX=4",
         ]
 
     def request(

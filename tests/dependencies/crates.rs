@@ -72,7 +72,7 @@ fn pure_crates_import_no_runtime() {
 }
 
 #[test]
-fn only_kernels_have_unsafe_code() {
+fn only_the_kernels_and_the_allocator_have_unsafe_code() {
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     for entry in std::fs::read_dir(crates).expect("the crates are there") {
         let krate = entry.expect("an entry").path();
@@ -82,7 +82,7 @@ fn only_kernels_have_unsafe_code() {
             || manifest.contains("[lints.rust]\nunsafe_code = \"forbid\"\n");
         assert_eq!(
             !forbids,
-            krate.ends_with("erasure") || krate.ends_with("multimd5"),
+            ["allocator", "erasure", "multimd5"].iter().any(|name| krate.ends_with(name)),
             "{krate:?}"
         );
     }

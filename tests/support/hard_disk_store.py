@@ -33,8 +33,6 @@ class HardDiskStore(Store):
             self.run("secret", "new", secret).check_returncode()
             options += ("--secret", secret, "--peers", ",".join(self.addresses), "--cluster-tls", "required")
         environment = ENVIRONMENT | {"CAIRN_S3_ACCESS_KEY": ACCESS_KEY, "CAIRN_S3_SECRET_KEY": SECRET_KEY}
-        # As the images and the systemd units do.
-        environment.setdefault("MALLOC_ARENA_MAX", "4")
         self.servers: list[Daemon] = []
         with self.disks.instant():
             for index, address in enumerate(self.addresses):

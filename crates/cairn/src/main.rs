@@ -51,6 +51,13 @@ fn main() -> ExitCode {
     };
     let output = Output { json: cli.global.json };
     notes.iter().for_each(|note| output.note(note));
+    let is_daemon = matches!(
+        cli.command,
+        Command::Server(_) | Command::Meta(_) | Command::Chunk(_) | Command::Gateway(_)
+    );
+    if is_daemon && let Err(error) = allocator::start(config::usable_memory()) {
+        return report(anyhow::Error::new(error).context("cannot start a thread"), output);
+    }
     match block_on(run(cli, minio.as_ref(), variables, output)) {
         Ok(exit) => exit.into(),
         Err(error) => report(error, output),

@@ -71,6 +71,11 @@ fn default_transfer_bytes() -> u64 {
     bytes.clamp(MIN_TRANSFER_BYTES, MAX_DEFAULT_BYTES)
 }
 
+/// The memory budget for the calls that a metadata node gets over the network.
+pub fn call_memory() -> Budget {
+    Budget::new((usable_memory() / 8).clamp(MIN_TRANSFER_BYTES, MAX_DEFAULT_BYTES))
+}
+
 /// The default size of the cache for the metadata directory `dir`.
 pub(super) fn default_cache_bytes(dir: &Path) -> u64 {
     cache_bytes_for(file_bytes(&dir.join("state")), usable_memory())
@@ -93,7 +98,8 @@ fn file_bytes(dir: &Path) -> u64 {
     entries.map(bytes_of).sum()
 }
 
-fn usable_memory() -> u64 {
+/// The memory that this process may use, in bytes.
+pub fn usable_memory() -> u64 {
     let limits = [Resource::Data, Resource::As].map(|resource| getrlimit(resource).current);
     let machine_memory = memory_limit(|path| std::fs::read_to_string(path).ok());
     limits.into_iter().chain([machine_memory]).flatten().min().unwrap_or(u64::MAX)

@@ -39,7 +39,7 @@ pub use daemons::{
 };
 pub use file::SettingsFile;
 pub use gateway::{DEFAULT_CONSOLE, GatewayFlags, HttpFlags};
-pub use limits::{LimitsFlags, TransferFlags};
+pub use limits::{LimitsFlags, TransferFlags, call_memory, usable_memory};
 pub use listeners::{ListenAddress, ListenAddresses};
 pub use log::{LogFlags, LogFormat};
 pub use metadata::MetadataFlags;
