@@ -20,6 +20,7 @@ mod backoff;
 pub mod clock;
 mod clock_and_random;
 mod cluster;
+pub mod cost;
 mod data;
 mod error;
 pub mod error_condition;

@@ -1,11 +1,14 @@
 //! The server of a process (`App`): all its services, behind one listener.
 
+mod call_memory;
+mod field_count;
 pub(crate) mod listen;
 mod preface;
 
 use crate::{
-    Body, Gate, HttpHandler, Io, Secret, VolumeQueue,
+    Body, Budget, Gate, HttpHandler, Io, Secret, VolumeQueue,
     exchange::{HEADER_TIMEOUT, LAG, PADDING, boxed, text},
+    guarded_body,
     tls::accept::MaybeTlsStream,
     trace,
 };
@@ -55,6 +58,7 @@ struct AppState {
     metrics_texts: Vec<MetricsText>,
     tls: Option<TlsAcceptor>,
     requires_tls: bool,
+    call_memory: Option<Budget>,
 }
 
 /// A request extension that marks a plaintext request on a listener that also offers TLS.
@@ -93,6 +97,7 @@ impl App {
             metrics_texts: Vec::new(),
             tls: None,
             requires_tls: false,
+            call_memory: None,
         }))
     }
 
@@ -106,6 +111,14 @@ impl App {
             .map_err(|error| Error::internal(format!("cannot set up TLS: {error}")))?;
         (inner.tls, inner.requires_tls) = (Some(acceptor), required);
         Ok(self)
+    }
+
+    /// Makes the gRPC calls that come over the network reserve their memory. Call this before the app is cloned.
+    pub fn with_call_memory(mut self, budget: Budget) -> Self {
+        if let Some(inner) = Arc::get_mut(&mut self.0) {
+            inner.call_memory = Some(budget);
+        }
+        self
     }
 
     /// Adds warnings to the readiness response. Call this before the app is cloned.
@@ -254,8 +267,20 @@ impl App {
                 return reject_call(&error);
             }
             let mut routes = self.0.grpc.clone();
+            let is_remote = parts.extensions.get::<PeerAddress>().is_some();
+            let Some(budget) = self.0.call_memory.as_ref().filter(|_| is_remote) else {
+                let Ok(response) = routes.call(Request::from_parts(parts, body)).await;
+                return response.map(boxed);
+            };
+            let (body, permit) = match call_memory::reserve(budget, &parts, boxed(body)).await {
+                Ok(reserved) => reserved,
+                Err(error) => return reject_call(&error),
+            };
             let Ok(response) = routes.call(Request::from_parts(parts, body)).await;
-            return response.map(boxed);
+            return match permit {
+                Some(permit) => response.map(|body| guarded_body(boxed(body), Arc::new(permit))),
+                None => response.map(boxed),
+            };
         }
         match &self.0.http {
             Some(handler) => {

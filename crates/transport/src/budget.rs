@@ -20,6 +20,10 @@ use tokio::sync::oneshot;
 /// Maximum waiting requests per tenant. Further ones are rejected immediately.
 const MAX_WAITING: usize = 512;
 
+/// Later requests that fit may overtake a tenant's first waiting one, until they have taken this many times its amount.
+/// So small requests pass a large one that waits for paused transfers, but cannot starve it.
+const OVERTAKING_FACTOR: u64 = 4;
+
 /// A limited resource that tenants share. Clones are the same budget.
 #[derive(Clone)]
 pub struct Budget {
@@ -35,6 +39,8 @@ struct BudgetState {
 
 struct Waiter {
     amount: u64,
+    /// The units that later requests have acquired while this one was first in its queue.
+    overtaken_by: u64,
     grant: oneshot::Sender<Permit>,
 }
 
@@ -69,12 +75,12 @@ impl Budget {
         acquired.then(|| Permit { budget: self.clone(), tenant, amount })
     }
 
-    /// Acquires `amount` units, waiting up to `timeout` for them. Each tenant's requests are served in order.
+    /// Acquires `amount` units, waiting up to `timeout` for them. Each tenant's waiting requests are served in order.
     pub async fn acquire(&self, tenant: Tenant, amount: u64, timeout: Duration) -> Option<Permit> {
         let amount = self.bounded(amount);
         let granted = {
             let mut state = self.state.lock();
-            if state.acquire(tenant, amount) {
+            if state.acquire_ahead_of_queue(tenant, amount) {
                 return Some(Permit { budget: self.clone(), tenant, amount });
             }
             let queue = state.waiting.entry(tenant).or_default();
@@ -85,15 +91,33 @@ impl Budget {
                 return None;
             }
             let (grant, granted) = oneshot::channel();
-            queue.push_back(Waiter { amount, grant });
+            queue.push_back(Waiter { amount, overtaken_by: 0, grant });
             granted
         };
-        tokio::time::timeout(timeout, granted).await.ok()?.ok()
+        let permit = tokio::time::timeout(timeout, granted).await.ok().and_then(Result::ok);
+        if permit.is_none() {
+            // The requests behind this one may fit.
+            self.release(tenant, 0);
+        }
+        permit
     }
 
-    /// Caps a request at a quarter of the budget, so that even a small budget can serve it.
+    /// Releases units, and passes them on to waiting requests.
+    fn release(&self, tenant: Tenant, amount: u64) {
+        let admitted = {
+            let mut state = self.state.lock();
+            state.release(tenant, amount);
+            state.admit_waiting()
+        };
+        // Send outside the lock: if a waiter has just been cancelled, its permit is dropped here.
+        for (tenant, Waiter { amount, grant, .. }) in admitted {
+            let _ = grant.send(Permit { budget: self.clone(), tenant, amount });
+        }
+    }
+
+    /// Caps a request at the share of a single tenant, so that even a small budget can serve it.
     fn bounded(&self, amount: u64) -> u64 {
-        amount.min(self.capacity / 4).max(1)
+        amount.min(self.capacity / 2).max(1)
     }
 }
 
@@ -119,6 +143,24 @@ impl BudgetState {
             *self.held.entry(share).or_default() += amount;
         }
         true
+    }
+
+    /// Like [`Self::acquire`], unless the tenant's first waiting request has been overtaken enough.
+    fn acquire_ahead_of_queue(&mut self, tenant: Tenant, amount: u64) -> bool {
+        let is_waiters_turn = self
+            .first_waiter(tenant)
+            .is_some_and(|first| first.overtaken_by + amount > first.amount * OVERTAKING_FACTOR);
+        if is_waiters_turn || !self.acquire(tenant, amount) {
+            return false;
+        }
+        if let Some(first) = self.first_waiter(tenant) {
+            first.overtaken_by += amount;
+        }
+        true
+    }
+
+    fn first_waiter(&mut self, tenant: Tenant) -> Option<&mut Waiter> {
+        self.waiting.get_mut(&tenant)?.iter_mut().find(|waiter| !waiter.grant.is_closed())
     }
 
     fn release(&mut self, tenant: Tenant, amount: u64) {
@@ -157,19 +199,31 @@ impl Permit {
     pub fn covers(&self, amount: u64) -> bool {
         self.amount >= self.budget.bounded(amount)
     }
+
+    /// Grows the permit to `amount` units, if the tenant's share allows that now. There is no way to wait for that:
+    /// holders that waited for more could block each other.
+    pub fn try_grow(&mut self, amount: u64) -> bool {
+        let missing = self.budget.bounded(amount).saturating_sub(self.amount);
+        if missing > 0 && !self.budget.state.lock().acquire(self.tenant, missing) {
+            return false;
+        }
+        self.amount += missing;
+        true
+    }
+
+    /// Releases all but `amount` units.
+    pub fn shrink(&mut self, amount: u64) {
+        let excess = self.amount.saturating_sub(amount);
+        if excess > 0 {
+            self.amount -= excess;
+            self.budget.release(self.tenant, excess);
+        }
+    }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let admitted = {
-            let mut state = self.budget.state.lock();
-            state.release(self.tenant, self.amount);
-            state.admit_waiting()
-        };
-        // Send outside the lock: if a waiter has just been cancelled, its permit is dropped here.
-        for (tenant, Waiter { amount, grant }) in admitted {
-            let _ = grant.send(Permit { budget: self.budget.clone(), tenant, amount });
-        }
+        self.shrink(0);
     }
 }
 
@@ -199,6 +253,42 @@ mod tests {
         drop(acquired);
         assert_eq!((budget.used(), budget.state.lock().held.len()), (0, 0));
         assert!(budget.try_acquire(account("a"), 1000).is_some_and(|permit| permit.covers(1000)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_permit_grows_within_its_share_and_shrinks_for_those_who_wait() {
+        let budget = Budget::new(64);
+        let mut first = budget.try_acquire(account("a"), 8).unwrap();
+        let second = budget.try_acquire(account("a"), 8).unwrap();
+        assert!(first.try_grow(24) && first.try_grow(1) && !first.try_grow(25));
+        assert_eq!(budget.used(), 32);
+        let mut waiting = Box::pin(budget.acquire(account("a"), 20, WAIT));
+        assert!((&mut waiting).now_or_never().is_none());
+        first.shrink(4);
+        assert!(waiting.await.is_some());
+        drop(second);
+        assert!(first.try_grow(1000) && first.covers(1000));
+        assert_eq!(budget.used(), 32);
+        drop(first);
+        assert_eq!((budget.used(), budget.state.lock().held.len()), (0, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn small_requests_overtake_a_large_one_but_cannot_starve_it() {
+        let budget = Budget::new(64);
+        let small = || Box::pin(budget.acquire(account("a"), 8, WAIT));
+        let mut running = small().await;
+        let mut large = Box::pin(budget.acquire(account("a"), 32, WAIT));
+        assert!((&mut large).now_or_never().is_none());
+        // Each small request begins before the previous one ends.
+        for _ in 0..32 * OVERTAKING_FACTOR / 8 {
+            running = small().now_or_never().expect("it overtakes");
+        }
+        let mut last = small();
+        assert!((&mut last).now_or_never().is_none());
+        drop(running);
+        assert!(large.await.is_some());
+        assert!(last.await.is_some());
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Large buffers that are reused while a process is busy, and returned to the system afterwards.
 //!
 //! Fresh memory costs as much in page faults as the copy that fills it, so freed buffers are cached. They
-//! are anonymous mappings, because glibc's allocator never returns freed memory.
+//! are anonymous mappings, so that they return to the system whole.
 
 use bytes::Bytes;
 use memmap2::MmapMut;

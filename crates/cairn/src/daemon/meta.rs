@@ -57,8 +57,9 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     let packing = PackerTask::start(&node, client.clone(), config.metadata.packer());
 
     let routes = Services::routes(node.clone());
-    let app =
-        App::new(node.gate(), routes, None, health(&node), None).with_warnings(warnings(&node));
+    let app = App::new(node.gate(), routes, None, health(&node), None)
+        .with_call_memory(crate::config::call_memory())
+        .with_warnings(warnings(&node));
     let app = exporter::with_node(app, metrics, &node, config.metrics);
     let app = process::with_tls(app, &keys.secret, config.tls)?;
     let stop = StopSignal::draining(config.shutdown_timeout);

@@ -150,6 +150,7 @@ pub async fn run(
     let app = match node {
         Some(node) => {
             let app = App::new(node.gate(), routes, Some(handler), health, None)
+                .with_call_memory(crate::config::call_memory())
                 .with_warnings(meta::warnings(node));
             exporter::with_node(app, metrics, node, config.metrics)
         }

@@ -57,7 +57,7 @@ type AnyResponse = Box<dyn Any + Send>;
 type SendFn<'a> =
     &'a (dyn Fn(NodeChannel) -> BoxFuture<'a, Result<Response<AnyResponse>, Status>> + Sync);
 
-/// A listing page has up to 8 MiB of entries, and a chunk map can be as large.
+/// A chunk map can have 8 MiB, and so can a listing page of release 0.5.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 16 << 20;
 
 /// Selects the partition whose leader receives a call.

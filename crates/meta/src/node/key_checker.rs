@@ -22,15 +22,15 @@ const STRETCHED: u8 = 2;
 /// OWASP's first choice for Argon2id.
 const COST: ArgonCost = ArgonCost { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
 
-/// The size of the allocation for Argon2, so that its memory returns to the system afterwards: glibc keeps freed blocks
-/// of up to 32 MiB, and unmaps larger ones. The excess pages are never touched, and so cost no memory.
-const UNMAPPED_BYTES: usize = 33 << 20;
-
 /// Maximum number of pending attempts in a queue.
 const MAX_PENDING: usize = 64;
 
 /// Maximum number of threads of a queue. Each takes 19 MiB while it runs.
 const MAX_THREADS: usize = 4;
+
+/// The size of the metadata's cache that allows a queue one thread. By default the cache is at most a 32nd of the
+/// memory, so both queues take less than a sixth.
+const CACHE_BYTES_PER_THREAD: u64 = 8 << 20;
 
 /// Maximum number of running or waiting attempts for one user.
 const MAX_PENDING_PER_USER: usize = 4;
@@ -68,11 +68,13 @@ pub(crate) struct KeyChecker {
 }
 
 impl KeyChecker {
-    /// `pepper` must be random.
-    pub(crate) fn new(pepper: [u8; 32]) -> Self {
+    /// `pepper` must be random. `cache_bytes` is the size of the metadata's cache, which follows the memory.
+    pub(crate) fn new(pepper: [u8; 32], cache_bytes: u64) -> Self {
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let threads = threads_per_queue(processors, cache_bytes);
         Self {
-            known: StretchQueue::default(),
-            strangers: StretchQueue::default(),
+            known: StretchQueue::new(threads),
+            strangers: StretchQueue::new(threads),
             cache: Cache::new("passwords", MAX_CACHE_BYTES, CACHE_LIFETIME, |_, account| {
                 (*account, 0)
             }),
@@ -175,15 +177,16 @@ struct StretchQueue {
     attempts: Mutex<BTreeMap<String, usize>>,
 }
 
-impl Default for StretchQueue {
-    fn default() -> Self {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let threads = (processors / 4).clamp(1, MAX_THREADS);
-        Self { threads: Arc::new(Semaphore::new(threads)), attempts: Mutex::default() }
-    }
+fn threads_per_queue(processors: usize, cache_bytes: u64) -> usize {
+    let affordable = usize::try_from(cache_bytes / CACHE_BYTES_PER_THREAD).unwrap_or(usize::MAX);
+    (processors / 4).min(affordable).clamp(1, MAX_THREADS)
 }
 
 impl StretchQueue {
+    fn new(threads: usize) -> Self {
+        Self { threads: Arc::new(Semaphore::new(threads)), attempts: Mutex::default() }
+    }
+
     /// Stretches a key on a blocking thread.
     async fn stretch(
         &self,
@@ -286,7 +289,7 @@ fn stretch(key: &UserKey, salt: &[u8; SALT_BYTES], cost: ArgonCost) -> Result<bl
     let params = Params::new(cost.memory_kib, cost.passes, cost.lanes, Some(HASH_BYTES));
     let params = params.map_err(failed)?;
     let mut memory = Vec::new();
-    let reserved = memory.try_reserve_exact(params.block_count().max(UNMAPPED_BYTES / Block::SIZE));
+    let reserved = memory.try_reserve_exact(params.block_count());
     reserved.map_err(|_| Error::unavailable("no memory is left to check a password: try again"))?;
     memory.resize(params.block_count(), Block::new());
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);

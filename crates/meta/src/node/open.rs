@@ -113,7 +113,7 @@ impl Node {
             inner: Arc::new(NodeState {
                 id: identity.id,
                 identity: Mutex::new(identity),
-                key_checker: KeyChecker::new(seams.random_bytes()),
+                key_checker: KeyChecker::new(seams.random_bytes(), config.cache_bytes),
                 logins: Default::default(),
                 keys,
                 packs: PackerSlot::default(),

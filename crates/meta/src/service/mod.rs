@@ -5,6 +5,7 @@
 //! has the code for clients of earlier releases.
 
 mod auth;
+mod bulk_commands;
 mod calls;
 mod cluster;
 mod compat;

@@ -1,16 +1,19 @@
 //! Paged listings with prefix, delimiter and markers, shared by containers, objects and uploads.
 
 use super::{
-    MAX_PAGE_BYTES, MAX_PAGE_ENTRIES,
+    MAX_PAGE_ENTRIES,
     cursor::{KeyCursor, key_after},
 };
 use crate::{Failure, Fatal, kv::key::RecordKey};
 use kvstore::{Pair, Read};
-use model::{Error, ListQuery, ListedName, Listing, Version};
+use model::{Error, ListQuery, ListedName, Listing, Version, cost::MAX_PAGE_ENTRY_BYTES};
 use std::ops::Range;
 
 /// Maximum number of pairs that a page reads. It then ends early, and is empty if all of them were deleted names.
 const MAX_PAGE_STEPS: usize = if cfg!(test) { 500 } else { 100_000 };
+
+/// The memory that a property or a tag takes besides its text: two allocations, and a place in a map.
+pub(super) const PROPERTY_OVERHEAD_BYTES: usize = 96;
 
 /// The records to list, whose keys contain a name.
 pub(super) trait ListSource {
@@ -159,7 +162,7 @@ impl<R: ListSource> PageBuilder<'_, R> {
             return true;
         }
         let max_items = self.query.limit.min(MAX_PAGE_ENTRIES) as usize;
-        self.listing.items.len() < max_items && self.bytes + item_bytes <= MAX_PAGE_BYTES
+        self.listing.items.len() < max_items && self.bytes + item_bytes <= MAX_PAGE_ENTRY_BYTES
     }
 
     fn step_after_record(&self, name: &str, rest: RemainingRecords) -> NextStep {

@@ -163,8 +163,8 @@ impl ListSource for UploadListSource<'_> {
         let record = kv::decode(key, value)?;
         let layout = layout::referenced(self.view, &id)?;
         let entry = to_model(id, record, &layout);
-        // A property needs more bytes in a message than in a record.
-        let bytes = key.len() + value.len() + 8 * entry.description.properties.len() + 128;
+        let overhead = list::PROPERTY_OVERHEAD_BYTES * entry.description.properties.len();
+        let bytes = key.len() + value.len() + overhead + 128;
         Ok(ListDecision { entry: Some(entry), version: None, bytes, rest: RemainingRecords::Visit })
     }
 }

@@ -298,7 +298,7 @@ fn a_prefix_of_nothing_but_deleted_names_is_not_listed() {
 #[test]
 fn pages_are_bounded_in_bytes() {
     let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
-    for number in 0..7000 {
+    for number in 0..4000 {
         let name = format!("{}{number:04}", "n".repeat(1020));
         let commit = partition.build_commit(&c, &name, 0);
         partition.run(Command::Commit(Box::new(commit))).unwrap();
@@ -306,10 +306,12 @@ fn pages_are_bounded_in_bytes() {
     let mut query = ListQuery { limit: 10_000, ..Default::default() };
     let first = read::list_objects(&partition.memory, &c, &query).unwrap();
     let bytes: usize = first.items.len() * 1024;
-    assert!(bytes < read::MAX_PAGE_BYTES && bytes > read::MAX_PAGE_BYTES / 2);
+    assert!(
+        bytes < model::cost::MAX_PAGE_ENTRY_BYTES && bytes > model::cost::MAX_PAGE_ENTRY_BYTES / 2
+    );
     query.marker = first.next.unwrap().0;
     let second = read::list_objects(&partition.memory, &c, &query).unwrap();
-    assert_eq!((first.items.len() + second.items.len(), second.next), (7000, None));
+    assert_eq!((first.items.len() + second.items.len(), second.next), (4000, None));
 }
 
 #[test]

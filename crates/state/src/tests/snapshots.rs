@@ -245,12 +245,12 @@ fn listings_with_properties_are_bounded_in_bytes() {
     let mut pages = Vec::new();
     loop {
         let page = read::list_objects(&partition.memory, &c, &query).unwrap();
-        assert!(page.items.len() * 60_000 <= read::MAX_PAGE_BYTES);
+        assert!(page.items.len() * 60_000 <= model::cost::MAX_PAGE_ENTRY_BYTES);
         pages.push(page.items.len());
         match page.next {
             Some((marker, _)) => query.marker = marker,
             None => break,
         }
     }
-    assert_eq!((pages.iter().sum::<usize>(), pages.len()), (300, 3));
+    assert_eq!((pages.iter().sum::<usize>(), pages.len()), (300, 5));
 }

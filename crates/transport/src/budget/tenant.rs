@@ -1,7 +1,7 @@
 //! The tenants that share a budget.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use model::AccountName;
+use model::{AccountName, UserName};
 use std::net::{IpAddr, Ipv6Addr};
 
 /// The header with the [`AccountTag`] for which a chunk is read or written.
@@ -84,6 +84,11 @@ impl Tenant {
     /// An authenticated user of an account.
     pub fn account(account: AccountTag) -> Self {
         Self { own: Share::Account(account), groups: [None; 3] }
+    }
+
+    /// An authenticated user. One without an account has a share of its own.
+    pub fn user(user: &UserName) -> Self {
+        Self::account(AccountTag::of(user.account().map_or(user.user(), AccountName::as_str)))
     }
 
     /// The requests for one container. All containers of the account form a group.

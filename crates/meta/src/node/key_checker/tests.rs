@@ -6,7 +6,7 @@ fn user() -> UserName {
 
 #[tokio::test]
 async fn only_the_right_key_matches() {
-    let checker = KeyChecker::new([1; 32]);
+    let checker = KeyChecker::new([1; 32], 32 << 20);
     let chosen: UserKey = "a key of my own".parse().unwrap();
     let generated = UserKey::generate([5; 32]);
     for key in [&chosen, &generated] {
@@ -32,7 +32,7 @@ async fn only_the_right_key_matches() {
 
 #[tokio::test]
 async fn a_valid_key_is_cached_and_a_wrong_one_is_not() {
-    let checker = KeyChecker::new([1; 32]);
+    let checker = KeyChecker::new([1; 32], 32 << 20);
     let (key, wrong): (UserKey, UserKey) = ("right".parse().unwrap(), "wrong".parse().unwrap());
     let stored = checker.hash(&user(), &key, [7; 16]).await.unwrap();
     assert!(
@@ -53,7 +53,7 @@ async fn a_valid_key_is_cached_and_a_wrong_one_is_not() {
 
 #[tokio::test]
 async fn pending_attempts_are_limited_per_user_and_in_total() {
-    let checker = KeyChecker::new([1; 32]);
+    let checker = KeyChecker::new([1; 32], 32 << 20);
     let begin_attempt =
         |user: &str| LoginAttempt::begin(&checker.strangers.attempts, user.to_owned());
     let alice_attempts: Vec<_> =
@@ -78,4 +78,11 @@ fn malformed_hashes_are_rejected() {
         let Ok(stored) = KeyHash::try_from(bytes) else { continue };
         assert!(StoredHash::parse(&stored).is_none(), "{:?}", stored.as_bytes());
     }
+}
+
+#[test]
+fn a_small_server_on_a_large_host_stretches_few_keys_at_a_time() {
+    let threads = [1, 8, 16, 2048].map(|cache_mib| threads_per_queue(64, cache_mib << 20));
+    assert_eq!(threads, [1, 1, 2, 4]);
+    assert_eq!(threads_per_queue(2, 2 << 30), 1);
 }

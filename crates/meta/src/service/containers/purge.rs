@@ -8,10 +8,9 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, parse_container, unexpected_result},
+    service::{Services, bulk_commands::run_commands, parse_container, unexpected_result},
     storage::scan_pool,
 };
-use futures::future::join_all;
 use model::{
     ErrorKind, ListQuery, ListedName, ObjectEntry, ObjectName, Precondition, Version, level,
 };
@@ -84,7 +83,7 @@ impl Services {
         let mut versions = 0;
         let mut markers = 0;
         let proposed = commands.map(|command| self.propose_in_time(partition, None, command));
-        for reply in join_all(proposed).await {
+        for reply in run_commands(proposed).await {
             versions += u32::from(unless_changed(reply)?.is_some());
         }
         // For an object that was deleted long ago, the state machine removes the old delete marker with the versions

@@ -9,9 +9,11 @@
 use super::archive::Writer;
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, auth::caller::DeniedItems, parse_container, unexpected_result},
+    service::{
+        Services, auth::caller::DeniedItems, bulk_commands::run_commands, parse_container,
+        unexpected_result,
+    },
 };
-use futures::future::join_all;
 use model::{
     ContainerId, Error, ErrorKind, ObjectName, PolicyName, Precondition, RequestId, Subject,
     Version, Which,
@@ -178,8 +180,9 @@ impl Services {
 
 /// Runs the deletions of one request. Each is a separate command in a shared batch, so an error for one object does not
 /// affect the others. Returns an outcome for each deletion, in order; the `denied` ones are not run.
-async fn run_deletions<T>(
-    deletions: impl ExactSizeIterator<Item = impl Future<Output = Result<T, RequestError>>>,
+async fn run_deletions<T: Send>(
+    deletions: impl ExactSizeIterator<Item = impl Future<Output = Result<T, RequestError>> + Send>
+    + Send,
     denied: DeniedItems,
 ) -> Result<Vec<Result<T, Error>>, RequestError> {
     let count = deletions.len();
@@ -187,13 +190,8 @@ async fn run_deletions<T>(
         let message = format!("a request can delete at most {MAX_OBJECTS} objects, not {count}");
         return Err(Error::invalid(message).into());
     }
-    let mut allowed = Vec::with_capacity(count);
-    for (index, deletion) in deletions.enumerate() {
-        if !denied.contains_key(&index) {
-            allowed.push(deletion);
-        }
-    }
-    let replies = join_all(allowed).await;
+    let allowed = deletions.enumerate().filter(|(index, _)| !denied.contains_key(index));
+    let replies = run_commands(allowed.map(|(_, deletion)| deletion)).await;
     let may_be_applied = replies.iter().any(|reply| match reply {
         Ok(_) => true,
         Err(RequestError::Failed(error)) => error.kind == ErrorKind::Indeterminate,

@@ -4,9 +4,11 @@
 use super::delete::{concerns_one_object, derived_id, object_error};
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, auth::caller::DeniedItems, parse_container, unexpected_result},
+    service::{
+        Services, auth::caller::DeniedItems, bulk_commands::run_commands, parse_container,
+        unexpected_result,
+    },
 };
-use futures::future::join_all;
 use kvstore::Read;
 use model::{
     ClusterMap, ContainerId, Encoding, Error, ErrorKind, Lookup, Object, ObjectEntry, Policy,
@@ -68,7 +70,7 @@ impl Services {
             }
         });
         let mut outcomes = Vec::new();
-        for reply in join_all(changes).await {
+        for reply in run_commands(changes).await {
             let outcome = match reply {
                 Ok(change) => outcome::Outcome::Change(change),
                 Err(RequestError::Failed(error)) if concerns_one_object(&error) => {

@@ -12,7 +12,7 @@ use crate::{
         properties,
     },
     read::{
-        list::{self, ListDecision, ListSource, RemainingRecords},
+        list::{self, ListDecision, ListSource, PROPERTY_OVERHEAD_BYTES, RemainingRecords},
         revisions::{NewestRevision, RevisionReader},
     },
 };
@@ -22,9 +22,6 @@ use std::ops::Bound;
 
 /// The estimated size of an entry's fields of fixed length, in a response.
 const FIXED_ENTRY_BYTES: usize = 128;
-
-/// The estimated size that a response adds to each property or tag.
-const PROPERTY_OVERHEAD_BYTES: usize = 8;
 
 /// A page of the objects in the reader's container.
 pub(super) fn page(
