@@ -132,6 +132,10 @@ pub async fn serve(
                 gateway.audit_denial();
             }
             gateway.audit_written().await;
+            // Only a response that is in memory knows its exact size. A slow reader must hold no more than that.
+            if let Some(bytes) = response.body().size_hint().exact() {
+                reservation.shrink(bytes);
+            }
             if scope.limits_bytes() && response.status().is_success() {
                 let progress = scope.progress.clone();
                 response = response.map(|body| paced(body, scope, progress));

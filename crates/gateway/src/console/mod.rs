@@ -23,6 +23,7 @@ mod guard;
 mod health_cache;
 mod links;
 mod markup;
+mod memory;
 mod navigation;
 mod pages;
 mod public;

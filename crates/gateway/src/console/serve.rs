@@ -8,6 +8,7 @@ use crate::{
         forms::{self, Submission},
         guard,
         links::{FROM_PAGE, split_link},
+        memory,
         navigation::Section,
         pages::error,
         reply::{self, HandlerResult, PageContent, Reply},
@@ -209,6 +210,11 @@ async fn admit(
     if let Err(error) = request.gateway.admit() {
         let denial = request.deny(Event::default(), &error.to_string());
         return Err(ConsoleError { kind: error.kind(), ..denial });
+    }
+    if matches!(route, Route::User(_)) {
+        let form_bytes = body.length().unwrap_or(u64::MAX);
+        let bytes = memory::request_bytes(method, uri, form_bytes.min(MAX_FORM_BYTES as u64));
+        request.gateway.reserve(None, bytes).await?;
     }
     request.query =
         parameters(uri, matches!(route, Route::User(_)).then_some((body, MAX_FORM_BYTES))).await?;

@@ -50,6 +50,11 @@ impl RequestPayload {
         Self { synthetic: Mutex::new(Some(frames)), ..Self::none() }
     }
 
+    /// The length that the client has declared, unless the body was taken.
+    pub fn length(&self) -> Option<u64> {
+        http_body::Body::size_hint(self.body.as_ref()?).exact()
+    }
+
     /// Takes the body as a stream.
     pub fn frames(&mut self) -> BodyFrames {
         if let Some(synthetic) = self.synthetic.get_mut().take() {

@@ -6,7 +6,6 @@ use crate::{
         call::QueryCall,
         names::Names,
     },
-    objects::shared::reservation::LISTING_BYTES,
     s3::error::Result,
 };
 use model::{
@@ -23,8 +22,12 @@ use s3::{
     xml::XmlWriter,
 };
 
+/// The memory of a call: the largest identity in all its forms and a parsed policy, or a page of a listing.
+const CALL_BYTES: u64 = 2 << 20;
+
 /// Handles an authenticated call.
 pub async fn run(call: &mut QueryCall<'_>) -> Result<()> {
+    call.gateway.reserve(None, CALL_BYTES).await?;
     let mut request = IamRequest::parse(call.action, &mut call.parameters)?;
     let Some((user, account)) = call.caller.user().and_then(|user| Some((user, user.account()?)))
     else {
@@ -284,7 +287,6 @@ impl IamAccess<'_> {
         names: &[String],
         page: &Page,
     ) -> Result<Vec<Entity>> {
-        self.gateway.reserve(Some(self.account), LISTING_BYTES).await?;
         let mut entities = Vec::new();
         for name in names {
             if let Some(mut identity) = self.get(kind, name).await?

@@ -33,7 +33,7 @@ pub struct ResolvingReader {
     pub(super) rights: Option<Arc<dyn CallerRights>>,
     env: GatewayEnv,
     /// The gateway that opens data keys. Without one, the client library asks the metadata nodes for them.
-    gateway: Option<Gateway>,
+    pub(super) gateway: Option<Gateway>,
 }
 
 /// Read options.
@@ -379,7 +379,7 @@ impl ResolvingReader {
 fn manifest_bytes(object: &Object) -> Option<u64> {
     match SloSummary::of(object) {
         Some(_) => Some(object.entry.size.min(slo::MAX_STORED_BYTES) * PARSE_FACTOR),
-        None => DloManifest::of(object).map(|_| PARSE_FACTOR * LISTING_BYTES),
+        None => DloManifest::of(object).map(|_| LISTING_BYTES),
     }
 }
 

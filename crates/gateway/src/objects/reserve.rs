@@ -4,12 +4,12 @@ use crate::objects::{
     error::Error,
     gateway::Gateway,
     readable_data::{DataSource, DataStream},
-    shared::reservation::{LISTING_BYTES, UNRESERVED_BYTES},
+    shared::reservation::UNRESERVED_BYTES,
 };
 use client::{AccountName, ObjectEntry, PolicyName};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::{ops::Range, sync::Arc, time::Duration};
-use transport::activity::Wait;
+use transport::{Permit, activity::Wait};
 
 /// How long a request waits for memory. The transfers of a burst share the disks, so many seconds pass before the first
 /// of them ends. SDKs wait at least 30 seconds for a response.
@@ -22,6 +22,12 @@ const NESTED_RESERVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// volume.
 const STRIPES_BYTES: u64 = 1 << 20;
 const BYTES_PER_CHUNK: u64 = 512 * 1024;
+
+/// A manifest that needs no more than this is of ordinary size.
+const ORDINARY_MANIFEST_BYTES: u64 = 1 << 20;
+
+/// A list that has to start again reserves this many times the memory that it had reached.
+const RESTART_FACTOR: u64 = 4;
 
 /// The number of chunks per metachunk assumed for an unknown policy: that of EC42.
 const DEFAULT_WIDTH: u64 = 6;
@@ -49,7 +55,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// Grows this request's reservation to `bytes`. `owner` is the account being accessed.
+    /// Grows this request's reservation to `bytes`. `owner` is the account being accessed. The request must hold little
+    /// memory, because it waits without any reservation.
     ///
     /// # Errors
     /// [`Error::SlowDown`] if the sender's share of memory does not free up in time.
@@ -58,7 +65,34 @@ impl Gateway {
         owner: Option<&AccountName>,
         bytes: u64,
     ) -> Result<(), Error> {
+        if bytes <= UNRESERVED_BYTES {
+            return Ok(());
+        }
         self.reserve_at(0, owner, bytes).await
+    }
+
+    /// Reserves the memory of a `list` that takes `list_bytes` so far, and `other_bytes` for its next page and for the
+    /// rest of the request. If that needs a wait, the list is emptied first. The result is then false, and the caller
+    /// must read the list again from its start.
+    ///
+    /// # Errors
+    /// As for [`Self::reserve`].
+    pub(crate) async fn keep_list<T: Default>(
+        &self,
+        owner: &AccountName,
+        list: &mut T,
+        list_bytes: u64,
+        other_bytes: u64,
+    ) -> Result<bool, Error> {
+        let Some(reservation) = self.reservation.upgrade() else { return Ok(true) };
+        let bytes = list_bytes + other_bytes;
+        let grow = |permit: &mut Permit| permit.try_grow(bytes);
+        if bytes <= UNRESERVED_BYTES || reservation.permits.lock().get_mut(&0).is_some_and(grow) {
+            return Ok(true);
+        }
+        *list = T::default();
+        self.reserve_at(0, Some(owner), list_bytes * RESTART_FACTOR + other_bytes).await?;
+        Ok(false)
     }
 
     /// Reserves the memory of a large object whose manifest needs `bytes`, nested in `depth` other manifests.
@@ -75,7 +109,7 @@ impl Gateway {
             0 => 2,
             // A nested manifest of ordinary size reserves nothing more, so that it cannot fail in the middle of a
             // response.
-            1 if bytes <= LISTING_BYTES => return Ok(()),
+            1 if bytes <= ORDINARY_MANIFEST_BYTES => return Ok(()),
             _ => 1,
         };
         let segments = transfers * self.transfer_bytes(Some(policy)).await;
@@ -124,7 +158,7 @@ impl Gateway {
     }
 
     /// The memory of a long transfer with a policy, or with the default one.
-    async fn transfer_bytes(&self, policy: Option<&PolicyName>) -> u64 {
+    pub(super) async fn transfer_bytes(&self, policy: Option<&PolicyName>) -> u64 {
         let classes = self.storage_classes().await.ok();
         let policy = classes.as_ref().and_then(|classes| classes.choose(policy, None));
         STRIPES_BYTES

@@ -2,10 +2,7 @@
 
 use crate::{
     http::{body::RequestPayload, read_ahead::read_ahead},
-    objects::{
-        gateway::Gateway,
-        shared::reservation::{PARSE_FACTOR, UNRESERVED_BYTES},
-    },
+    objects::{gateway::Gateway, shared::reservation::UNRESERVED_BYTES},
     s3::error::{Result, S3Error},
 };
 use bytes::Bytes;
@@ -19,6 +16,7 @@ use s3::{
     body::{BodyDecoder, FinishedBody},
     operation::Operation,
     signature::BodyFraming,
+    xml::XmlElement,
 };
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -31,6 +29,9 @@ const BUFFER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A stream of body bytes.
 pub type Frames = BoxStream<'static, s3::Result<Bytes>>;
+
+/// The memory that a request needs if its body has this length.
+pub type MemoryForLength<'a> = &'a (dyn Fn(u64) -> u64 + Sync);
 
 /// The body of a request. It can be read once.
 pub struct S3RequestBody {
@@ -90,14 +91,29 @@ impl S3RequestBody {
         Ok(incoming)
     }
 
-    /// Buffers and verifies the body of an operation. A large body reserves memory.
+    /// Buffers and verifies the body of an operation. It reserves the memory of the parsed document.
     pub async fn collect(&mut self, headers: &HeaderMap, operation: Operation) -> Result<Vec<u8>> {
+        self.collect_for(headers, operation, &|_| 0).await
+    }
+
+    /// Like [`Self::collect`], and also reserves `work_bytes`, which gets the length of the body.
+    pub async fn collect_for(
+        &mut self,
+        headers: &HeaderMap,
+        operation: Operation,
+        work_bytes: MemoryForLength<'_>,
+    ) -> Result<Vec<u8>> {
         let decoder = BodyDecoder::for_xml_or_json(self.framing.clone(), headers, operation)?;
         let IncomingData { length, frames, check } = IncomingData::new(self.raw(), decoder);
-        let max = length.unwrap_or(operation.max_body_bytes());
+        let max = operation.max_body_bytes();
         let timed_out =
             |_| Code::RequestTimeout.because("Timed out reading the request body. Try again.");
-        let read = buffer_body(&self.gateway, frames, max);
+        let elements = operation.max_body_elements();
+        let memory = |length| XmlElement::memory_bytes(length, elements) + work_bytes(length);
+        if let Some(length) = length {
+            self.gateway.reserve(None, memory(length.min(max))).await?;
+        }
+        let read = buffer_body(&self.gateway, frames, length.unwrap_or(max).min(max), &memory);
         let document = tokio::time::timeout(BUFFER_TIMEOUT, read).await.map_err(timed_out)??;
         check.into_finished_body()?.finish(|| Md5::digest(&document).into())?;
         Ok(document)
@@ -153,11 +169,16 @@ impl PendingVerification {
 
 /// Buffers a body of at most `max` bytes. Memory is reserved in one step: readers that each held a partial reservation
 /// could deadlock.
-async fn buffer_body(gateway: &Gateway, mut frames: Frames, max: u64) -> Result<Vec<u8>> {
+async fn buffer_body(
+    gateway: &Gateway,
+    mut frames: Frames,
+    max: u64,
+    memory: MemoryForLength<'_>,
+) -> Result<Vec<u8>> {
     let (mut document, mut is_reserved) = (Vec::new(), false);
     while let Some(data) = frames.try_next().await? {
-        if !is_reserved && (document.len() + data.len()) as u64 > UNRESERVED_BYTES {
-            gateway.reserve(None, max.saturating_mul(PARSE_FACTOR)).await?;
+        if !is_reserved && memory((document.len() + data.len()) as u64) > UNRESERVED_BYTES {
+            gateway.reserve(None, memory(max)).await?;
             is_reserved = true;
         }
         document.extend_from_slice(&data);

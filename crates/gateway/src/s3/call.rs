@@ -3,12 +3,15 @@
 use crate::{
     http::{headers, request_info::RequestInfo},
     objects::gateway::Gateway,
-    s3::{body::S3RequestBody, error::Result},
+    s3::{
+        body::{MemoryForLength, S3RequestBody},
+        error::Result,
+    },
 };
 use client::{ContainerName, ObjectName, Which};
 use http::{HeaderMap, Method, Uri};
 use model::Action;
-use s3::{Code, access::S3Caller, query::Query, route::S3Route};
+use s3::{Code, access::S3Caller, query::Query, route::S3Route, xml::XmlElement};
 
 /// A routed and authenticated request.
 pub struct S3Call {
@@ -74,8 +77,14 @@ impl S3Call {
     }
 
     /// The body as a verified XML document.
-    pub async fn read_xml(&mut self) -> Result<s3::xml::XmlElement> {
-        let bytes = self.body.collect(&self.headers, self.route.operation).await?;
-        Ok(s3::xml::XmlElement::parse(&bytes)?)
+    pub async fn read_xml(&mut self) -> Result<XmlElement> {
+        self.read_xml_for(&|_| 0).await
+    }
+
+    /// Like [`Self::read_xml`], and also reserves `work_bytes` for what the request does with the document.
+    pub async fn read_xml_for(&mut self, work_bytes: MemoryForLength<'_>) -> Result<XmlElement> {
+        let operation = self.route.operation;
+        let bytes = self.body.collect_for(&self.headers, operation, work_bytes).await?;
+        Ok(XmlElement::parse_up_to(&bytes, operation.max_body_elements())?)
     }
 }

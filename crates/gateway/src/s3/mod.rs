@@ -24,6 +24,7 @@ mod grants;
 mod health;
 mod leading_slashes;
 mod listing;
+mod memory;
 mod multipart;
 mod object;
 mod object_acl;

@@ -8,7 +8,6 @@ use crate::{
     objects::{
         audit_trail::{OutcomeInBody, event_on},
         gateway::Gateway,
-        shared::reservation::LISTING_BYTES,
     },
     s3::{
         aliases,
@@ -19,7 +18,7 @@ use crate::{
         call::S3Call,
         cors, dispatch,
         error::{Result, S3Error, S3Result},
-        form, health, rate_limit, replica, response,
+        form, health, memory, rate_limit, replica, response,
     },
 };
 use audit::{Event, Outcome};
@@ -241,9 +240,7 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
         call.strip_leading_slashes(bucket).await?;
     }
     rate_limit::throttle(call, bucket).await?;
-    if is_listing(call.route.operation) {
-        call.gateway.reserve(Some(bucket.account()), LISTING_BYTES).await?;
-    }
+    call.gateway.reserve(Some(bucket.account()), memory::response_bytes(call)).await?;
     if call.headers.contains_key(LOOP_HEADER) {
         Box::pin(bucket::replication::check_loop(call, bucket)).await?;
     }
@@ -280,12 +277,4 @@ fn with_host_advice(call: &S3Call, S3Error(mut error): S3Error) -> S3Error {
         .into();
     }
     S3Error(error)
-}
-
-fn is_listing(operation: Operation) -> bool {
-    use Operation::*;
-    matches!(
-        operation,
-        ListObjects | ListObjectsV2 | ListObjectVersions | ListParts | ListMultipartUploads
-    )
 }

@@ -2,20 +2,22 @@
 
 use crate::{
     http::{headers, time},
-    objects::{attributes::properties, cluster_access::ClusterAccess},
+    objects::{
+        attributes::properties, cluster_access::ClusterAccess, shared::reservation::PAGE_ENTRIES,
+    },
     swift::{
         access::acl::AccountAcl,
         authorize::ACCOUNT_ACL,
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
-        listing::{ListingFormat, ListingRow, SwiftListParams, container_row, render},
+        listing::{ListingFormat, ListingRow, RenderedRows, SwiftListParams, container_row},
         metadata::{self, ResourceKind},
         quota,
     },
 };
 use client::{Account, Error, ListedName};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
-use model::{Action, Quota, TEMP_URL_KEYS};
+use model::{Action, Quota, TEMP_URL_KEYS, cost};
 use transport::full_body;
 
 /// Handles a request to an account.
@@ -69,12 +71,17 @@ fn write_headers(
 async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
     let format = ListingFormat::negotiate(&call.query, &call.headers)?;
     let params = SwiftListParams::parse(&call.query)?;
-    call.reserve(params.memory_bytes()).await?;
     let record = call.gateway.account_uncached(call.account()).await?;
-    let mut rows = Vec::new();
+    let mut rows = RenderedRows::default();
     if record.is_some() && params.limit > 0 {
         let mut next = None;
         loop {
+            let limit = PAGE_ENTRIES.min(params.limit - rows.count);
+            let (bytes, page_bytes) = (rows.bytes(), cost::page_bytes(limit));
+            if !call.gateway.keep_list(call.account(), &mut rows, bytes, page_bytes).await? {
+                next = None;
+                continue;
+            }
             let mut query = access
                 .client()
                 .list_containers(call.account())
@@ -83,7 +90,7 @@ async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
                 .marker(&params.marker)
                 .end_marker(&params.end_marker)
                 .reverse(params.reverse)
-                .limit(params.limit - rows.len() as u32);
+                .limit(limit);
             if let Some(next) = next.take() {
                 query = query.resume(next);
             }
@@ -91,18 +98,21 @@ async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
                 Err(Error::NoSuchAccount(_)) => break,
                 page => page?,
             };
-            rows.extend(page.items.into_iter().map(|item| match item {
-                ListedName::Entry(entry) => container_row(&entry),
-                ListedName::Prefix(prefix) => ListingRow::Prefix(prefix),
-            }));
+            for item in page.items {
+                let row = match item {
+                    ListedName::Entry(entry) => container_row(&entry),
+                    ListedName::Prefix(prefix) => ListingRow::Prefix(prefix),
+                };
+                rows.push(format, "account", row);
+            }
             next = page.next;
-            if next.is_none() || rows.len() >= params.limit as usize {
+            if next.is_none() || rows.count >= params.limit {
                 break;
             }
         }
     }
-    let empty = rows.is_empty() && format == ListingFormat::Text;
-    let text = render(format, "account", &call.target.account.to_string(), rows);
+    let empty = rows.count == 0 && format == ListingFormat::Text;
+    let text = rows.finish(format, "account", &call.target.account.to_string());
     let mut response = Response::new(full_body(text));
     if empty {
         *response.status_mut() = StatusCode::NO_CONTENT;

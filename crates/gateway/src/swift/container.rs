@@ -10,7 +10,7 @@ use crate::{
         authorize::{READ_ACL, WRITE_ACL},
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
-        listing::{ListingFormat, SwiftListParams, render, rows::rows},
+        listing::{ListingFormat, RenderedRows, SwiftListParams, rows::rows},
         metadata::{self, ResourceKind, SwiftMetadataChanges},
         quota,
         response::empty,
@@ -129,9 +129,10 @@ async fn list(call: &SwiftCall) -> SwiftResult {
     };
     let params = params?;
     let record = fetch_container(call).await?;
-    let rows = rows(call, access, &params, versions).await?;
-    let is_empty_text = rows.is_empty() && format == ListingFormat::Text;
-    let text = render(format, "container", record.name.as_str(), rows);
+    let push = |rows: &mut RenderedRows, row| rows.push(format, "container", row);
+    let rows = rows(call, access, &params, versions, &push).await?;
+    let is_empty_text = rows.count == 0 && format == ListingFormat::Text;
+    let text = rows.finish(format, "container", record.name.as_str());
     let mut response = Response::new(full_body(text));
     if is_empty_text {
         *response.status_mut() = StatusCode::NO_CONTENT;

@@ -7,7 +7,6 @@ use crate::{
     objects::{
         attributes::entry::{self, DELETE_MARKER_TYPE},
         large::symlink::SwiftSymlink,
-        shared::reservation::LISTING_BYTES,
     },
     swift::{
         error::SwiftError,
@@ -143,11 +142,6 @@ pub struct SwiftListParams {
 }
 
 impl SwiftListParams {
-    /// The memory needed for the listing: one page from the metadata nodes, plus about 300 bytes for each rendered row.
-    pub fn memory_bytes(&self) -> u64 {
-        LISTING_BYTES + u64::from(self.limit) * 300
-    }
-
     /// Parses the query.
     ///
     /// # Errors
@@ -295,58 +289,86 @@ pub fn version_row(entry: &ObjectEntry, account: &SwiftAccount) -> ListingRow {
     ListingRow::Entry(&OBJECT, entry.name.to_string(), fields)
 }
 
-/// Renders a listing. `kind` is `account` or `container`, and `name` is its name.
-pub fn render(format: ListingFormat, kind: &str, name: &str, rows: Vec<ListingRow>) -> String {
-    match format {
-        ListingFormat::Text => {
-            let mut text = String::new();
-            for row in rows {
+/// The rows of a listing as text, which takes a fraction of the memory of their fields.
+#[derive(Default)]
+pub struct RenderedRows {
+    /// The rows that come before all others: a web page begins with the folders.
+    pub leading: String,
+    pub text: String,
+    pub count: u32,
+}
+
+impl RenderedRows {
+    /// The memory of the text.
+    pub fn bytes(&self) -> u64 {
+        (self.leading.len() + self.text.len()) as u64
+    }
+
+    /// Adds a row to the listing of an `account` or a `container`, as `kind` says.
+    pub fn push(&mut self, format: ListingFormat, kind: &str, row: ListingRow) {
+        let text = &mut self.text;
+        match format {
+            ListingFormat::Text => {
                 let (ListingRow::Entry(_, name, _) | ListingRow::Prefix(name)) = row;
-                text.push_str(&name);
-                text.push('\n');
+                text.extend([name.as_str(), "\n"]);
             }
-            text
+            ListingFormat::Json => {
+                let fields = match row {
+                    ListingRow::Entry(_, _, fields) => Value::Object(fields),
+                    ListingRow::Prefix(prefix) => json!({ "subdir": prefix }),
+                };
+                let separator = if self.count == 0 { "" } else { "," };
+                text.extend([separator, &fields.to_string()]);
+            }
+            ListingFormat::Xml => write_xml_row(text, kind, row),
         }
-        ListingFormat::Json => {
-            let fields = |row| match row {
-                ListingRow::Entry(_, _, fields) => Value::Object(fields),
-                ListingRow::Prefix(prefix) => json!({ "subdir": prefix }),
+        self.count += 1;
+    }
+
+    /// The whole listing. `name` is that of the account or container.
+    pub fn finish(self, format: ListingFormat, kind: &str, name: &str) -> String {
+        let (head, tail) = match format {
+            ListingFormat::Text => return self.text,
+            ListingFormat::Json => ("[".to_owned(), "]".to_owned()),
+            ListingFormat::Xml => {
+                let declaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>";
+                let name = escape_xml(name);
+                (format!("{declaration}\n<{kind} name=\"{name}\">"), format!("</{kind}>"))
+            }
+        };
+        self.between(&head, &tail)
+    }
+
+    /// The rows between a head and a tail, without a second copy of the text.
+    pub fn between(mut self, head: &str, tail: &str) -> String {
+        self.leading.insert_str(0, head);
+        self.text.insert_str(0, &self.leading);
+        self.text + tail
+    }
+}
+
+fn write_xml_row(xml: &mut String, kind: &str, row: ListingRow) {
+    match row {
+        ListingRow::Entry(XmlLayout { element, children }, _, fields) => {
+            let _ = write!(xml, "<{element}>");
+            for name in *children {
+                let text = match fields.get(*name) {
+                    Some(Value::String(text)) => escape_xml(text),
+                    Some(Value::Bool(true)) => "True".to_owned(),
+                    Some(Value::Bool(false)) => "False".to_owned(),
+                    Some(value) => value.to_string(),
+                    None => String::new(),
+                };
+                let _ = write!(xml, "<{name}>{text}</{name}>");
+            }
+            let _ = write!(xml, "</{element}>");
+        }
+        ListingRow::Prefix(prefix) => {
+            let prefix = escape_xml(&prefix);
+            let _ = match kind {
+                "account" => write!(xml, "<subdir name=\"{prefix}\"/>"),
+                _ => write!(xml, "<subdir name=\"{prefix}\"><name>{prefix}</name></subdir>"),
             };
-            Value::Array(rows.into_iter().map(fields).collect()).to_string()
-        }
-        ListingFormat::Xml => {
-            let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
-            let _ = write!(xml, "<{kind} name=\"{}\">", escape_xml(name));
-            for row in rows {
-                match row {
-                    ListingRow::Entry(XmlLayout { element, children }, _, fields) => {
-                        let _ = write!(xml, "<{element}>");
-                        for name in *children {
-                            let text = match fields.get(*name) {
-                                Some(Value::String(text)) => escape_xml(text),
-                                Some(Value::Bool(true)) => "True".to_owned(),
-                                Some(Value::Bool(false)) => "False".to_owned(),
-                                Some(value) => value.to_string(),
-                                None => String::new(),
-                            };
-                            let _ = write!(xml, "<{name}>{text}</{name}>");
-                        }
-                        let _ = write!(xml, "</{element}>");
-                    }
-                    ListingRow::Prefix(prefix) => {
-                        let prefix = escape_xml(&prefix);
-                        let _ = match kind {
-                            "account" => write!(xml, "<subdir name=\"{prefix}\"/>"),
-                            _ => write!(
-                                xml,
-                                "<subdir name=\"{prefix}\"><name>{prefix}</name></subdir>"
-                            ),
-                        };
-                    }
-                }
-            }
-            let _ = write!(xml, "</{kind}>");
-            xml
         }
     }
 }
@@ -375,6 +397,12 @@ mod tests {
     use super::*;
     use http::HeaderValue;
     use proptest::prelude::*;
+
+    fn render(format: ListingFormat, kind: &str, name: &str, rows: Vec<ListingRow>) -> String {
+        let mut rendered = RenderedRows::default();
+        rows.into_iter().for_each(|row| rendered.push(format, kind, row));
+        rendered.finish(format, kind, name)
+    }
 
     fn form(query: &str, accept: Option<&'static str>) -> Result<ListingFormat, u16> {
         let mut headers = HeaderMap::new();

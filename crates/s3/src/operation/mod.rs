@@ -107,6 +107,18 @@ impl Operation {
         }
     }
 
+    /// The most XML elements in its body.
+    pub fn max_body_elements(self) -> usize {
+        match self {
+            // Each of 10,000 parts has a number, an ETag and checksums.
+            Self::CompleteMultipartUpload => 100_000,
+            // Each of a thousand rules has a filter with tags, and transitions.
+            Self::PutSetting(_) => 100_000,
+            // Each of a thousand keys has a version and conditions.
+            _ => 10_000,
+        }
+    }
+
     /// Whether the body must come with `Content-MD5` or another checksum.
     ///
     /// AWS's SDKs send one with most bucket settings, but other clients omit it for policies, ACLs and websites. So it

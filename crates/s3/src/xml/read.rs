@@ -15,6 +15,12 @@ const MAX_NAME_BYTES: usize = 128;
 /// The largest valid request body lists 10,000 parts, with a few elements for each.
 const MAX_ELEMENTS: usize = 100_000;
 
+/// The memory of an element without its text: its name, and its place in a list that grows by doubling.
+const ELEMENT_BYTES: u64 = 192;
+
+/// The length of `<a/>`.
+const MIN_ELEMENT_BYTES: u64 = 4;
+
 /// The document parsed so far.
 #[derive(Default)]
 struct TreeBuilder {
@@ -29,6 +35,17 @@ impl XmlElement {
     /// Parses a document and returns its root.
     pub fn parse(bytes: &[u8]) -> Result<Self> {
         Self::parse_within(bytes, MAX_ELEMENTS, MAX_NAME_BYTES)
+    }
+
+    /// Like [`Self::parse`], for a document that cannot be valid with more than `max_elements` elements.
+    pub fn parse_up_to(bytes: &[u8], max_elements: usize) -> Result<Self> {
+        Self::parse_within(bytes, max_elements, MAX_NAME_BYTES)
+    }
+
+    /// The most memory that a document of `length` bytes and its tree take together.
+    pub fn memory_bytes(length: u64, max_elements: usize) -> u64 {
+        let elements = (length / MIN_ELEMENT_BYTES).min(max_elements as u64);
+        2 * length + elements * ELEMENT_BYTES
     }
 
     /// Parses another server's response. A listing with metadata has an element for each header of a thousand objects.

@@ -9,6 +9,7 @@ use crate::{
         large::segments::{ObjectSegment, SegmentChain},
         readable_data::{DataSource, DataStream, ReadableData},
         reader::{ResolveOptions, ResolvingReader},
+        shared::reservation::{LISTING_BYTES, PAGE_ENTRIES},
     },
 };
 use client::{
@@ -24,6 +25,9 @@ pub const HEADER: &str = "x-object-manifest";
 
 /// The page size for listing segments, the same as in Swift.
 const PAGE_SIZE: u32 = 10_000;
+
+/// The memory of a listed segment without its object's name: its other names at their longest, and its ETag.
+const SEGMENT_BYTES: u64 = 900;
 
 /// Where the segments are.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,9 +79,18 @@ pub async fn resolve_data(
         manifest,
         segment_options,
     };
-    let page = pages.list_page(None).await;
+    // A nested manifest, like a later page, is read while the response streams, and has to do with what is reserved.
+    let mut other_bytes = None;
+    if let Some(gateway) = reader.gateway.as_ref().filter(|_| options.depth == 0) {
+        let transfers = if options.read_data { 2 } else { 0 };
+        let transfer_bytes = gateway.transfer_bytes(Some(&object.entry.policy)).await;
+        other_bytes = Some(LISTING_BYTES + transfers * transfer_bytes);
+    }
     let (segments, next) =
-        page.map_err(|error| Error::SegmentListing(container, Box::new(error)))?;
+        pages.list_page(None, other_bytes).await.map_err(|error| match error {
+            Error::SlowDown => error,
+            error => Error::SegmentListing(container, Box::new(error)),
+        })?;
     let mut hash = Md5::new();
     for segment in &segments {
         hash.update(&segment.etag);
@@ -125,18 +138,29 @@ struct SegmentLister {
 }
 
 impl SegmentLister {
-    /// Lists one page of segments from `next`, and returns it with the next marker.
+    /// Lists one page of segments from `start`, and returns it with the next marker. With `other_bytes`, the
+    /// request's reservation grows to that much more than the page takes.
     async fn list_page(
         &self,
-        mut next: Option<PageMarker>,
+        start: Option<PageMarker>,
+        other_bytes: Option<u64>,
     ) -> Result<(Vec<ListedSegment>, Option<PageMarker>), Error> {
         let client = &self.reader.client;
-        let mut segments = Vec::new();
+        let mut segments = Vec::<ListedSegment>::new();
+        let mut next = start.clone();
         loop {
+            if let (Some(gateway), Some(other_bytes)) = (&self.reader.gateway, other_bytes) {
+                let names: usize =
+                    segments.iter().map(|segment| segment.object.as_str().len()).sum();
+                let bytes = names as u64 + segments.len() as u64 * SEGMENT_BYTES;
+                if !gateway.keep_list(&self.account, &mut segments, bytes, other_bytes).await? {
+                    next.clone_from(&start);
+                }
+            }
             let mut query = client
                 .list_objects(&self.account, &self.manifest.container)
                 .prefix(&self.manifest.prefix)
-                .limit(PAGE_SIZE - segments.len() as u32);
+                .limit(PAGE_ENTRIES.min(PAGE_SIZE - segments.len() as u32));
             if let Some(next) = next.take() {
                 query = query.resume(next);
             }
@@ -214,7 +238,7 @@ impl DataSource for PagedSegments {
         let rest = chain_pages(self.next.clone(), move |next| {
             let pages = pages.clone();
             async move {
-                let (segments, next) = pages.list_page(Some(next)).await?;
+                let (segments, next) = pages.list_page(Some(next), None).await?;
                 let segments = pages.concatenate(segments)?;
                 Ok((segments.read(0..segments.size())?, next))
             }

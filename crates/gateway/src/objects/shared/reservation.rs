@@ -3,8 +3,11 @@
 //! A request reserves its peak need, and holds it until the last byte of the response is sent. So a response
 //! that has started cannot fail for lack of memory at its next range or segment. Only nested manifests add to
 //! the reservation, because their size is not known in advance.
+//!
+//! No request waits for memory while it holds much. A long list grows its reservation without waiting, or starts again.
 
 use client::{AccountName, UserName};
+use model::cost;
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -14,14 +17,36 @@ use std::{
 use tokio::sync::OwnedSemaphorePermit;
 use transport::{AccountTag, Permit, Tenant};
 
-/// A download or a buffered body up to this size reserves nothing: its connection's buffers are larger.
+/// A download or other work up to this size reserves nothing: its connection's buffers are larger.
 pub const UNRESERVED_BYTES: u64 = 64 * 1024;
 
-/// The memory of a listing page of 1,000 entries, with its response.
-pub const LISTING_BYTES: u64 = 1 << 20;
+/// The most entries that a gateway asks for in one call. It reads a longer list in several.
+pub const PAGE_ENTRIES: u32 = 1000;
 
-/// The memory of a parsed document, as a multiple of its length.
+/// The memory of such a page with the longest names.
+pub const LISTING_BYTES: u64 = 4 << 20;
+
+/// The memory of a parsed manifest, as a multiple of its length.
 pub const PARSE_FACTOR: u64 = 4;
+
+/// The most names that a gateway deletes in one call.
+const BATCH_NAMES: u64 = 1000;
+
+/// A name in a bulk deletion, with its bucket or its version.
+const MAX_NAME_BYTES: u64 = 1300;
+
+/// The copies of such a name: in the call and its retry, on the wire, in the command, and in the audit trail.
+const NAME_COPIES: u64 = 8;
+
+/// What a gateway keeps for each name besides its text.
+const DELETION_BYTES: u64 = 1024;
+
+/// The memory of a bulk deletion of up to `names` names with up to `text_bytes` in all, without the request's body.
+pub fn deletion_bytes(names: u64, text_bytes: u64) -> u64 {
+    let names = names.min(BATCH_NAMES);
+    let text_bytes = text_bytes.min(names * MAX_NAME_BYTES);
+    cost::commands_bytes(names) + names * DELETION_BYTES + text_bytes * NAME_COPIES
+}
 
 /// The memory that a request has reserved.
 pub struct MemoryReservation {
@@ -43,17 +68,23 @@ impl MemoryReservation {
         !self.permits.lock().is_empty()
     }
 
+    /// Releases all but `bytes`, once the request holds nothing but its response.
+    pub fn shrink(&self, bytes: u64) {
+        let mut permits = self.permits.lock();
+        permits.retain(|depth, _| *depth == 0 && bytes > 0);
+        if let Some(permit) = permits.get_mut(&0) {
+            permit.shrink(bytes);
+        }
+    }
+
     pub(in crate::objects) fn tenant(
         &self,
         user: Option<&UserName>,
         owner: Option<&AccountName>,
     ) -> Tenant {
-        let tag = |account: &AccountName| AccountTag::of(account.as_str());
         match user {
-            Some(user) => {
-                Tenant::account(user.account().map_or_else(|| AccountTag::of(user.user()), tag))
-            }
-            None => Tenant::anonymous(self.remote, owner.map(tag).unwrap_or_default()),
+            Some(user) => Tenant::user(user),
+            None => Tenant::anonymous(self.remote, AccountTag::of_account(owner)),
         }
     }
 }

@@ -13,6 +13,7 @@ use crate::objects::{
     write_context::{ChangeContext, requested},
 };
 use client::{Changed, Container, MAX_PARTS, Part, PartsPage, Source, Upload, Which};
+use model::cost;
 use s3::object::completion::CompletedUpload;
 
 /// Stores a part from a source and its length, if that is known. `key` is the upload's data key.
@@ -47,6 +48,7 @@ pub async fn list_all_parts(
     upload: &Upload,
 ) -> Result<PartsPage, Error> {
     let (client, Container { account, name, .. }) = (access.client(), container);
+    access.gateway.reserve(Some(account), cost::parts_bytes(upload.parts)).await?;
     let (mut parts, mut after) = (Vec::new(), 0);
     loop {
         let mut page =

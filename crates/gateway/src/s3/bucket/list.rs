@@ -1,15 +1,15 @@
 //! ListBuckets.
 
 use crate::{
-    objects::{cluster_access::ClusterAccess, shared::reservation::LISTING_BYTES},
+    objects::{cluster_access::ClusterAccess, shared::reservation::PAGE_ENTRIES},
     s3::{
         call::S3Call,
         error::{Result, S3Result},
         health, response,
     },
 };
-use client::{AccountName, ContainerEntry};
-use futures::TryStreamExt;
+use client::{AccountName, ContainerEntry, ListedName};
+use model::cost;
 use s3::{
     Code,
     access::{AccessRequest, decide, shows_bucket},
@@ -27,8 +27,11 @@ const MAX_PAGE_SIZE: usize = 10_000;
 /// Maximum number of buckets for a client that does not paginate. It would mistake a page for the full list.
 const MAX_UNPAGED: usize = 100_000;
 
-/// A list up to this length reserves no memory, like a small download.
-const UNRESERVED_BUCKETS: usize = 512;
+/// The length of the first page, which reserves no memory, like a small download. Health checks list buckets.
+const UNRESERVED_BUCKETS: u32 = 100;
+
+/// The memory of a bucket in the list and in the response.
+const BUCKET_BYTES: u64 = 512;
 
 /// ListBuckets. By default, anonymous callers get an empty list.
 pub async fn list(call: &mut S3Call) -> S3Result {
@@ -96,22 +99,31 @@ async fn entries(call: &S3Call, account: &AccountName, max: usize) -> Result<Vec
             && (!is_filtered || shows_bucket(request.context, account, &entry.name))
     };
     let marker = call.query.get("continuation-token").map(listing::parse_token).transpose()?;
-    let list = access.client().list_containers(account).marker(marker.unwrap_or_default());
-    let mut containers = list.prefix(call.query.get("prefix").unwrap_or_default()).entries();
+    let start = (marker.unwrap_or_default(), None);
+    let mut next = Some(start.clone());
+    let mut limit = UNRESERVED_BUCKETS;
     let mut buckets = Vec::new();
-    while buckets.len() < max {
-        if buckets.len() >= UNRESERVED_BUCKETS && buckets.len().is_power_of_two() {
-            // Reserve enough memory to last until the list is twice as long.
-            let pages = (buckets.len() / UNRESERVED_BUCKETS) as u64;
-            call.gateway.reserve(Some(account), pages * LISTING_BYTES).await?;
+    while let Some(mut marker) = next.take_if(|_| buckets.len() < max) {
+        if limit > UNRESERVED_BUCKETS {
+            let bytes = buckets.len() as u64 * BUCKET_BYTES;
+            if !call
+                .gateway
+                .keep_list(account, &mut buckets, bytes, cost::page_bytes(limit))
+                .await?
+            {
+                marker = start.clone();
+            }
         }
-        match containers.try_next().await {
-            Ok(Some(entry)) if is_shown(&entry) => buckets.push(entry),
-            Ok(Some(_)) => {}
-            Ok(None) | Err(client::Error::NoSuchAccount(_)) => break,
-            Err(error) => return Err(error.into()),
-        }
+        let list = access.client().list_containers(account).resume(marker).limit(limit);
+        let page = match list.prefix(call.query.get("prefix").unwrap_or_default()).await {
+            Err(client::Error::NoSuchAccount(_)) => break,
+            page => page?,
+        };
+        buckets.extend(page.items.into_iter().filter_map(ListedName::entry).filter(is_shown));
+        next = page.next;
+        limit = PAGE_ENTRIES;
     }
+    buckets.truncate(max);
     let is_whole_list = !call.query.has("prefix") && !call.query.has("continuation-token");
     if is_filtered && is_whole_list && buckets.is_empty() {
         authorize()?;

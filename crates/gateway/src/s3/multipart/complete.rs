@@ -17,6 +17,7 @@ use crate::{
 };
 use client::{Changed, PartsPage, Upload};
 use http::HeaderMap;
+use model::cost;
 use s3::{
     Code,
     object::{
@@ -36,7 +37,8 @@ pub async fn complete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     call.authorize_write_conditions(bucket, &upload.object)?;
     check_customer_key(call, &upload)?;
     let headers = data_keys::response_headers(call, upload.protection.encryption.as_ref()).await?;
-    let document = call.read_xml().await?;
+    let parts_bytes = cost::parts_bytes(upload.parts);
+    let document = call.read_xml_for(&|_| parts_bytes).await?;
     let listed = completion::parse_parts(&document)?;
     for _ in 0..MAX_ATTEMPTS {
         let page = multipart::list_all_parts(&access, &bucket.container, &upload).await?;

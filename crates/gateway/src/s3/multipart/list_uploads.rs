@@ -75,7 +75,14 @@ async fn read(
             marker_upload,
             limit: params.limit - items.len() as u32,
         };
-        let page = access.client().list_uploads(bucket.account(), bucket.name(), query).await?;
+        let mut page = access.client().list_uploads(bucket.account(), bucket.name(), query).await?;
+        for item in &mut page.items {
+            // The response has no metadata, and a thousand uploads can have 64 MiB of it.
+            if let ListedName::Entry(upload) = item {
+                upload.description.properties.clear();
+                upload.description.tags.clear();
+            }
+        }
         items.extend(page.items);
         next = page.next;
     }

@@ -5,6 +5,7 @@ use crate::{
         archive::VersionArchive,
         audit_trail::{event_on, removed_version},
         cluster_access::ClusterAccess,
+        shared::reservation::deletion_bytes,
     },
     s3::{
         aliases::{Aliases, may_be_alias},
@@ -24,6 +25,8 @@ use s3::{
     xml::{XmlWriter, lossy},
 };
 
+const MIN_ITEM_BYTES: u64 = "<Object><Key>k</Key></Object>".len() as u64;
+
 /// An object, version or delete marker that the caller may delete.
 struct DeleteTarget {
     /// The index among the request's items.
@@ -36,7 +39,8 @@ struct DeleteTarget {
 
 /// Deletes up to a thousand objects or versions.
 pub async fn delete_many(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
-    let document = call.read_xml().await?;
+    let document =
+        call.read_xml_for(&|length| deletion_bytes(length / MIN_ITEM_BYTES, length)).await?;
     let DeleteObjectsBody { quiet, items } = DeleteObjectsBody::from_xml(&document)?;
     if items.iter().any(|item| call.loses_slashes(item.key)) {
         call.check_slashes_are_unambiguous(bucket).await?;

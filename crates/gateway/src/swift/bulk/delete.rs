@@ -7,7 +7,7 @@ use crate::{
         audit_trail::{outcome_of, removed_version},
         cluster_access::ClusterAccess,
         delete,
-        shared::reservation::PARSE_FACTOR,
+        shared::reservation::deletion_bytes,
     },
     swift::{
         access::action::SwiftAction,
@@ -33,9 +33,18 @@ const BATCH_SIZE: usize = 1000;
 /// The maximum line length, allowing for every byte to be percent-encoded.
 const MAX_LINE_BYTES: usize = 3 * (limits::CONTAINER_NAME_BYTES + limits::OBJECT_NAME_BYTES + 2);
 
+/// The shortest line that names an object.
+const MIN_LINE_BYTES: u64 = "c/o\n".len() as u64;
+
+/// The memory of a name in the list, besides its text.
+const LINE_OVERHEAD_BYTES: u64 = 64;
+
 /// Handles `?bulk-delete`. The body lists objects and containers, one per line.
 pub async fn delete(mut call: SwiftCall) -> SwiftResult {
     let format = report::accepted_format(&call.headers)?;
+    // Before the response starts, so that a rejection has a status that clients retry.
+    let length = declared_length(&call).ok().flatten();
+    call.reserve(memory_bytes(length.unwrap_or(u64::MAX))).await?;
     let work = async move {
         let names = read_names(&mut call).await;
         let mut deleter = BulkDeleter::new(&call);
@@ -51,13 +60,19 @@ pub async fn delete(mut call: SwiftCall) -> SwiftResult {
     Ok(report::keep_alive_response(StatusCode::OK, format, false, work).await)
 }
 
+/// The memory of a request whose body has `length` bytes: the list of names, and one batch.
+fn memory_bytes(length: u64) -> u64 {
+    let length = length.min((limits::BULK_DELETES * MAX_LINE_BYTES) as u64);
+    let names = (length / MIN_LINE_BYTES).min(limits::BULK_DELETES as u64);
+    length + names * LINE_OVERHEAD_BYTES + deletion_bytes(names, length)
+}
+
 /// Reads the names to delete from the request body.
 async fn read_names(call: &mut SwiftCall) -> Result<Vec<String>, SwiftError> {
     if call.header("content-type").is_some_and(|kind| !kind.starts_with("text/plain")) {
         return Err(SwiftError::new(StatusCode::NOT_ACCEPTABLE));
     }
-    let max = (limits::BULK_DELETES * MAX_LINE_BYTES) as u64;
-    call.reserve(declared_length(call)?.unwrap_or(max).min(max) * PARSE_FACTOR).await?;
+    declared_length(call)?;
     let mut frames = call.body.frames();
     let mut lines = LineParser::default();
     while let Some(bytes) = frames.next().await {

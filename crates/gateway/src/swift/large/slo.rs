@@ -28,7 +28,7 @@ use crate::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use client::{Description, Notes};
-use futures::{FutureExt, StreamExt, future::BoxFuture};
+use futures::{FutureExt, StreamExt};
 use http::{HeaderMap, StatusCode};
 use md5::{Digest, Md5};
 use serde_json::Value;
@@ -36,6 +36,21 @@ use std::collections::BTreeMap;
 
 /// The number of concurrent segment look-ups.
 const MAX_CONCURRENT_LOOKUPS: usize = 8;
+
+/// The shortest description of an object segment.
+const MIN_SEGMENT_BYTES: u64 = r#"{"path":"c/o"},"#.len() as u64;
+
+/// The memory of a segment besides its text: the result of its look-up, and its entry in the stored manifest.
+const SEGMENT_BYTES: u64 = 4096;
+
+/// The memory of the look-ups, and of the upload of a short manifest.
+const BASE_BYTES: u64 = 512 * 1024;
+
+/// The memory of the upload of a manifest of `length` bytes.
+fn upload_bytes(length: u64) -> u64 {
+    let segments = (length / MIN_SEGMENT_BYTES).min(limits::MANIFEST_SEGMENTS as u64);
+    BASE_BYTES + length * PARSE_FACTOR + segments * SEGMENT_BYTES
+}
 
 /// Rejects a plain upload with `X-Static-Large-Object`, which clients send when they copy all headers.
 ///
@@ -92,7 +107,7 @@ pub async fn put(mut call: SwiftCall, access: ClusterAccess) -> SwiftResult {
         let text = format!("Manifest File > {} bytes", limits::MANIFEST_BYTES);
         return Err(SwiftError::with_message(StatusCode::PAYLOAD_TOO_LARGE, text));
     }
-    call.reserve(length * PARSE_FACTOR).await?;
+    call.reserve(upload_bytes(length)).await?;
     let body = call.body.collect(limits::MANIFEST_BYTES).await?;
     let path = format!("{}/{}", call.container()?, call.object()?);
     let segments = parse(&body, &path)?;
@@ -180,6 +195,7 @@ async fn store(
     }
     let manifest = serde_json::to_vec(&entries)
         .map_err(|_| SwiftError::new(StatusCode::INTERNAL_SERVER_ERROR))?;
+    drop(entries);
     description.properties.insert(properties::internal_key(PROPERTY), format!("{etag} {size}"));
     description.notes = Notes { bytes: Some(size), etag: Some(etag.clone()), link: false };
     let upload = ObjectUpload {
@@ -231,18 +247,15 @@ async fn validate_segments(
         .collect();
     paths.sort();
     paths.dedup();
-    let mut lookups: Vec<BoxFuture<'static, (String, Result<SegmentInfo, SwiftError>)>> =
-        Vec::new();
-    for path in paths {
+    let reader = reader.clone();
+    let lookups = paths.into_iter().map(move |path: String| {
         let (reader, manifest) = (reader.clone(), manifest.clone());
-        lookups.push(
-            async move {
-                let head = look_up_segment(&reader, &path, &manifest).await;
-                (path, head)
-            }
-            .boxed(),
-        );
-    }
+        async move {
+            let head = look_up_segment(&reader, &path, &manifest).await;
+            (path, head)
+        }
+        .boxed()
+    });
     let lookups = futures::stream::iter(lookups).buffer_unordered(MAX_CONCURRENT_LOOKUPS);
     let infos: BTreeMap<String, Result<SegmentInfo, SwiftError>> = lookups.collect().await;
     let last = segments.len().saturating_sub(1);

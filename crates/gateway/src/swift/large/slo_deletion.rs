@@ -7,9 +7,10 @@ use crate::{
         cluster_access::ClusterAccess,
         large::{
             segments::MAX_NESTING,
-            slo::{SloEntry, SloSummary, read_entries},
+            slo::{MAX_SEGMENTS, MAX_STORED_BYTES, SloEntry, SloSummary, read_entries},
         },
         reader::{ResolveOptions, ResolvedObject, ResolvingReader},
+        shared::reservation::{PARSE_FACTOR, deletion_bytes},
     },
     swift::{
         bulk::{delete::BulkDeleter, report},
@@ -37,6 +38,10 @@ pub async fn delete(call: SwiftCall, access: ClusterAccess, which: Which) -> Swi
         ManifestDeletion::find(&access.reader, call.address()?.full_name(), which, 0).await;
     // The lock is checked before the response starts, because many clients read only the status and not the report.
     manifest.check_lock(call.now())?;
+    if let Ok(resolved) = &manifest.resolved {
+        let length = resolved.data.size.min(MAX_STORED_BYTES);
+        call.reserve(length * PARSE_FACTOR + deletion_bytes(MAX_SEGMENTS as u64, length)).await?;
+    }
     let work = async move {
         let mut deleter = BulkDeleter::new(&call);
         manifest.delete(&mut deleter, &access.reader, call.now()).await;

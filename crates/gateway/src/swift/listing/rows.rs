@@ -2,26 +2,29 @@
 
 use crate::{
     http::time,
-    objects::cluster_access::ClusterAccess,
+    objects::{cluster_access::ClusterAccess, shared::reservation::PAGE_ENTRIES},
     swift::{
         call::SwiftCall,
         error::SwiftError,
-        listing::{ListingRow, SwiftListParams, needs_properties, object_row, version_row},
+        listing::{
+            ListingRow, RenderedRows, SwiftListParams, needs_properties, object_row, version_row,
+        },
         versions::NULL,
     },
 };
 use client::{Container, ListedName, Listing, ObjectEntry, Version};
+use model::cost;
 
-/// Reads the entries of a container that match the parameters.
+/// Reads the entries of a container that match the parameters, and adds each to the result with `push`.
 pub async fn rows(
     call: &SwiftCall,
     access: &ClusterAccess,
     params: &SwiftListParams,
     versions: bool,
-) -> Result<Vec<ListingRow>, SwiftError> {
+    push: &(dyn Fn(&mut RenderedRows, ListingRow) + Sync),
+) -> Result<RenderedRows, SwiftError> {
     let account = &call.target.account;
     let container = call.gateway.existing_container(&account.name, call.container()?).await?;
-    call.reserve(params.memory_bytes()).await?;
     let row = |entry: &ObjectEntry| match versions {
         true => version_row(entry, account),
         false => object_row(entry, account, &container),
@@ -40,30 +43,43 @@ pub async fn rows(
         }
         None => None,
     };
-    let mut rows = Vec::new();
-    let mut next = after.map(|version| (params.marker.clone(), Some(version)));
-    while rows.len() < params.limit as usize {
-        let limit = params.limit - rows.len() as u32;
-        let query = |properties| page(call, access, params, limit, &next, versions, properties);
-        let mut page = query(false).await?;
-        // Symlink targets are properties, which most listings do not need to fetch.
+    let start = after.map(|version| (params.marker.clone(), Some(version)));
+    let mut next = start.clone();
+    let mut rows = RenderedRows::default();
+    // Symlink targets are properties, which most listings do not need to fetch.
+    let mut with_properties = false;
+    while rows.count < params.limit {
+        let limit = PAGE_ENTRIES.min(params.limit - rows.count);
+        let page_bytes = match with_properties {
+            true => cost::page_with_metadata_bytes(limit),
+            false => cost::page_bytes(limit),
+        };
+        let bytes = rows.bytes();
+        if !call.gateway.keep_list(&account.name, &mut rows, bytes, page_bytes).await? {
+            next.clone_from(&start);
+            continue;
+        }
+        let page = page(call, access, params, limit, &next, versions, with_properties).await?;
         let lacks_properties = |item: &ListedName<ObjectEntry>| match item {
             ListedName::Entry(entry) => needs_properties(entry),
             ListedName::Prefix(_) => false,
         };
-        if page.items.iter().any(lacks_properties) {
-            page = query(true).await?;
+        if !with_properties && page.items.iter().any(lacks_properties) {
+            with_properties = true;
+            continue;
         }
         for item in page.items {
             match item {
                 ListedName::Entry(entry) if params.path && entry.name.as_str() == params.prefix => {
                 }
-                ListedName::Entry(entry) => rows.push(row(&entry)),
+                ListedName::Entry(entry) => push(&mut rows, row(&entry)),
                 ListedName::Prefix(name) if params.path && !params.is_between(&name) => {}
                 ListedName::Prefix(name) if params.path => {
-                    rows.extend(exact_entry(call, access, &container, &name).await?)
+                    if let Some(row) = exact_entry(call, access, &container, &name).await? {
+                        push(&mut rows, row);
+                    }
                 }
-                ListedName::Prefix(prefix) => rows.push(ListingRow::Prefix(prefix)),
+                ListedName::Prefix(prefix) => push(&mut rows, ListingRow::Prefix(prefix)),
             }
         }
         next = page.next;

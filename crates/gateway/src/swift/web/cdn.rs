@@ -19,7 +19,7 @@ use crate::{
         audit_lines,
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
-        listing::{ListingFormat, ListingRow, XmlLayout, render},
+        listing::{ListingFormat, ListingRow, RenderedRows, XmlLayout},
         path::{SwiftAccount, SwiftTarget},
         response::{empty, finalize},
         web::{cors, staticweb},
@@ -350,10 +350,10 @@ async fn list(call: &SwiftCall) -> SwiftResult {
     let max = crate::swift::limits::LISTING as usize;
     let limit = call.query.non_empty("limit").and_then(|text| text.parse::<usize>().ok());
     let limit = limit.unwrap_or(max).min(max);
-    let mut listed = Vec::new();
+    let mut listed = RenderedRows::default();
     let keys = record.iter().flat_map(|account| account.properties.keys());
     for name in keys.filter_map(|key| key.strip_prefix(&prefix)) {
-        if listed.len() >= limit || end.is_some_and(|end| name >= end) {
+        if listed.count as usize >= limit || end.is_some_and(|end| name >= end) {
             break;
         }
         let Some(name) = name.parse::<ContainerName>().ok().filter(|n| n.as_str() > marker) else {
@@ -362,13 +362,13 @@ async fn list(call: &SwiftCall) -> SwiftResult {
         let record = call.gateway.container(call.account(), &name).await?;
         let settings = record.and_then(|record| CdnSettings::of(&record.properties));
         if let Some(settings) = settings.filter(|settings| settings.enabled || !enabled_only) {
-            listed.push(row(call, &name, &settings));
+            listed.push(format, "account", row(call, &name, &settings));
         }
     }
-    if listed.is_empty() && format == ListingFormat::Text {
+    if listed.count == 0 && format == ListingFormat::Text {
         return Ok(empty(StatusCode::NO_CONTENT));
     }
-    let text = render(format, "account", &call.target.account.to_string(), listed);
+    let text = listed.finish(format, "account", &call.target.account.to_string());
     let mut response = Response::new(full_body(text));
     format.write_headers(response.headers_mut());
     Ok(response)

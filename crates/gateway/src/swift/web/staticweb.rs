@@ -13,7 +13,7 @@ use crate::{
         call::SwiftCall,
         dispatch::handle_call,
         error::{SwiftError, SwiftResult},
-        listing::{ListingRow, SwiftListParams, escape_xml, rows::rows},
+        listing::{ListingRow, RenderedRows, SwiftListParams, escape_xml, rows::rows},
         path::SwiftTarget,
         response::{empty, remove_cache_headers},
     },
@@ -24,6 +24,9 @@ use model::Action;
 use serde_json::{Map, Value};
 use std::fmt::Write;
 use transport::{Body, full_body};
+
+/// An empty cell of a listing.
+const BLANK: &str = "&nbsp;";
 
 /// The default media type of directory marker objects.
 const DIRECTORY: &str = "application/directory";
@@ -156,11 +159,11 @@ async fn serve_object(call: SwiftCall, site: &StaticWebSettings) -> SwiftResult 
         ..SwiftListParams::parse(&Query::default())?
     };
     let listed = match authorize_list(&call, &params.prefix).await {
-        Ok(access) => rows(&call, &access, &params, false).await,
+        Ok(access) => rows(&call, &access, &params, false, &|rows, _| rows.count += 1).await,
         Err(error) => Err(error),
     };
     match listed {
-        Ok(rows) if !rows.is_empty() => Ok(redirect_with_slash(&call)),
+        Ok(rows) if rows.count > 0 => Ok(redirect_with_slash(&call)),
         _ => error_page(&call, site, SwiftError::not_found()).await,
     }
 }
@@ -272,7 +275,7 @@ async fn list(
         let text = "<h1>Web Listing Disabled</h1><p>The owner of this web site has disabled web \
             listing.</p><p>If you are the owner of this web site, you can enable web listing by \
             setting X-Container-Meta-Web-Listings.</p>";
-        let page = document(site, &label, prefix, text);
+        let page = document(site, &label, prefix, text.to_owned());
         let error = SwiftError::page(StatusCode::NOT_FOUND, page);
         return error_page(call, site, error).await;
     }
@@ -285,11 +288,12 @@ async fn list(
         delimiter: "/".to_owned(),
         ..SwiftListParams::parse(&Query::default())?
     };
-    let rows = rows(call, &access, &params, false).await?;
-    if !prefix.is_empty() && rows.is_empty() {
+    let push = |rows: &mut RenderedRows, row| push_row(rows, prefix, signed, &row);
+    let rows = rows(call, &access, &params, false, &push).await?;
+    if !prefix.is_empty() && rows.count == 0 {
         return error_page(call, site, SwiftError::not_found()).await;
     }
-    let page = document(site, &label, prefix, &table(&label, prefix, &rows, signed));
+    let page = document(site, &label, prefix, table(&label, prefix, rows, signed));
     let mut response = Response::new(full_body(page));
     let kind = HeaderValue::from_static("text/html; charset=UTF-8");
     response.headers_mut().insert(header::CONTENT_TYPE, kind);
@@ -305,7 +309,7 @@ fn label(call: &SwiftCall, site: &StaticWebSettings) -> String {
     }
 }
 
-fn document(site: &StaticWebSettings, label: &str, prefix: &str, body: &str) -> String {
+fn document(site: &StaticWebSettings, label: &str, prefix: &str, mut body: String) -> String {
     let style = match &site.css {
         Some(css) => {
             let absolute = is_absolute(css);
@@ -316,10 +320,13 @@ fn document(site: &StaticWebSettings, label: &str, prefix: &str, body: &str) -> 
         None => STYLE.to_owned(),
     };
     let label = escape_xml(label);
-    format!(
+    let head = format!(
         "<!DOCTYPE html>\n<html>\n <head>\n  <title>Listing of {label}</title>\n  {style}\n \
-         </head>\n <body>\n{body}\n </body>\n</html>\n"
-    )
+         </head>\n <body>\n"
+    );
+    // The body can have many megabytes, and is not copied.
+    body.insert_str(0, &head);
+    body + "\n </body>\n</html>\n"
 }
 
 /// Whether a style sheet is a URL or an absolute path, instead of an object in the container.
@@ -333,37 +340,30 @@ fn link(name: &str, is_url: bool) -> String {
     if is_url { escaped.replacen("%3A", ":", 1) } else { escaped }
 }
 
-fn table(label: &str, prefix: &str, rows: &[ListingRow], signed: &PrefixScope) -> String {
-    let mut page = format!(
+fn table(label: &str, prefix: &str, rows: RenderedRows, signed: &PrefixScope) -> String {
+    let mut head = format!(
         "  <h1 id=\"title\">Listing of {}</h1>\n  <table id=\"listing\">\n   <tr id=\"heading\">\n    \
          <th class=\"colname\">Name</th>\n    <th class=\"colsize\">Size</th>\n    \
          <th class=\"coldate\">Date</th>\n   </tr>\n",
         escape_xml(label)
     );
-    let mut row = |id: &str, href: &str, name: &str, size: &str, date: &str| {
-        let _ = writeln!(
-            page,
-            "   <tr {id}>\n    <td class=\"colname\"><a href=\"{href}\">{}</a></td>\n    \
-             <td class=\"colsize\">{size}</td>\n    <td class=\"coldate\">{date}</td>\n   </tr>",
-            escape_xml(name)
-        );
-    };
-    let query = escape_xml(&signed.query);
-    let href = |name: &str| format!("{}{query}", href(name));
-    let blank = "&nbsp;";
     let parent = prefix.strip_suffix('/').unwrap_or(prefix);
     let parent = &parent[..parent.rfind('/').map_or(0, |at| at + 1)];
     if !prefix.is_empty() && parent.starts_with(&signed.prefix) {
-        row("id=\"parent\" class=\"item\"", &href("../"), "../", blank, blank);
+        write_row(&mut head, signed, "id=\"parent\" class=\"item\"", "../", BLANK, BLANK);
     }
-    for item in rows {
-        if let ListingRow::Prefix(name) = item {
+    rows.between(&head, "  </table>")
+}
+
+/// Adds a row to the table. Folders come first.
+fn push_row(rows: &mut RenderedRows, prefix: &str, signed: &PrefixScope, row: &ListingRow) {
+    rows.count += 1;
+    match row {
+        ListingRow::Prefix(name) => {
             let name = name.strip_prefix(prefix).unwrap_or(name);
-            row("class=\"item subdir\"", &href(name), name, blank, blank);
+            write_row(&mut rows.leading, signed, "class=\"item subdir\"", name, BLANK, BLANK);
         }
-    }
-    for entry in rows {
-        if let ListingRow::Entry(_, name, fields) = entry {
+        ListingRow::Entry(_, name, fields) => {
             let name = name.strip_prefix(prefix).unwrap_or(name);
             let text = |key: &str| fields.get(key).and_then(Value::as_str).unwrap_or_default();
             let kinds: Vec<_> = text("content_type")
@@ -374,11 +374,27 @@ fn table(label: &str, prefix: &str, rows: &[ListingRow], signed: &PrefixScope) -
             let date =
                 text("last_modified").split('.').next().unwrap_or_default().replace('T', " ");
             let id = format!("class=\"item {}\"", kinds.join(" "));
-            row(&id, &href(name), name, &size(fields), &date);
+            write_row(&mut rows.text, signed, &id, name, &size(fields), &date);
         }
     }
-    page.push_str("  </table>");
-    page
+}
+
+fn write_row(
+    page: &mut String,
+    signed: &PrefixScope,
+    id: &str,
+    name: &str,
+    size: &str,
+    date: &str,
+) {
+    let _ = writeln!(
+        page,
+        "   <tr {id}>\n    <td class=\"colname\"><a href=\"{}{}\">{}</a></td>\n    \
+         <td class=\"colsize\">{size}</td>\n    <td class=\"coldate\">{date}</td>\n   </tr>",
+        href(name),
+        escape_xml(&signed.query),
+        escape_xml(name)
+    );
 }
 
 /// A relative link to a name. A leading slash must not make it absolute.
@@ -409,6 +425,12 @@ mod tests {
     use super::*;
     use crate::swift::listing::OBJECT;
     use proptest::prelude::*;
+
+    fn table(label: &str, prefix: &str, rows: &[ListingRow], signed: &PrefixScope) -> String {
+        let mut rendered = RenderedRows::default();
+        rows.iter().for_each(|row| push_row(&mut rendered, prefix, signed, row));
+        super::table(label, prefix, rendered, signed)
+    }
 
     #[test]
     fn sizes_are_formatted_with_units() {
@@ -462,7 +484,7 @@ mod tests {
             ("/a\"b.css", "\"/a%22b.css\""),
             ("http://h/a.css", "\"http://h/a.css\""),
         ] {
-            let page = document(&site(css), "l", "x/y/", "");
+            let page = document(&site(css), "l", "x/y/", String::new());
             assert!(page.contains(&format!("href={href}")), "{page}");
         }
     }
@@ -475,12 +497,12 @@ mod tests {
             let rows = [ListingRow::Prefix(format!("{prefix}{name}")), ListingRow::Entry(&OBJECT, name.clone(), fields)];
             let site = StaticWebSettings { css: Some(name.clone()), ..StaticWebSettings::of(&Properties::new()) };
             let signed = PrefixScope { query: name.clone(), ..PrefixScope::default() };
-            let page = document(&site, &name, &prefix, &table(&name, &prefix, &rows, &signed));
+            let page = document(&site, &name, &prefix, table(&name, &prefix, &rows, &signed));
             let harmless = StaticWebSettings { css: Some("x".into()), ..StaticWebSettings::of(&Properties::new()) };
             let fields = [("content_type", Value::from("x"))].map(|(n, v)| (n.to_owned(), v));
             let rows = [ListingRow::Prefix("x".into()), ListingRow::Entry(&OBJECT, "x".into(), fields.into_iter().collect())];
             let parent = if prefix.is_empty() { "" } else { "x" };
-            let other = document(&harmless, "x", parent, &table("x", parent, &rows, &PrefixScope::default()));
+            let other = document(&harmless, "x", parent, table("x", parent, &rows, &PrefixScope::default()));
             for mark in ['<', '>', '"'] {
                 prop_assert_eq!(page.matches(mark).count(), other.matches(mark).count(), "{}", page);
             }
