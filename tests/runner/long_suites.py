@@ -125,6 +125,7 @@ SUITES = {
     "growth": [Step("python released/reencoding.py growth")],
     "load": [pytest("swift/test_reallife.py", "-s", variables=FULL_SIZE)],
     "crowd": full_size("rights/test_crowds.py rights/test_growth.py"),
+    "memory": [Step("python faults/memory/main.py", "python root curl")],
     "activity": full_size("operating/test_activity_bounds.py operating/test_trace.py"),
     "space": full_size("operating/test_space.py"),
     "api": [Step(f"{PYTHON} released/api.py", "git", dict)],
