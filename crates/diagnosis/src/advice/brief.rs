@@ -46,11 +46,13 @@ impl BriefReport {
             matches!(warning, Warning::MetadataCopies { further_disks: 0.., .. })
         };
         let is_about_secret = |warning: &&Warning| matches!(warning, Warning::SecretShares { .. });
+        let up = survey.volumes().filter(|volume| volume.liveness == Liveness::Up);
+        let capacity = model::Capacity::of(up.filter(|volume| !survey.is_drained_trial(volume)));
         Self {
             disks,
             secret: report.warnings.iter().find(is_about_secret).map(Warning::note),
-            capacity: working_volumes(survey).map(|it| it.capacity).fold(0, u64::saturating_add),
-            free: working_volumes(survey).map(|it| it.free).fold(0, u64::saturating_add),
+            capacity: capacity.total,
+            free: capacity.free,
             losses_survived: (report.health.is_readable() && !may_lack_objects).then_some(losses),
             safety: is_intact.then(|| safety_note(survey, report, disks, losses)),
             repairs: repairs_note(report),

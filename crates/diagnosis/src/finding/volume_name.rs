@@ -66,14 +66,22 @@ impl VolumeName {
     }
 }
 
-/// Whether a volume is on the disk of a `working` one. For a volume that is down, the last report on its disk counts.
+/// Whether a volume is on the disk of a `working` one. If that is in doubt, no disk is to be pulled.
 fn may_share_disk(volume: &Volume, working: &Volume) -> bool {
+    if volume.liveness == Liveness::Up {
+        return volume.disk().is_some() && volume.disk() == working.disk();
+    }
     let (Some(own), Some(other)) = (&volume.standing.drive, &working.standing.drive) else {
         return false;
     };
     // The kernel hands the name of a dead disk to another one.
-    let is_name_reused = volume.liveness == Liveness::Down && own.serial != other.serial;
-    !is_name_reused && !own.device.is_empty() && own.device == other.device
+    if own.serial != other.serial {
+        return false;
+    }
+    match &volume.vitals.disk {
+        Some(last_reported) => working.disk() == Some(last_reported.as_str()),
+        None => !own.serial.is_empty() || (!own.device.is_empty() && own.device == other.device),
+    }
 }
 
 impl Vacancy {

@@ -14,6 +14,7 @@ fn server(count: u32, disk_of: fn(u32) -> u32) -> ClusterMap {
             serial: format!("ZA{}", disk_of(id)),
             ..Drive::default()
         });
+        volume.vitals.disk = Some(format!("sd{}", disk_of(id)));
         volume
     };
     ClusterMap { volumes: (1..=count).map(volume).collect(), ..map() }
