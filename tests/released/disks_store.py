@@ -25,7 +25,7 @@ from store import Answers, content, expect_answers, expect_highest_level, unpack
 from support.daemon import Daemon
 from support.mounted_disks import MountedDisks
 from support.server import Server
-from support.waiting import wait_until
+from support.waiting import expect, wait_until
 
 DISKS = 4
 # Encrypted objects do not compress, so they are short. With this limit, the longer ones still get chunks.
@@ -71,14 +71,17 @@ class Machine(Server):
         wait_until("the other disks have copies of the metadata", lambda: copies() >= wanted, pause=0.5)
 
     def lose_metadata(self) -> None:
-        """Of a system disk, only the secret was saved."""
+        """The secret on that disk is lost too."""
         if self.is_minio:
             self.disks.destroy(self.disks.paths[0])
-            return
-        secret = shutil.move(self.data / "secret", self.disks.root)
-        shutil.rmtree(self.data)
-        self.data.mkdir()
-        shutil.move(secret, self.data)
+        else:
+            shutil.rmtree(self.data)
+
+    def expect_no_disk_to_have(self, secret: Path) -> None:
+        text = secret.read_bytes().strip()
+        files = (file for disk in self.disks.paths for file in disk.rglob("*") if file.is_file())
+        whole = [str(file) for file in files if text in file.read_bytes()]
+        expect(not whole, f"the whole secret is still in {whole}")
 
 
 @contextlib.contextmanager
@@ -129,13 +132,14 @@ def make(binary: str, archive: str) -> None:
             # A change of users is copied before its reply, whatever the lag of the copies.
             machine.cli("user", "create", "acme:last", "--role", "reader")
             answers = look(machine)
-        ignore = shutil.ignore_patterns("device-of-*")
+        ignore = shutil.ignore_patterns("device-*")
         pack_servers(archive, str(shutil.copytree(machine.disks.root, f"{scratch}/store", True, ignore)), answers)
 
 
 def check(binary: str, archive: str) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         before = unpack(archive, scratch)
+        secret = min(Path(scratch).rglob("secret"))
         with new_machine(binary, archive, f"{scratch}/store") as machine:
             with machine.running():
                 expect_highest_level(machine)
@@ -143,13 +147,19 @@ def check(binary: str, archive: str) -> None:
                 machine.wait_for_copies()
                 put_objects(machine, "new")
                 upgraded = look(machine)
+            machine.expect_no_disk_to_have(secret)
             machine.lose_metadata()
             with machine.running():
                 expect_answers(upgraded, look(machine), "the metadata was lost after the upgrade")
         with new_machine(binary, archive, f"{scratch}/store") as machine:
             machine.lose_metadata()
+            if not machine.is_minio:
+                # Release 0.5 left it to the operator to save the secret.
+                machine.data.mkdir()
+                shutil.copy(secret, machine.data)
             with machine.running():
                 expect_answers(before, look(machine), "the metadata was lost before the upgrade")
+            machine.expect_no_disk_to_have(secret)
     print("the store answers as before, also from the copies of its metadata")
 
 
