@@ -45,7 +45,14 @@ fn bytes_on_disk(path: &Path) -> u64 {
 fn any_file_has(path: &Path, part: &[u8]) -> bool {
     match fs::read_dir(path) {
         Ok(mut entries) => entries.any(|entry| any_file_has(&entry.unwrap().path(), part)),
-        Err(_) => fs::read(path).unwrap_or_default().windows(part.len()).any(|at| at == part),
+        Err(_) => {
+            // A journal is sparse beyond this, and has 64 MiB.
+            let mut bytes = Vec::new();
+            if let Ok(file) = fs::File::open(path) {
+                std::io::Read::read_to_end(&mut std::io::Read::take(file, 1 << 20), &mut bytes).unwrap();
+            }
+            bytes.windows(part.len()).any(|at| at == part)
+        }
     }
 }
 
