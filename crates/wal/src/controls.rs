@@ -3,8 +3,9 @@
 use std::io;
 use std::sync::{OnceLock, atomic::AtomicU64};
 
-/// Frees emergency space on the log's disk. It runs on the writer, and may block.
-pub type SpaceRelease = Box<dyn Fn() + Send + Sync>;
+/// Frees emergency space on the log's disk, or waits for some. Gets the number of a write's failed attempts, and returns
+/// whether to make another. It runs on the writer, and may block.
+pub type SpaceRelease = Box<dyn Fn(u64) -> bool + Send + Sync>;
 
 pub(crate) struct WriterControls {
     /// The size that the caller wants the files to stay below.
@@ -25,15 +26,17 @@ impl Default for WriterControls {
 }
 
 impl WriterControls {
-    /// Runs a change of a file. If the disk is full, frees the emergency space and runs the change once more. Never pass
-    /// a sync: its second attempt can report success for pages that were dropped.
+    /// Runs a change of a file, and repeats it on a full disk for as long as the [`SpaceRelease`] says. Never pass a
+    /// sync: its second attempt can report success for pages that were dropped.
     pub(crate) fn retry_if_full<T>(&self, change: impl Fn() -> io::Result<T>) -> io::Result<T> {
-        match (change(), self.release_space.get()) {
-            (Err(error), Some(release_space)) if disk::is_full(&error) => {
-                release_space();
-                change()
+        let mut failures = 0;
+        loop {
+            let result = change();
+            failures += 1;
+            let is_full = result.as_ref().is_err_and(disk::is_full);
+            if !is_full || !self.release_space.get().is_some_and(|release| release(failures)) {
+                return result;
             }
-            (result, _) => result,
         }
     }
 }

@@ -267,7 +267,7 @@ impl Wal {
         self.shared.delays_commits.store(delays, Relaxed);
     }
 
-    /// Sets the function that frees emergency space. A write that finds the disk full calls it, and is repeated once.
+    /// Sets the function that frees emergency space. A write that finds the disk full calls it.
     /// Only the first function counts.
     pub fn set_space_release(&self, release: SpaceRelease) {
         self.controls.release_space.get_or_init(|| release);

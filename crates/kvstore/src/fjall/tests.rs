@@ -49,7 +49,8 @@ fn any_file_has(path: &Path, part: &[u8]) -> bool {
             // A journal is sparse beyond this, and has 64 MiB.
             let mut bytes = Vec::new();
             if let Ok(file) = fs::File::open(path) {
-                std::io::Read::read_to_end(&mut std::io::Read::take(file, 1 << 20), &mut bytes).unwrap();
+                std::io::Read::read_to_end(&mut std::io::Read::take(file, 1 << 20), &mut bytes)
+                    .unwrap();
             }
             bytes.windows(part.len()).any(|at| at == part)
         }

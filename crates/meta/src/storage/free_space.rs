@@ -45,6 +45,11 @@ const RESERVE_INODES: u64 = 512;
 /// Free inodes below which no command is accepted.
 const MIN_FREE_INODES: u64 = 64;
 
+/// A disk is being filled for [`FILLING_TIME`] after it has lost this much free space between two measurements.
+const FILLING_BYTES: u64 = 8 << 20;
+
+const FILLING_TIME: Duration = Duration::from_secs(3);
+
 fn min_free_bytes(reserve_bytes: u64) -> u64 {
     MIN_FREE_BYTES.min(reserve_bytes / MIN_FREE_DIVISOR)
 }
@@ -92,6 +97,8 @@ pub struct SpaceMonitor {
     measuring: tokio::sync::Mutex<()>,
     /// When a write was last rejected for lack of space, on this disk or on volumes.
     last_rejection: Mutex<Option<Instant>>,
+    /// When a measurement last found [`FILLING_BYTES`] less free space than the one before.
+    last_drop: Mutex<Option<Instant>>,
     /// The size of the log above which it takes no inline data.
     pub max_log_bytes: AtomicU64,
     /// Whether the node holds space that it frees by itself when the store is full.
@@ -102,11 +109,7 @@ impl SpaceMonitor {
     /// Watches the data directory that holds `wal`.
     pub fn new(node: NodeId, config: &Config, wal: Wal, ballast: Option<Ballast>) -> Self {
         if let Some(ballast) = ballast.clone() {
-            wal.set_space_release(Box::new(move || {
-                if let Err(error) = ballast.release() {
-                    tracing::warn!(%error, "cannot delete the ballast files");
-                }
-            }));
+            wal.set_space_release(Box::new(move |failures| ballast.make_space_for_log(failures)));
         }
         Self {
             node,
@@ -117,6 +120,7 @@ impl SpaceMonitor {
             last: Mutex::default(),
             measuring: tokio::sync::Mutex::default(),
             last_rejection: Mutex::default(),
+            last_drop: Mutex::default(),
             max_log_bytes: AtomicU64::new(u64::MAX),
             has_space_to_free: AtomicBool::new(false),
         }
@@ -135,6 +139,11 @@ impl SpaceMonitor {
     pub fn is_exhausted(&self) -> bool {
         self.last_measurement()
             .is_some_and(|measurement| measurement.usable < min_free_bytes(self.reserve_bytes))
+    }
+
+    /// Whether the disk is nearly full and still losing space, so that the free space may be gone in a moment.
+    pub fn is_being_filled(&self) -> bool {
+        self.is_low() && self.last_drop.lock().is_some_and(|at| at.elapsed() < FILLING_TIME)
     }
 
     /// Records that a write was rejected for lack of space, on this disk or on volumes.
@@ -176,7 +185,11 @@ impl SpaceMonitor {
         let previous_shortage =
             self.last_measurement().and_then(|measurement| measurement.shortage);
         let measurement = self.assess(self.wal.space().await?, previous_shortage);
-        *self.last.lock() = Some((Instant::now(), measurement));
+        let previous = self.last.lock().replace((Instant::now(), measurement));
+        if previous.is_some_and(|(_, it)| it.free.saturating_sub(measurement.free) > FILLING_BYTES)
+        {
+            *self.last_drop.lock() = Some(Instant::now());
+        }
         if measurement.shortage == previous_shortage {
             return Ok(measurement);
         }

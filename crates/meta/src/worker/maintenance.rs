@@ -101,7 +101,8 @@ fn record_feature_level(node: &Node) {
 
 async fn sync_store(node: &Node, partition: &Partition) {
     // A store that fails a sync accepts no more writes, even when the space is back. The log has its changes meanwhile.
-    if node.space.measure().await.is_ok() && node.space.is_exhausted() {
+    let is_measured = node.space.measure().await.is_ok();
+    if is_measured && (node.space.is_exhausted() || node.space.is_being_filled()) {
         tracing::info!(partition = %partition.id(), "not syncing the state stores while the metadata disk is full");
         return;
     }

@@ -137,9 +137,10 @@ async fn open_with_ballast(disk: &DiskDevice, frees: bool) -> (wal::Wal, Arc<Ato
     let wal = open(disk, small_config()).await.unwrap();
     let releases = Arc::new(AtomicU32::new(0));
     let (disk, count) = (disk.clone(), releases.clone());
-    wal.set_space_release(Box::new(move || {
+    wal.set_space_release(Box::new(move |failures| {
         count.fetch_add(1, Ordering::SeqCst);
         disk.faults_mut().full = !frees;
+        failures < 3
     }));
     (wal, releases)
 }
@@ -161,7 +162,7 @@ async fn a_write_to_a_full_disk_is_repeated_after_space_was_freed() {
 
 #[tokio::test]
 async fn a_disk_that_stays_full_stops_the_log_and_a_sync_is_never_repeated() {
-    for (is_full, expected_releases) in [(true, 1), (false, 0)] {
+    for (is_full, expected_releases) in [(true, 3), (false, 0)] {
         let disk = new_disk();
         let (wal, releases) = open_with_ballast(&disk, false).await;
         disk.faults_mut().full = is_full;

@@ -15,6 +15,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 /// The number of files. The first one has all the bytes.
@@ -25,6 +26,9 @@ const PROBE_BYTES: u64 = 4 << 20;
 
 /// The size of each write that fills the ballast.
 const WRITE_BYTES: u64 = 1 << 20;
+
+/// The pause between attempts to write the log on a full disk.
+const FULL_DISK_PAUSE: Duration = Duration::from_millis(200);
 
 /// The ballast of a data directory. Cheap to clone.
 #[derive(Clone)]
@@ -151,8 +155,28 @@ impl Ballast {
         self.release()
     }
 
-    /// Deletes the files because the disk is full. Blocks.
-    pub(super) fn release(&self) -> io::Result<()> {
+    /// Blocks after a write to the log has found the disk full, and returns whether to repeat that write. A file system
+    /// that copies on write needs new blocks even within an allocated segment, so there the log waits for space.
+    pub(super) fn make_space_for_log(&self, failures: u64) -> bool {
+        if failures == 1 {
+            if let Err(error) = self.release() {
+                tracing::warn!(%error, path = %self.dir.display(), "cannot delete the ballast files");
+            }
+            return true;
+        }
+        if !self.disk.copies_on_write(self.dir.parent().unwrap_or(&self.dir)) {
+            return false;
+        }
+        if failures == 2 {
+            tracing::error!(
+                "the metadata disk is full, so all changes wait: delete other files on that file system"
+            );
+        }
+        std::thread::sleep(FULL_DISK_PAUSE);
+        true
+    }
+
+    fn release(&self) -> io::Result<()> {
         tracing::warn!(path = %self.dir.display(), "the metadata disk is full: deleting the ballast files to free emergency space");
         self.delete()
     }
