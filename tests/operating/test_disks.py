@@ -348,7 +348,7 @@ def test_a_trial_has_full_redundancy_and_survives_no_disk():
 
 @pytest.mark.needs("mounts")
 def test_six_directories_on_two_disks_survive_one(tmp_path):
-    with MountedDisks(tmp_path, 2) as disks, new_store([disk / name for disk in disks.paths for name in "abc"]) as store:
+    with MountedDisks(tmp_path, 2) as disks, new_store([it / name for it in disks.paths for name in "abc"]) as store:
         assert store.ready["default_policy"] == "TWOCOPIES"
         for number in range(8):
             put_film(store, str(number))
