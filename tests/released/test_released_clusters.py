@@ -5,6 +5,8 @@ from scripts import RELEASED, run_script
 
 from support.build import binary
 
+pytestmark = pytest.mark.timeout(900)
+
 RELEASES = ["9e4b56e", "ba7f173", "f114170", "2f7a978", "004e2329"]
 
 
