@@ -1,7 +1,6 @@
 //! Renders verdicts, plans and next steps as text. All front ends use this module, so they agree.
 
 mod brief;
-pub(crate) mod disks;
 mod findings;
 mod goals;
 mod headline;
@@ -20,8 +19,11 @@ mod warnings;
 
 use crate::{
     DrainPlan, Explanation, Health, PolicyHealth, RebalancePlan, RebuildPlan, Room, StopVerdict,
-    Verdict, VolumeName, Warning,
-    words::{format_bytes, format_count, format_duration},
+    Verdict, Warning,
+    words::{
+        disks::{volume_arguments, volume_label},
+        format_bytes, format_count, format_duration,
+    },
 };
 use hosts::DownHost;
 use model::{Margin, PolicyName, VolumeId, Worker, clock::is_future};
@@ -396,14 +398,4 @@ fn age_text(now: u64, time: u64) -> String {
 fn volume_list(volumes: &[VolumeId]) -> String {
     let numbers: Vec<_> = volumes.iter().map(ToString::to_string).collect();
     format!("volume{} {}", if numbers.len() == 1 { "" } else { "s" }, numbers.join(", "))
-}
-
-/// Formats volumes as the arguments of a command.
-fn volume_arguments(volumes: &[VolumeId]) -> String {
-    Vec::from_iter(volumes.iter().map(ToString::to_string)).join(" ")
-}
-
-/// Formats a volume, as in `volume 12 (paris.r2.chunk4.c)`.
-fn volume_label(volume: &VolumeName) -> String {
-    format!("volume {} ({})", volume.id, volume.location)
 }

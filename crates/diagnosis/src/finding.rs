@@ -1,10 +1,8 @@
 //! Findings: conditions in a cluster that need an operator's attention.
 
-mod volume_name;
-
-pub use volume_name::{Vacancy, VolumeName};
-
-use crate::{Kind, Room, Survey, WorkerHealth, health::is_target, rules::unserved, successor};
+use crate::{
+    Kind, Room, Survey, VolumeName, WorkerHealth, health::is_target, rules::unserved, successor,
+};
 use model::{Administrative, Class, Liveness, PolicyName, Volume, VolumeId, Worker};
 use serde::Serialize;
 use std::collections::BTreeMap;

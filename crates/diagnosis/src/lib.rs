@@ -73,7 +73,7 @@ pub use advice::{
     pass_counts, problem_lines, recovery_problem, volume_state,
 };
 pub use explain::{Explanation, UsableChunks};
-pub use finding::{Finding, Vacancy, VolumeName};
+pub use finding::Finding;
 pub use gateway_workers::GatewayWorker;
 pub use goal::{GoalPlan, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
@@ -102,4 +102,5 @@ pub use survey::{Survey, domain, successor, volumes_in};
 pub use tally::CensusBuilder;
 pub use vault::VaultStatus;
 pub use warning::{Warning, copies::CopyStatus, secret::ShareStatus};
+pub use words::volume_name::{Vacancy, VolumeName};
 pub use workers::WorkerHealth;

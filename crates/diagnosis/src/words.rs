@@ -1,4 +1,7 @@
-//! Human-readable sizes, counts and durations.
+//! Human-readable sizes, counts and durations, and the names of volumes and their disks.
+
+pub(crate) mod disks;
+pub(crate) mod volume_name;
 
 use model::{ErrorCondition, Method, Policy, PolicyName};
 

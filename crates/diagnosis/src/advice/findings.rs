@@ -1,13 +1,12 @@
 //! Renders findings as text.
 
-use super::{
-    Note,
-    disks::{discard_step, disk_label, down_step, replace_step},
-    note, volume_label, volume_list,
-};
+use super::{Note, note, volume_label, volume_list};
 use crate::{
     Finding, Health, VolumeName,
-    words::{format_count, format_duration, format_metachunks},
+    words::{
+        disks::{discard_step, disk_label, down_step, replace_step},
+        format_count, format_duration, format_metachunks,
+    },
 };
 use model::error_condition::SERVER_STOPPED;
 

@@ -2,13 +2,18 @@
 
 use super::{
     DownHost,
-    disks::{dead_disks_step, short_replacement_step},
     findings::{start_server_step, volume_to_replace},
     safety::{has_problem, has_stall, rollback},
     volume_list,
     warnings::hardware_to_add,
 };
-use crate::{Finding, Health, Kind, Verdict, Warning, words::format_count};
+use crate::{
+    Finding, Health, Kind, Verdict, Warning,
+    words::{
+        disks::{dead_disks_step, short_replacement_step},
+        format_count,
+    },
+};
 
 /// The most urgent step, in a few words. The notes have all steps in full.
 pub(super) fn next_step(

@@ -1,10 +1,10 @@
 //! The verdict on speed, and its text.
 
-use super::{Advice, Note, disks::disk_label, note, volume_label};
+use super::{Advice, Note, note, volume_label};
 use crate::{
     SpeedCause, Survey, Warning,
     speed::{clients::across_accounts, find_causes, is_idle, percent},
-    words::{format_bytes, format_count, format_duration},
+    words::{disks::disk_label, format_bytes, format_count, format_duration},
 };
 use model::{
     Worker,

@@ -1,6 +1,6 @@
 //! The volumes and the paths that their chunk servers do not serve.
 
-use crate::{NodeStatus, VolumeName, advice::disks::dead_disks_step};
+use crate::{NodeStatus, VolumeName, words::disks::dead_disks_step};
 use model::{
     Administrative, ClusterMap, EmptyPath, Liveness, Volume, VolumeId,
     absence::{mount_point, new_disk_step},

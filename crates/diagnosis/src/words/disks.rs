@@ -1,8 +1,10 @@
 //! The words for a volume's disk, and the steps that replace it.
 
-use super::{volume_arguments, volume_label};
-use crate::{Vacancy, VolumeName};
-use model::absence::{directory_step, mount_point, new_disk_step};
+use super::volume_name::{Vacancy, VolumeName};
+use model::{
+    VolumeId,
+    absence::{directory_step, mount_point, new_disk_step},
+};
 
 /// A step for more volumes than this leaves their paths to the notes.
 const MAX_NAMED_PATHS: usize = 3;
@@ -23,13 +25,13 @@ impl VolumeName {
 }
 
 /// Like [`VolumeName::replacement_step`], and says what is replaced.
-pub(super) fn replace_step(volume: &VolumeName) -> Option<String> {
+pub(crate) fn replace_step(volume: &VolumeName) -> Option<String> {
     let old = if volume.shares_disk { volume_label(volume) } else { disk_label(volume) };
     Some(format!("replace {old}: {}", volume.replacement_step()?))
 }
 
 /// Like [`VolumeName::replacement_step`], with the volume's number and without alternatives.
-pub(super) fn short_replacement_step(volume: &VolumeName) -> Option<String> {
+pub(crate) fn short_replacement_step(volume: &VolumeName) -> Option<String> {
     let id = volume.id;
     Some(match volume.vacancy.as_ref()? {
         Vacancy::MountPoint(path) => {
@@ -73,7 +75,7 @@ pub(crate) fn dead_disks_step(volumes: &[&VolumeName]) -> String {
 }
 
 /// The step for a volume that is down, and not out yet.
-pub(super) fn down_step(volume: &VolumeName) -> String {
+pub(crate) fn down_step(volume: &VolumeName) -> String {
     let if_lost = dead_disks_step(&[volume]);
     match &volume.vacancy {
         Some(Vacancy::Directory(path)) => {
@@ -84,7 +86,7 @@ pub(super) fn down_step(volume: &VolumeName) -> String {
 }
 
 /// The step for a volume that is out, and holds nothing that is needed.
-pub(super) fn discard_step(volume: &VolumeName) -> String {
+pub(crate) fn discard_step(volume: &VolumeName) -> String {
     let unlist = "delete its path from `volumes` (--volume) and reload or restart the server";
     let mut step = match volume.shares_disk {
         true => unlist.to_owned(),
@@ -98,7 +100,7 @@ pub(super) fn discard_step(volume: &VolumeName) -> String {
 
 /// Describes a volume's disk with the details that no other volume has, as in `the disk ST8000 with serial number ZA1
 /// (/disks/c on paris.r2.chunk4)`.
-pub(super) fn disk_label(volume: &VolumeName) -> String {
+pub(crate) fn disk_label(volume: &VolumeName) -> String {
     let is_telling = |drive: &&model::Drive| !drive.path.is_empty() || !drive.serial.is_empty();
     let Some(drive) = volume.drive.as_ref().filter(is_telling) else {
         return format!("the disk of {}", volume_label(volume));
@@ -113,4 +115,14 @@ pub(super) fn disk_label(volume: &VolumeName) -> String {
         part("", &drive.path, " "),
         volume.location.host()
     )
+}
+
+/// Formats volumes as the arguments of a command.
+pub(crate) fn volume_arguments(volumes: &[VolumeId]) -> String {
+    Vec::from_iter(volumes.iter().map(ToString::to_string)).join(" ")
+}
+
+/// Formats a volume, as in `volume 12 (paris.r2.chunk4.c)`.
+pub(crate) fn volume_label(volume: &VolumeName) -> String {
+    format!("volume {} ({})", volume.id, volume.location)
 }
