@@ -57,6 +57,10 @@ impl UnservedPaths {
                 if let Some(at) = volumes.iter().position(is_awaited) {
                     volumes[at].vitals.absence = Some(report.absence(Some(empty.clone())));
                     volumes[at].liveness = Liveness::Down;
+                    // The error of the call that first missed the disk would not tell the cause.
+                    volumes[at].trouble = Some(
+                        "its volume.json is missing; its disk may have been unmounted".to_owned(),
+                    );
                 }
             }
         }
