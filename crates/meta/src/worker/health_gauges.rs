@@ -161,13 +161,13 @@ fn publish_policies(health: Option<&Health>, policies: &mut BTreeSet<PolicyName>
         // A policy that was redefined has one entry per definition. The weakest one counts.
         let entries = || rows().filter(|row| row.policy == *policy);
         let weakest = entries().min_by_key(|row| row.now.losses);
-        for (name, losses) in [
-            ("cairn_survives", weakest.map(|row| row.now.losses)),
-            ("cairn_survives_at_best", weakest.map(|row| row.at_best)),
-            ("cairn_survives_disks", entries().map(|row| row.disk_losses).min()),
-        ] {
-            gauge!(name, "policy" => policy.to_string()).set(losses.map_or(f64::NAN, f64::from));
-        }
+        let value = |losses: Option<i32>| losses.map_or(f64::NAN, f64::from);
+        gauge!("cairn_survives", "policy" => policy.to_string())
+            .set(value(weakest.map(|row| row.now.losses)));
+        gauge!("cairn_survives_at_best", "policy" => policy.to_string())
+            .set(value(weakest.map(|row| row.at_best)));
+        let disks = entries().map(|row| row.disk_losses).min();
+        gauge!("cairn_survives_disks", "policy" => policy.to_string()).set(value(disks));
     }
 }
 
