@@ -30,7 +30,7 @@ def run_kind(store: LimitedStore, data: Fixtures, name: str, clients: int) -> bo
         user.reads_from = 0
         user.log_in()
     preparing = time.monotonic()
-    action, gate = KINDS[name](data), threading.Barrier(clients)
+    action, gate = KINDS[name](data), threading.Barrier(clients, timeout=120)
 
     def client(number: int) -> None:
         gate.wait()
@@ -53,6 +53,12 @@ def run_kind(store: LimitedStore, data: Fixtures, name: str, clients: int) -> bo
     return not errors
 
 
+def terminate(*_: object) -> None:
+    """A second signal must not interrupt the clean-up."""
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    sys.exit("terminated")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, epilog="kinds: " + " ".join(KINDS))
     parser.add_argument("kinds", nargs="*", metavar="KIND", help="the beginning of the names to run; default: all")
@@ -64,7 +70,7 @@ def main() -> None:
         if not any(name.startswith(prefix) for name in KINDS):
             parser.error(f"no kind begins with {prefix}")
     names = [name for name in KINDS if name.startswith(tuple(arguments.kinds) or "")]
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    signal.signal(signal.SIGTERM, terminate)
 
     with memory_cgroup(arguments.mib * MIB) as group, LimitedStore(group) as store:
         try:
