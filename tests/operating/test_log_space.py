@@ -55,9 +55,9 @@ def test_a_full_store_frees_its_log_and_what_a_start_has_set_aside(tmp_path):
     with MountedDisks(tmp_path, 3) as disks, store_on(disks, "--pack-after", "1s") as store:
         user = store.user()
         bucket = user.bucket()
-        for _ in range(30):
+        for _ in range(45):
             user.s3.put_object(Bucket=bucket, Key="small", Body=os.urandom(100 << 10))
-        wait_until("the log is copied", lambda: copy_bytes(disks.paths[0]) > 2 * MIB)
+        wait_until("the log is copied", lambda: copy_bytes(disks.paths[0]) > 4 * MIB)
         store.stop()
         leftovers = [Path(store.data, "meta", name) for name in ("replaced-1", "state.damaged-1")]
         for directory in leftovers:
@@ -65,7 +65,8 @@ def test_a_full_store_frees_its_log_and_what_a_start_has_set_aside(tmp_path):
             (directory / "file").touch()
         store.options += ["--reserve", "1PiB"]
         store.start()
-        wait_until("the copy shrinks", lambda: 0 < copy_bytes(disks.paths[0]) < MIB)
+        # The newest segment of the log stays.
+        wait_until("the copy shrinks", lambda: 0 < copy_bytes(disks.paths[0]) < 3 * MIB)
         wait_until("the leftovers are deleted", lambda: not any(map(Path.exists, leftovers)))
 
 
