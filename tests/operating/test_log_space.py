@@ -72,7 +72,7 @@ def test_a_full_store_frees_its_log_and_what_a_start_has_set_aside(tmp_path):
 
 @pytest.mark.needs("faketime")
 def test_a_deleted_small_object_leaves_all_files_after_a_day(tmp_path):
-    with MountedDisks(tmp_path, 3) as disks, store_on(disks, "--trust-clock", "--pack-after", "1h") as store:
+    with MountedDisks(tmp_path, 3) as disks, store_on(disks, "--trust-clock", "--pack-after", "5m") as store:
         user = store.user()
         bucket = user.bucket()
         deleted, overwritten = os.urandom(2000), os.urandom(2000)
