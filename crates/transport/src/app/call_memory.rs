@@ -158,7 +158,12 @@ pub(super) async fn reserve(
     }
     // An unread message must not wait. It would fill its connection's window, which the admitted calls need.
     let bytes = work.bytes(length as u64, None);
-    let permit = budget.try_acquire(tenant_of(caller, address, None), bytes).ok_or_else(refused)?;
+    let Some(permit) = budget.try_acquire(tenant_of(caller, address, None), bytes) else {
+        // Discard the message. Some clients miss a response that resets the stream while they still send.
+        drop(received);
+        while let Some(Ok(_)) = body.frame().await {}
+        return Err(refused());
+    };
     read_at_least(&mut body, &mut received, PREFIX_BYTES + length).await?;
     if length > 2 * MAX_FIELDS && count_fields(&received[PREFIX_BYTES..]) > MAX_FIELDS {
         return Err(Error::invalid("the request has too many items: send fewer at a time"));
