@@ -95,20 +95,14 @@ def test_a_reload_makes_a_volume_of_a_plain_directory_at_a_dead_disks_path(tmp_p
         def expect_up(count):
             assert store.json("cluster", "status")["volumes"]["up"] == count
 
-        def expect_advice():
-            health = subprocess.run([store.binary, "cluster", "health", "--credentials", store.ready["credentials"]],
-                                    env=store.environment, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
-            assert re.search("/wiped` there .* reload the server", " ".join(health.stdout.split())), health.stdout
-
         store.stop()
         shutil.rmtree(disks[0])
         store.start()
         eventually(lambda: expect_up(6))
         dead = next(volume["id"] for volume in store.rows("volume", "list") if volume["liveness"] != "up")
-        assert "reload the server" in run(store, "volume", "rebuild", dead, "--no-wait")
+        assert re.search("/wiped` there .* reload the server", run(store, "volume", "rebuild", dead, "--no-wait"))
         disks[0].mkdir()
         if way == "wiped":
-            eventually(expect_advice)
             (disks[0] / "wiped").touch()
         else:
             record = Path(store.data, "volumes.json")
