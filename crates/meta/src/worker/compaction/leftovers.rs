@@ -1,6 +1,7 @@
 //! Deletes the metadata that a start has set aside, once its disk is nearly full.
 
 use crate::node::Node;
+use model::{Administrative, Liveness, Volume};
 use std::io;
 
 /// A damaged state store. The start has rebuilt it from the snapshots and the log.
@@ -14,8 +15,15 @@ pub(super) async fn remove(node: &Node) {
     if !node.seams.disk.blocks() || node.ready().is_err() {
         return;
     }
-    // If a volume knows of later changes, the replaced metadata may be the only record of them.
+    let is_away = |volume: &Volume| {
+        volume.exists()
+            && volume.administrative != Administrative::Out
+            && volume.liveness != Liveness::Up
+    };
+    // If a volume knows of later changes, the replaced metadata may be the only record of them. One that is away cannot
+    // say whether it does.
     let is_current = node.directory().recovery().is_none()
+        && node.registry.map().is_ok_and(|map| !map.volumes.iter().any(is_away))
         && node.registry.has_all_heartbeats().unwrap_or(false)
         && node.registry.newer_volumes().is_ok_and(|volumes| volumes.is_empty());
     let disk = node.seams.disk.clone();
