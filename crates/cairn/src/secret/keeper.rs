@@ -28,6 +28,7 @@ use model::{Administrative, ClusterId, ClusterMap};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -394,7 +395,8 @@ impl ShareKeeper {
     /// Marks the disks of `minio server DIR{1...4}`, and erases the whole secrets on them.
     async fn tidy_directories(&mut self, survey: &mut Survey, may_erase: bool) {
         let named = match &self.place {
-            Place::Elsewhere(path) => Some(resolve(path)),
+            Place::Elsewhere(path) => Some(path.clone()),
+            Place::DataDirectory { is_named: true } => Some(self.data.join(FILE)),
             _ => None,
         };
         let mut jobs = Vec::new();
@@ -408,7 +410,7 @@ impl ShareKeeper {
                 }
                 // Another secret in the data directory is one with which the operator wants the next start.
                 let is_kept = |file: &Path, secret: &Secret| match &named {
-                    Some(named) => resolve(file) == *named,
+                    Some(named) => may_be_same_file(file, named),
                     None => resolve(file) == data.join(FILE) && *secret != running,
                 };
                 if may_erase {
@@ -453,6 +455,14 @@ impl Survey {
 
     fn is_whole_on_a_disk(&self) -> bool {
         self.held_shares().any(|share| share.label.threshold == Threshold::One)
+    }
+}
+
+/// Compares inodes, because a bind mount gives a file a second path that no link explains.
+fn may_be_same_file(one: &Path, other: &Path) -> bool {
+    match (one.metadata(), other.metadata()) {
+        (Ok(one), Ok(other)) => (one.dev(), one.ino()) == (other.dev(), other.ino()),
+        _ => true,
     }
 }
 
