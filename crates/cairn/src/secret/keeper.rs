@@ -123,9 +123,14 @@ impl ShareKeeper {
         node: Option<&Node>,
     ) -> Result<(Self, KeeperHandle)> {
         let (sender, started) = mpsc::channel(1);
+        let place = match Place::of(config) {
+            // The path only stands for shares, which may be this server's own.
+            Place::Elsewhere(path) if !path.exists() => Place::DataDisks,
+            place => place,
+        };
         let mut keeper = Self {
             secret: secret.secret,
-            place: Place::of(config),
+            place,
             data: data.to_owned(),
             minio_store: config.minio_store,
             patience: config.disk_patience(),
