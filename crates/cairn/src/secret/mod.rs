@@ -97,6 +97,11 @@ pub fn replace(path: &Path, old: &Secret, new: &Secret) -> Result<()> {
     let path = std::path::absolute(path)?;
     let record = KnownVolumes::path(&path.with_file_name("."));
     anyhow::ensure!(record.exists(), "name the secret on the disk that has the metadata");
+    // The next start opens the step with the secret in the shares, and this step replaces the one that leads to `old`.
+    anyhow::ensure!(
+        from_own_disks(&path).as_ref() == Some(old),
+        "the data disks do not hold the last step yet: `cairn status` says why"
+    );
     let (context, text) = (old.reveal(), new.reveal());
     let sealed = old.sealing_key().seal(rand::random(), context.as_bytes(), text.as_bytes());
     Ok(write_for_owner(&path.with_file_name(STEP_FILE), &hex::encode(sealed.0), &record)?)
