@@ -11,9 +11,12 @@ use audit::AuditLog;
 use client::{AccountName, UserKey, UserName};
 use model::Limits;
 use parking_lot::Mutex;
-use s3::{access::CidrRange, cors::DefaultCors};
+use s3::{
+    access::{CidrRange, MAX_PARSED_POLICY_BYTES},
+    cors::DefaultCors,
+};
 use std::{fmt, num::NonZeroU32, path::PathBuf, sync::Arc, time::Duration};
-use transport::{Budget, Keys};
+use transport::{Budget, InternerMemory, Keys};
 
 /// The gateway's configuration.
 #[derive(Debug, Clone)]
@@ -30,6 +33,8 @@ pub struct Config {
     pub hash_downloads: bool,
     /// The memory budget for transfers. A chunk server in the same process shares it.
     pub memory: Budget,
+    /// The memory for parsed policies.
+    pub policy_memory: InternerMemory,
     /// Domains whose subdomains identify accounts and containers.
     pub storage_domains: Vec<String>,
     /// The regions in the OpenStack service catalog, besides `ORD`.
@@ -290,6 +295,7 @@ impl Default for Config {
             send_timeout: Duration::from_secs(15 * 60),
             hash_downloads: false,
             memory: Budget::new(1 << 30),
+            policy_memory: InternerMemory::new(MAX_PARSED_POLICY_BYTES),
             storage_domains: Vec::new(),
             // The default region name of OpenStack's installers.
             regions: vec!["RegionOne".to_owned()],

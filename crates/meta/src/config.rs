@@ -1,7 +1,9 @@
 //! The configuration of a metadata node.
 
 use model::{PartitionId, Policy, PolicyName, SetId};
+use s3::access::MAX_PARSED_POLICY_BYTES;
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
+use transport::InternerMemory;
 
 /// Settings of a metadata node.
 #[derive(Debug, Clone)]
@@ -55,6 +57,8 @@ pub struct Config {
     pub repair_room: u8,
     /// Memory for the state stores' caches, in bytes.
     pub cache_bytes: u64,
+    /// The memory for the parsed policies of users.
+    pub policy_memory: InternerMemory,
     /// Bytes of log since a partition's last snapshot that trigger the next one.
     pub snapshot_log_bytes: u64,
     /// The size of a state store from which on its snapshots are incremental.
@@ -121,6 +125,7 @@ impl Config {
             scan_threads: 1,
             repair_room: 5,
             cache_bytes: 32 * 1024 * 1024,
+            policy_memory: InternerMemory::new(MAX_PARSED_POLICY_BYTES),
             snapshot_log_bytes: 64 * 1024 * 1024,
             large_partition_bytes: 256 * 1024 * 1024,
             log_segment_bytes: 64 * 1024 * 1024,

@@ -8,7 +8,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use interner::Interner;
+pub use interner::{Interner, InternerMemory};
 
 use crate::AccountTag;
 use parking_lot::{Mutex, RwLock};

@@ -52,7 +52,7 @@ pub use authenticator::{
 };
 pub use budget::{ACCOUNT_HEADER, AccountTag, Budget, Permit, Tenant, network};
 pub use buffers::{BUFFERS, Buffer, BufferPool};
-pub use cache::{Cache, CacheCharge, Interner, sweep_caches};
+pub use cache::{Cache, CacheCharge, Interner, InternerMemory, sweep_caches};
 pub use capability::{
     ANY_VOLUME, CAPABILITY, Capability, CapabilityKey, DESTINATION_CAPABILITY, Verbs,
 };

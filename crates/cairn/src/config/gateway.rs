@@ -193,6 +193,7 @@ impl GatewaySection {
             send_timeout: at_least_a_second("send timeout", send_timeout, default.send_timeout)?,
             hash_downloads: self.hash_downloads.unwrap_or(default.hash_downloads),
             memory: limits.transfer_memory()?,
+            policy_memory: super::limits::policy_memory(),
             storage_domains: self.storage_domains.clone(),
             regions: if self.regions.is_empty() { default.regions } else { self.regions.clone() },
             rates: RateLimits { containers: self.container_rate, objects: self.object_rate },

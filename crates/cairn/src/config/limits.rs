@@ -6,8 +6,9 @@ use super::{
 };
 use crate::failure::usage;
 use rustix::process::{Resource, getrlimit};
-use std::{path::Path, time::Duration};
-use transport::Budget;
+use s3::access::MAX_PARSED_POLICY_BYTES;
+use std::{path::Path, sync::LazyLock, time::Duration};
+use transport::{Budget, InternerMemory};
 
 const DEFAULT_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -19,6 +20,12 @@ const MAX_DEFAULT_BYTES: u64 = 8 << 30;
 
 /// The metadata cache of a small store.
 const USUAL_CACHE_BYTES: u64 = 32 << 20;
+
+/// The least memory for parsed policies that the accounts share fairly.
+const MIN_POLICY_BYTES: u64 = 8 << 20;
+
+/// What a server needs before any memory is left for policies.
+const BASE_BYTES: u64 = 128 << 20;
 
 /// The transfer memory that each file descriptor allows. A chunk request uses 256 KiB and one open file, and an account
 /// may use half of the memory, so one account can use a quarter of the descriptors.
@@ -74,6 +81,21 @@ fn default_transfer_bytes() -> u64 {
 /// The memory budget for the calls that a metadata node gets over the network.
 pub fn call_memory() -> Budget {
     Budget::new((usable_memory() / 8).clamp(MIN_TRANSFER_BYTES, MAX_DEFAULT_BYTES))
+}
+
+/// The memory for parsed policies. However small the process is, one account can hold the largest policies of a user.
+/// A gateway and a metadata node in one process share the overflow that this takes.
+pub(super) fn policy_memory() -> InternerMemory {
+    static MEMORY: LazyLock<InternerMemory> = LazyLock::new(|| {
+        InternerMemory::new(policy_bytes_for(usable_memory()))
+            .with_room_for(MAX_PARSED_POLICY_BYTES / 2)
+    });
+    InternerMemory::clone(&MEMORY)
+}
+
+/// Reaches its maximum at 1 GiB of memory.
+fn policy_bytes_for(memory: u64) -> u64 {
+    (memory.saturating_sub(BASE_BYTES) / 7).clamp(MIN_POLICY_BYTES, MAX_PARSED_POLICY_BYTES)
 }
 
 /// The default size of the cache for the metadata directory `dir`.
@@ -146,6 +168,12 @@ mod tests {
         std::fs::write(dir.path().join("journal"), [0; 30]).unwrap();
         std::fs::write(dir.path().join("tables/1"), [0; 12]).unwrap();
         assert_eq!([dir.path(), &dir.path().join("missing")].map(file_bytes), [42, 0]);
+    }
+
+    #[test]
+    fn the_policies_follow_the_memory_up_to_a_gibibyte() {
+        let mebibytes = |memory: u64| policy_bytes_for(memory << 20) >> 20;
+        assert_eq!([64, 256, 512, 1024, 65_536].map(mebibytes), [8, 18, 54, 128, 128]);
     }
 
     #[test]

@@ -285,6 +285,7 @@ impl MetadataSettings {
             small_bytes: section.small_bytes.map_or(default.small_bytes, |b| b.0),
             pack_grace: section.pack_grace.map_or(default.pack_grace, |s| s.0),
             cache_bytes: section.cache.map_or(default_cache_bytes, |b| b.0),
+            policy_memory: super::limits::policy_memory(),
             snapshot_log_bytes: section.snapshot_log.map_or(default.snapshot_log_bytes, |b| b.0),
             reserve_bytes: section.reserve.map_or(default.reserve_bytes, |b| b.0),
             keeps_ballast: true,

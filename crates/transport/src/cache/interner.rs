@@ -12,14 +12,39 @@ type TextKey = (AccountTag, [u8; 32]);
 /// covers running requests, and an account whose share of the [`Budget`] is in use gets no further value.
 pub struct Interner<T>(Arc<InternedValues<T>>);
 
+/// The memory of an [`Interner`].
+#[derive(Debug, Clone)]
+pub struct InternerMemory {
+    /// The size of the part that the accounts share fairly. Each interner has its own.
+    fair_bytes: u64,
+    /// For values beyond an account's share. The interners that are made from clones use it together.
+    overflow: Option<Budget>,
+}
+
+impl InternerMemory {
+    /// Memory of which one account can use half.
+    pub fn new(fair_bytes: u64) -> Self {
+        Self { fair_bytes, overflow: None }
+    }
+
+    /// Adds as much overflow as a single account needs to hold `account_bytes`. Any account may take all of it.
+    pub fn with_room_for(self, account_bytes: u64) -> Self {
+        let missing = account_bytes.saturating_sub(self.fair_bytes / 2);
+        // The overflow has one tenant, which gets half of a budget.
+        Self { overflow: (missing > 0).then(|| Budget::new(2 * missing)), ..self }
+    }
+}
+
 struct InternedValues<T> {
     entries: Mutex<BTreeMap<TextKey, InternedValue<T>>>,
     memory: Budget,
+    overflow: Option<Budget>,
 }
 
 struct InternedValue<T> {
     value: Arc<T>,
     used_since_sweep: bool,
+    bytes: usize,
     _memory: Permit,
 }
 
@@ -31,8 +56,12 @@ impl<T> InternedValue<T> {
 
 impl<T: Send + Sync + 'static> Interner<T> {
     /// Creates an empty table. `name` is its label in the metrics.
-    pub fn new(name: &'static str, max_bytes: u64) -> Self {
-        let values = InternedValues { entries: Mutex::default(), memory: Budget::new(max_bytes) };
+    pub fn new(name: &'static str, memory: InternerMemory) -> Self {
+        let values = InternedValues {
+            entries: Mutex::default(),
+            memory: Budget::new(memory.fair_bytes),
+            overflow: memory.overflow,
+        };
         let values = Arc::new(values);
         let swept: Arc<dyn Sweep> = values.clone();
         register(name, Arc::downgrade(&swept));
@@ -53,12 +82,18 @@ impl<T: Send + Sync + 'static> Interner<T> {
             return Some(entry.value.clone());
         }
         let (value, bytes) = parse(text);
-        let memory = self.reserve(account, ENTRY_BYTES + bytes)?;
-        let new = InternedValue { value: Arc::new(value), used_since_sweep: true, _memory: memory };
+        let bytes = ENTRY_BYTES + bytes;
+        let memory = self.reserve(account, bytes)?;
+        let new = InternedValue {
+            value: Arc::new(value),
+            used_since_sweep: true,
+            bytes,
+            _memory: memory,
+        };
         Some(self.0.entries.lock().entry(key).or_insert(new).value.clone())
     }
 
-    /// Reserves memory. Unused values make room, first those of the same account.
+    /// Reserves memory. Unused values make room, first those of the same account. The overflow comes last.
     fn reserve(&self, account: AccountTag, bytes: usize) -> Option<Permit> {
         let acquire = || self.0.memory.try_acquire(Tenant::account(account), bytes as u64);
         let acquire_after_dropping = |keys: RangeInclusive<TextKey>| {
@@ -72,6 +107,10 @@ impl<T: Send + Sync + 'static> Interner<T> {
         acquire()
             .or_else(|| acquire_after_dropping(keys_of(account, account)))
             .or_else(|| acquire_after_dropping(keys_of(AccountTag::default(), AccountTag::LAST)))
+            .or_else(|| {
+                let everyone = Tenant::account(AccountTag::default());
+                self.0.overflow.as_ref()?.try_acquire(everyone, bytes as u64)
+            })
     }
 }
 
@@ -82,10 +121,11 @@ impl<T: Send + Sync> Sweep for InternedValues<T> {
             !std::mem::take(&mut entry.used_since_sweep) && !entry.is_held()
         };
         let idle: Vec<_> = entries.extract_if(.., is_idle).collect();
+        let bytes: usize = entries.values().map(|entry| entry.bytes).sum();
         // Freeing large values is slow, so the lock is released first.
         drop(entries);
         drop(idle);
-        self.memory.used() as usize
+        bytes
     }
 }
 
@@ -95,7 +135,7 @@ mod tests {
 
     #[test]
     fn held_values_are_shared_and_count_against_their_account_alone() {
-        let interner = Interner::new("test", 100_000);
+        let interner = Interner::new("test", InternerMemory::new(100_000));
         let get = |account: &str, number: usize| {
             let parse = |text: &str| (text.to_owned(), 10_000 - ENTRY_BYTES);
             interner.get(AccountTag::of(account), &number.to_string(), parse)
@@ -108,5 +148,26 @@ mod tests {
         assert_eq!(interner.0.sweep(), 50_000);
         drop(held);
         assert_eq!(interner.0.sweep(), 0);
+    }
+
+    #[test]
+    fn interners_share_one_overflow_and_keep_room_for_other_accounts() {
+        let memory = InternerMemory::new(40_000).with_room_for(70_000);
+        let first = Interner::<String>::new("test", memory.clone());
+        let second = Interner::<String>::new("test", memory);
+        let fill = |interner: &Interner<String>, account: &str| -> Vec<Arc<String>> {
+            let parse = |text: &str| (text.to_owned(), 10_000 - ENTRY_BYTES);
+            let account = AccountTag::of(account);
+            (0..100_u32)
+                .map_while(|number| interner.get(account, &number.to_string(), parse))
+                .collect()
+        };
+        let held = fill(&first, "large");
+        assert_eq!((held.len(), first.0.sweep()), (7, 70_000));
+        assert_eq!((fill(&first, "other").len(), fill(&second, "large").len()), (1, 2));
+        drop(held);
+        first.0.sweep();
+        assert_eq!(first.0.sweep(), 0);
+        assert_eq!(fill(&second, "large").len(), 7);
     }
 }

@@ -8,14 +8,14 @@ use client::{
 use model::{AccountNumber, ContainerRole, IdentityName, KmsKey, PoliciesBind};
 use parking_lot::Mutex;
 use s3::{
-    access::{MAX_PARSED_POLICY_BYTES, ParsedPrincipal, Policy},
+    access::{ParsedPrincipal, Policy},
     replication::ReplicationConfig,
     settings::BucketSettings,
     storage_class::StorageClasses,
 };
 use std::{hash::Hash, sync::Arc, time::Duration};
 use tokio::{sync::OnceCell, time::Instant};
-use transport::{AccountTag, Budget, Cache, CacheCharge, Interner, SealingKey};
+use transport::{AccountTag, Budget, Cache, CacheCharge, Interner, InternerMemory, SealingKey};
 
 /// The time to live of a cached look-up.
 pub const CACHE_TTL: Duration = Duration::from_secs(5);
@@ -169,8 +169,9 @@ pub struct LookupCaches {
     pub availability: tokio::sync::Mutex<Option<(Instant, client::Availability)>>,
 }
 
-impl Default for LookupCaches {
-    fn default() -> Self {
+impl LookupCaches {
+    /// Creates empty caches.
+    pub fn new(policy_memory: InternerMemory) -> Self {
         Self {
             accounts: TtlCache::new("accounts", 4 * MIB, |name, (_, account)| match account {
                 Some(account) => (tag(name), record_bytes(&**account, &account.properties)),
@@ -205,7 +206,7 @@ impl Default for LookupCaches {
                 (AccountTag::of_account(name.account.as_ref()), principal.bytes())
             }),
             principal_lookups: Budget::new(MAX_PRINCIPAL_LOOKUPS),
-            policies: Interner::new("policies", MAX_PARSED_POLICY_BYTES),
+            policies: Interner::new("policies", policy_memory),
             policies_bind: Mutex::default(),
             log_time_ahead: Mutex::default(),
             access_keys: TtlCache::new("access_keys", 8 * MIB, |_, (_, key)| {

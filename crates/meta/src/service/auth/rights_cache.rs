@@ -20,7 +20,7 @@ use s3::{
 use state::{Failure, read};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
-use transport::{AccountTag, Cache, Claims, Interner};
+use transport::{AccountTag, Cache, Claims, Interner, InternerMemory};
 
 /// How long a replica may allow calls after it was last known to have all acknowledged changes. A change of rights must
 /// hold within five seconds.
@@ -98,21 +98,25 @@ pub(super) struct RightsCache {
 
 impl Default for RightsCache {
     fn default() -> Self {
+        Self::new(InternerMemory::new(MAX_PARSED_POLICY_BYTES))
+    }
+}
+
+impl RightsCache {
+    pub(super) fn new(policy_memory: InternerMemory) -> Self {
         Self {
             confirmed: Mutex::default(),
             principals: Cache::new("native_principals", MAX_BYTES, LIFETIME, |name, cached| {
                 (AccountTag::of_account(name.account.as_ref()), cached.principal.bytes())
             }),
-            policies: Interner::new("native_policies", MAX_PARSED_POLICY_BYTES),
+            policies: Interner::new("native_policies", policy_memory),
             buckets: Cache::new("native_buckets", MAX_BYTES, LIFETIME, |_, cached| {
                 (cached.account, cached.settings.bytes())
             }),
             no_settings: Arc::default(),
         }
     }
-}
 
-impl RightsCache {
     /// Waits until a replica has all changes that are older than `max_age`. Returns false, without waiting, on a
     /// follower below feature level 12: no policy binds native calls there, and the leader may be too old to ask.
     pub(super) async fn confirm(

@@ -40,7 +40,7 @@ impl Node {
         };
         let supervisor = NodeSupervisor {
             node: self.clone(),
-            cache: Arc::default(),
+            cache: Arc::new(RightsCache::new(self.config.policy_memory.clone())),
             limits: RequestLimits::default(),
         };
         Gate::new(&self.keys, Arc::new(move || Some(time()? / 1_000_000)), Arc::new(supervisor))
