@@ -249,3 +249,17 @@ def test_objects_under_a_lost_master_key_are_lost_until_they_are_deleted():
             store.cairn("object", "delete", bucket, it["object"], "--account", "main", "--version", str(it["version"]))
         store.cairn("cluster", "health")
         store.cairn("status")
+
+
+def test_the_manuals_commands_export_the_secret(tmp_path):
+    page = Path(__file__).parents[2] / "deploy/docs/operate/backup-and-restore.md"
+    commands = [line for line in page.read_text().splitlines() if line.startswith("cairn secret export")]
+    assert commands
+    home = link_names(tmp_path)
+    with minio(home):
+        pass
+    paths = {"/disks/a": "disk3", "/disks/b": "disk4", "/data1/_cairn/secret": "disk1/_cairn/secret"}
+    for number, command in enumerate(commands):
+        paths["/root/cairn.secret"] = f"exported{number}"
+        run(home, " ".join(paths.get(word, word) for word in command.split()), {}).check_returncode()
+        assert (home / f"exported{number}").read_text() == held_by(home / "disk1", home / "disk2")

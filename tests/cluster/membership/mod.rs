@@ -228,6 +228,8 @@ fn every_command_of_the_manual_is_in_a_test() {
         .filter(|block| block.starts_with("sh\n"))
         .flat_map(str::lines)
         .filter(|line| line.starts_with("cairn "))
+        // `tests/operating/test_secret_shares.py` reads these from the page, and runs them.
+        .filter(|line| !line.starts_with("cairn secret export"))
         .collect();
     assert!(commands.len() > 20);
     for line in commands {
