@@ -41,8 +41,8 @@ impl Node {
         let mut result = RollbackCheck::default();
         for check in join_all(checks).await.into_iter().flatten() {
             result.is_rolled_back |= !check.has_all;
-            if self.copies.is_provisional() {
-                // The metadata on the other disks will never have these entries, and may still be the newer.
+            if self.copies.may_be_given_up() {
+                // The metadata that replaces this node's will lack these entries, and that is no rollback.
                 continue;
             }
             if !self.copies.is_copying() {

@@ -203,6 +203,11 @@ impl CopyGate {
         self.mode() == Mode::Provisional
     }
 
+    /// Whether the log's newest entries are neither copied nor acknowledged, so that a later start may drop them.
+    pub fn may_be_given_up(&self) -> bool {
+        matches!(self.mode(), Mode::SourceFailed | Mode::Provisional)
+    }
+
     pub fn is_starting(&self) -> bool {
         self.is_starting.load(Relaxed)
     }
