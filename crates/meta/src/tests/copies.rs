@@ -19,6 +19,11 @@ fn a_takeover_keeps_all_that_was_promised() {
     println!("{takeovers} takeovers");
 }
 
+#[test]
+fn a_failed_join_lets_no_reply_pass_without_its_copies() {
+    life::run(936).unwrap();
+}
+
 fn assert_found(fault: CopyFault, expected: &str) {
     PLANTED.set(Some(fault));
     let is_found = |seed| life::run(seed).is_err_and(|violation| violation.contains(expected));

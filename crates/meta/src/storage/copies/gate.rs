@@ -60,7 +60,7 @@ pub enum Mode {
     NoMembers,
     /// A quorum of the members follows the log.
     Copying,
-    /// Replies do not wait: the copies are about to be erased, or the only disk beside the system disk has failed.
+    /// Replies do not wait: the copies are switched off, or the only disk beside the system disk has failed.
     NotAwaited,
     /// Too few members work, so buckets and objects are read-only.
     NoQuorum,
@@ -356,7 +356,7 @@ impl CopyGate {
     /// # Errors
     /// The store is read-only, or so many copies cannot be erased that a takeover stays possible.
     pub async fn pause(&self) -> Result<CopyPause<'_>, Error> {
-        // Replies do not wait during a pause, so it must not lift a refusal.
+        // A store without a quorum must keep the copies that it has.
         self.admit(Urgency::WithinLag)?;
         self.demand.lock().pauses += 1;
         let pause = CopyPause(self);
@@ -382,5 +382,6 @@ pub struct CopyPause<'a>(&'a CopyGate);
 impl Drop for CopyPause<'_> {
     fn drop(&mut self) {
         self.0.demand.lock().pauses -= 1;
+        self.0.request_review();
     }
 }

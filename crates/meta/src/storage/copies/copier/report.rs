@@ -64,8 +64,11 @@ impl Copier {
             let may_have_head =
                 |slot: &Slot| slot.is_wanted || (slot.is_examined && !slot.is_erased);
             if self.slots.values().any(may_have_head) { Mode::NoMembers } else { Mode::Unused }
-        } else if self.is_off {
+        } else if self.settings.lag == Lag::Off || (self.is_off && self.has_peers) {
             Mode::NotAwaited
+        } else if self.is_off {
+            // A peer wants to join. That may still fail, and a takeover is possible until the copies are erased.
+            Mode::NoQuorum
         } else if self.is_provisional() {
             Mode::Provisional
         } else if self.has_working_quorum() {
