@@ -1,6 +1,7 @@
 """Upgrades from the second release, ba7f173."""
 
 import contextlib
+import re
 from pathlib import Path
 
 import s3_store
@@ -8,7 +9,8 @@ from cluster import MixedCluster
 from single import expect_refusal, go_back
 from store import compare, unpack
 
-from support.server import Server
+from support.http import Http
+from support.server import Server, Store, start_server
 from support.waiting import expect, wait_until
 from support.writers import under_load
 
@@ -50,6 +52,16 @@ def level(cluster: MixedCluster) -> int | None:
     return int(levels["current"]) if levels else None
 
 
+def give_up_later_objects(old: str, data: str) -> None:
+    """From 0.5 on, a release reports that its metadata was put back. This does what it then advises."""
+    with start_server(old, data) as daemon:
+        ready = daemon.ready()
+        store = Store(old, ready["credentials"], Http(ready["swift"]))
+        if advice := re.search(rb"`cairn (garbage allow[ \d]+)`", store.run("cluster", "status").stdout):
+            store.cli(*advice[1].decode().split())
+        daemon.stop()
+
+
 def back(old: str, new: str, scratch: str, archive: str = ARCHIVE) -> None:
     """the released store is raised, written to, refused by its release, and put back"""
     answers, data = unpack(archive, scratch), f"{scratch}/store"
@@ -58,6 +70,7 @@ def back(old: str, new: str, scratch: str, archive: str = ARCHIVE) -> None:
         store.cli("object", "put", "plain", "new", "-", "-a", "alpha", data=b"new")
     expect_refusal(old, data)
     go_back(store.daemon)
+    give_up_later_objects(old, data)
     with Server(old, data) as store:
         compare(answers, store, "put back")
 
