@@ -1,4 +1,4 @@
-//! What the data directory of `cairn server` says about earlier starts.
+//! The files in which the data directory of `cairn server` records earlier starts.
 
 use super::{auto_upgrade::shell_quote, data_dir::DataDir};
 use crate::{
@@ -61,6 +61,17 @@ async fn own_secret(
         put_back(&own, &found.secret, place)?;
         return Ok(found);
     }
+    // The secret was given up while its disks were not mounted, and the master key has not been replaced yet.
+    if let Ok(new) = Secret::read(&own)
+        && replaces_lost_secret(&own, &new)
+        && let Some(found) = secret::recover_at_start(config, cluster, None).await
+        && !secret::are_related(&found.secret, &new.fingerprints())
+    {
+        tracing::warn!("the data disks hold the secret, so `cairn secret reset` is cancelled");
+        put_back(&own, &found.secret, place)?;
+        let _ = std::fs::remove_file(reset_order(&own));
+        return Ok(found);
+    }
     let is_in_use = has_node(data) && !secret::was_never_used(data.path());
     if is_missing && is_in_use && data.path().join(EXTERNAL_SECRET).exists() {
         return Err(usage!(
@@ -113,11 +124,11 @@ fn named_secret(path: &Path, data: &DataDir) -> anyhow::Result<Secret> {
         ));
     }
     let absolute = std::path::absolute(path)?;
-    if !own.exists() && external_secret(data.path()).as_ref() != Some(&absolute) {
+    if external_secret(data.path()).as_ref() != Some(&absolute) {
         let is_marked = marker.exists();
         let written = std::fs::write(&marker, absolute.as_os_str().as_encoded_bytes());
         // The path is only a convenience, for which a full disk must not stop the server.
-        if !is_marked {
+        if !is_marked && !own.exists() {
             written.with_context(|| format!("cannot write {}", marker.display()))?;
         }
     }
@@ -139,7 +150,7 @@ fn secret_path(config: &ServerSettings, data: &DataDir) -> PathBuf {
 fn missing_secret(path: &Path) -> anyhow::Error {
     usage!(
         "this store's secret is missing, and the data disks do not hold it: mount the disks that are \
-         missing, or copy the secret to {path}, with mode 600, and start again. If it is lost for good, `cairn secret reset {path} --lose-keys` lets the next start bring back \
+         missing, or copy the secret to {path}, with mode 600, and start again. If it is permanently lost, `cairn secret reset {path} --lose-keys` lets the next start bring back \
          everything but the access keys and the objects that the server encrypted",
         path = shell_quote(path)
     )
@@ -161,7 +172,8 @@ pub async fn ensure_secret_of_copy(
     if read().is_ok_and(|secret| secret::are_related(&secret, copy.fingerprints())) {
         return Ok(());
     }
-    let (cluster, fingerprints) = (Some(copy.cluster()), Some(copy.fingerprints()));
+    let cluster = Some(copy.cluster());
+    let fingerprints = Some(copy.fingerprints());
     // This precedes an order to give the secret up, which took the secret for lost.
     if !matches!(place, Place::Elsewhere(_))
         && let Some(found) = secret::recover_at_start(config, cluster, fingerprints).await
@@ -176,7 +188,7 @@ pub async fn ensure_secret_of_copy(
     }
     Err(usage!(
         "{path} is not the secret of the store on the data disks: put that secret there, and start \
-         again. If it is lost for good, `mv {path} {path}-other && cairn secret reset {path} \
+         again. If it is permanently lost, `mv {path} {path}-other && cairn secret reset {path} \
          --lose-keys` lets the next start bring back everything but the access keys and the objects that the server \
          encrypted",
         path = shell_quote(&path)

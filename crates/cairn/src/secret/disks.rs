@@ -24,10 +24,10 @@ const MAX_BYTES: u64 = 1 << 20;
 
 /// Runs blocking work on a disk that may hang.
 pub async fn in_time<T: Send + 'static>(
-    patience: Duration,
+    timeout: Duration,
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let done = tokio::time::timeout(patience, tokio::task::spawn_blocking(work)).await;
+    let done = tokio::time::timeout(timeout, tokio::task::spawn_blocking(work)).await;
     done.ok().context("the disk does not respond")??
 }
 
@@ -44,8 +44,24 @@ pub fn read_shares(volume: &Path) -> io::Result<Vec<Share>> {
 
 /// Replaces a volume's shares, atomically and durably.
 pub fn write_shares(volume: &Path, shares: &[Share]) -> Result<()> {
-    let file = volume.join(SHARE_FILE);
-    let temporary = file.with_extension("tmp");
+    write_share_file(volume, SHARE_FILE, shares)
+}
+
+/// Saves a share in a file that no server reads or replaces.
+pub fn set_aside(volume: &Path, share: &Share) -> Result<()> {
+    let id = blake3::hash(share.label.id.as_bytes()).to_hex();
+    let name = format!("{SHARE_FILE}.replaced-{}", &id[..8]);
+    let file = volume.join(&name);
+    if !file.try_exists()? {
+        write_share_file(volume, &name, std::slice::from_ref(share))?;
+        tracing::warn!("kept the share of a former secret in {}", file.display());
+    }
+    Ok(())
+}
+
+fn write_share_file(volume: &Path, name: &str, shares: &[Share]) -> Result<()> {
+    let file = volume.join(name);
+    let temporary = volume.join(SHARE_FILE).with_extension("tmp");
     erase(&temporary, || fs::remove_file(&temporary))?;
     if shares.is_empty() {
         return erase(&file, || fs::remove_file(&file));
@@ -114,7 +130,8 @@ pub fn identity_of(volume: &Path) -> Result<VolumeIdentity> {
     VolumeIdentity::read(&OsDisk, &volume.join("volume.json"))?.context("the volume is gone")
 }
 
-/// What a volume's disk has of a secret.
+/// The shares and the whole secret on a volume's disk.
+#[derive(Clone)]
 pub struct FoundOnDisk {
     pub cluster: Option<ClusterId>,
     shares: Vec<Share>,

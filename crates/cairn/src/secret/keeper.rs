@@ -56,7 +56,7 @@ pub struct ShareKeeper {
     place: Place,
     data: PathBuf,
     minio_store: Option<MinioStore>,
-    patience: Duration,
+    disk_timeout: Duration,
     may_disks_sleep: bool,
     server: ChunkServer,
     node: Option<Node>,
@@ -83,7 +83,7 @@ impl KeeperHandle {
         self.visited.lock().contains(identity)
     }
 
-    /// Tells the keeper that the metadata can be read, and waits for its pass.
+    /// Notifies the keeper that the metadata can be read, and waits for its pass.
     pub async fn report_start(&self) {
         let (done, is_done) = oneshot::channel();
         if self.started.send(done).await.is_ok() {
@@ -92,7 +92,7 @@ impl KeeperHandle {
     }
 }
 
-/// What a pass has read.
+/// The volumes and shares that a pass has read.
 struct Survey {
     volumes: Vec<PresentVolume>,
     /// The directory of each of `volumes`.
@@ -133,7 +133,7 @@ impl ShareKeeper {
             place,
             data: data.to_owned(),
             minio_store: config.minio_store,
-            patience: config.disk_patience(),
+            disk_timeout: config.disk_patience(),
             may_disks_sleep: config.chunk.disk_sleep_after.is_some(),
             server: server.clone(),
             node: node.cloned(),
@@ -252,8 +252,9 @@ impl ShareKeeper {
         F: FnOnce(&Path) -> Result<T> + Send + 'static,
     {
         let lock = self.jobs.entry(identity.to_owned()).or_default().clone();
-        let (identity, volume) = (identity.to_owned(), path.to_owned());
-        let running = in_time(self.patience, move || {
+        let identity = identity.to_owned();
+        let volume = path.to_owned();
+        let running = in_time(self.disk_timeout, move || {
             let _job = lock.try_lock().context("the disk does not respond")?;
             anyhow::ensure!(
                 disks::identity_of(&volume)?.identity == identity,
@@ -306,7 +307,8 @@ impl ShareKeeper {
 
     async fn situation(&mut self, survey: &Survey, client: Option<&Client>) -> Situation {
         let dir = |path: &PathBuf| VolumeDir { disk: Arc::new(OsDisk), path: path.clone() };
-        let mut copies = find_copies(survey.paths.iter().map(dir).collect(), self.patience).await;
+        let mut copies =
+            find_copies(survey.paths.iter().map(dir).collect(), self.disk_timeout).await;
         let cluster = self.cluster();
         copies.retain(|copy| Some(copy.cluster()) == cluster);
         if let Some(client) = client.filter(|_| !self.is_confirmed) {
@@ -327,7 +329,8 @@ impl ShareKeeper {
 
     /// Whether the secret opens the master key, and a takeover would accept it.
     async fn is_secret_of_store(&self, client: &Client, newest: Option<&FoundCopy>) -> bool {
-        let (keys, sealing_key) = (client.access_keys(), self.secret.sealing_key());
+        let keys = client.access_keys();
+        let sealing_key = self.secret.sealing_key();
         let is_accepted = newest.is_none_or(|copy| are_related(&self.secret, copy.fingerprints()));
         let opens = async { timeout(CALL_TIMEOUT, keys.master_key(&sealing_key)).await };
         is_accepted && matches!(opens.await, Ok(Ok(_)))
@@ -369,9 +372,35 @@ impl ShareKeeper {
         Outcome { is_held, has_work_left }
     }
 
+    /// Saves the shares of any secret that no rotation connects with the running one. `cairn secret reset` may have
+    /// given that secret up only because its disks were not mounted.
+    async fn set_former_shares_aside(&mut self, survey: &mut Survey) {
+        let fingerprints = self.secret.fingerprints();
+        let mut former = Sharing::open_all(survey.volumes.iter().flat_map(|it| &it.shares));
+        former.retain(|sharing| !are_related(&sharing.secrets[0], &fingerprints));
+        let mut jobs = Vec::new();
+        for (volume, path) in survey.volumes.iter().zip(&survey.paths) {
+            for share in &volume.shares {
+                if former.iter().any(|sharing| sharing.label.id == share.label.id) {
+                    jobs.push((volume.identity.clone(), path.clone(), share.clone()));
+                }
+            }
+        }
+        for (identity, path, share) in jobs {
+            let save = move |volume: &Path| disks::set_aside(volume, &share);
+            survey.errors.extend(self.job(&identity, &path, save).await.err());
+        }
+    }
+
     /// Returns whether all writes have succeeded.
     async fn write_shares(&mut self, survey: &mut Survey, situation: &Situation) -> Result<bool> {
         let earlier_errors = survey.errors.len();
+        if situation.is_confirmed {
+            self.set_former_shares_aside(survey).await;
+            if survey.errors.len() > earlier_errors {
+                return Ok(false);
+            }
+        }
         for _ in 0..MAX_STEPS {
             let mut writes = Vec::new();
             for (index, shares) in plan(&survey.volumes, situation)?.into_iter().enumerate() {
@@ -407,7 +436,9 @@ impl ShareKeeper {
         let mut jobs = Vec::new();
         for (volume, path) in survey.volumes.iter().zip(&survey.paths) {
             let Some(directory) = directory_beside(path) else { continue };
-            let (kind, data, named) = (self.minio_store, self.data.clone(), named.clone());
+            let kind = self.minio_store;
+            let data = self.data.clone();
+            let named = named.clone();
             let running = self.secret.clone();
             let tidy = move |volume: &Path| {
                 if let Some(kind) = kind {

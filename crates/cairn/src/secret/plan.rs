@@ -17,7 +17,7 @@ pub struct PresentVolume {
     pub shares: Vec<Share>,
 }
 
-/// What the shares depend on, besides the volumes.
+/// The inputs of a plan, besides the volumes.
 #[derive(Clone)]
 pub struct Situation {
     /// The secret with which the server runs.
