@@ -17,6 +17,7 @@ mod logging;
 mod lost_metadata;
 mod meta;
 mod operator;
+mod operator_password;
 mod packing;
 mod peers;
 mod process;

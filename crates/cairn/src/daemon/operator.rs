@@ -1,13 +1,18 @@
 //! The initial operator of `cairn server`, and its credentials file.
 
+use super::operator_password::PasswordStorage;
 use crate::{config::DEFAULT_CONSOLE, credentials, failure::chain};
 use anyhow::Context;
-use client::{Client, Credentials, Error, PublicKey, Role, UserKey, UserName};
+use client::{Client, Credentials, Error, PublicKey, Role, UserName};
 use meta::Node;
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 /// The name of the first operator.
 pub const NAME: &str = "operator";
+
+/// The operator that a single server creates when it has lost its data directory. The name does not depend on the
+/// address, so each recovery replaces the credentials of the last.
+const RECOVERY_NAME: &str = "operator@recovery";
 
 /// How often the addresses in the credentials file are compared with those of the metadata nodes.
 const MEMBER_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -23,6 +28,7 @@ pub async fn ensure_exists(
     address: &str,
     public_key: Option<PublicKey>,
     console_url: Option<String>,
+    storage: &PasswordStorage,
     file: &Path,
 ) -> anyhow::Result<bool> {
     let map = client.cluster().map().await?;
@@ -32,7 +38,8 @@ pub async fn ensure_exists(
     if !file.try_exists()? {
         let pending = file.with_extension("toml.pending");
         if !has_operator(client).await? {
-            let (name, key): (UserName, _) = (NAME.parse()?, UserKey::generate(rand::random()));
+            let name: UserName = NAME.parse()?;
+            let key = storage.generate()?;
             if !pending.try_exists()? {
                 let new_credentials = Credentials::new(addresses, &name, &key)
                     .with_public_key(public_key)
@@ -40,7 +47,8 @@ pub async fn ensure_exists(
                 credentials::write(&new_credentials, &pending)?;
             }
             let written = Credentials::read(&pending)?;
-            client.users().create(written.user(), Role::Operator, written.key()).await?;
+            let password = storage.password(written.key());
+            client.users().create(written.user(), Role::Operator, &password).await?;
         } else if !pending.try_exists()? {
             return Ok(false);
         }
@@ -65,7 +73,8 @@ pub async fn ensure_exists(
     let is_user_missing =
         matches!(client.users().show(existing.user()).await, Err(Error::NotFound(_)));
     if is_user_missing && !has_operator(client).await? {
-        client.users().create(existing.user(), Role::Operator, existing.key()).await?;
+        let password = storage.password(existing.key());
+        client.users().create(existing.user(), Role::Operator, &password).await?;
     }
     Ok(true)
 }
@@ -74,13 +83,15 @@ pub async fn ensure_exists(
 /// because it may lose its disks. If the file is lost or a restore has outdated it, that operator gets a new key.
 pub async fn ensure_own(
     client: &Client,
-    address: &str,
+    name: &UserName,
     peers: &[String],
     public_key: Option<PublicKey>,
+    storage: &PasswordStorage,
     file: &Path,
 ) -> anyhow::Result<()> {
     if let Ok(existing) = Credentials::read(file) {
-        match client.users().authenticate(existing.user(), existing.key()).await {
+        let password = storage.password(existing.key());
+        match client.users().authenticate(existing.user(), &password).await {
             Ok(_) => {
                 return credentials::update(&existing.at(peers).with_public_key(public_key), file);
             }
@@ -90,14 +101,63 @@ pub async fn ensure_own(
             Err(error) => return Err(error.into()),
         }
     }
-    let server = address.trim_end_matches(":7800").replace(':', "-");
-    let name = UserName::new(None, &format!("{NAME}@{server}"))?;
-    let key = UserKey::generate(rand::random());
-    match client.users().create(&name, Role::Operator, &key).await {
-        Err(Error::AlreadyExists(_)) => client.users().change(&name, None, Some(&key)).await?,
-        created => created?,
+    let key = storage.generate()?;
+    let password = storage.password(&key);
+    if client.users().list(None).await?.iter().any(|user| user.name == *name) {
+        client.users().change(name, None, Some(&password)).await?;
+    } else {
+        client.users().create(name, Role::Operator, &password).await?;
     }
-    credentials::update(&Credentials::new(peers, &name, &key).with_public_key(public_key), file)
+    credentials::update(&Credentials::new(peers, name, &key).with_public_key(public_key), file)
+}
+
+/// The name of the operator of a server that has peers.
+pub fn name_at(address: &str) -> anyhow::Result<UserName> {
+    let server = address.trim_end_matches(":7800").replace(':', "-");
+    Ok(UserName::new(None, &format!("{NAME}@{server}"))?)
+}
+
+/// Ensures that a single server has credentials after a takeover, and revokes those of its earlier recoveries.
+pub async fn recover(
+    client: &Client,
+    address: &str,
+    public_key: Option<PublicKey>,
+    storage: &PasswordStorage,
+    file: &Path,
+) -> anyhow::Result<()> {
+    let name = UserName::new(None, RECOVERY_NAME)?;
+    ensure_own(client, &name, &[address.to_owned()], public_key, storage, file).await?;
+    if let Err(error) = revoke_earlier(client, &name, address, file).await {
+        tracing::warn!("cannot revoke the credentials of an earlier recovery: {}", chain(&error));
+    }
+    Ok(())
+}
+
+/// Does nothing if the file has survived, and is another operator's.
+async fn revoke_earlier(
+    client: &Client,
+    name: &UserName,
+    address: &str,
+    file: &Path,
+) -> anyhow::Result<()> {
+    let own = Credentials::read(file)?;
+    // A file with an access key has survived too: a new one gets its key later.
+    if own.user() != name || own.s3_key().is_some() {
+        return Ok(());
+    }
+    let keys = client.access_keys();
+    for key in keys.list(Some(name)).await?.iter().filter(|key| key.enabled) {
+        keys.update(&key.id, Some(false), None).await?;
+        tracing::warn!("disabled the access key {} of {name}, which the lost disk had", key.id);
+    }
+    // Release 0.5 named this operator after the address.
+    let former = name_at(address)?;
+    let users = client.users().list_details(None).await?;
+    if users.iter().any(|it| it.user.name == former && it.suspension.is_none()) {
+        client.users().set_suspended(&former, true).await?;
+        tracing::warn!("disabled the user {former}, whose password the lost disk had");
+    }
+    Ok(())
 }
 
 /// Writes the metadata nodes' addresses into the credentials file whenever they change, so that commands work while

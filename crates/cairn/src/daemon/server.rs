@@ -9,6 +9,7 @@ use super::{
     gateway::{LatestMap, poll_map},
     gateway_tasks::GatewayTasks,
     listen, lost_metadata, meta, operator,
+    operator_password::PasswordStorage,
     packing::PackerTask,
     peers,
     process::{self, DaemonProcess},
@@ -258,22 +259,28 @@ pub async fn run(
         shares.report_start().await;
         let public_key = config.tls.public_key(&keys.secret);
         let taken_over = data.path().join(copies::TAKEN_OVER);
+        let storage = PasswordStorage::new(&config, &keys.secret);
         if taken_over.exists() {
-            let own = std::slice::from_ref(&address);
-            Box::pin(operator::ensure_own(&client, &address, own, public_key, &file)).await?;
+            // A server with peers gets its credentials below.
+            if !has_peers {
+                Box::pin(operator::recover(&client, &address, public_key, &storage, &file)).await?;
+            }
             std::fs::remove_file(&taken_over)
                 .with_context(|| format!("cannot remove {}", taken_over.display()))?;
         }
         let has_file = if has_peers {
+            let name = operator::name_at(&address)?;
             let create = async || {
-                operator::ensure_own(&client, &address, &all_peers, public_key, &file).await
+                operator::ensure_own(&client, &name, &all_peers, public_key, &storage, &file).await
             };
             Box::pin(peers::retry("to create this server's credentials", create)).await;
             true
         } else {
             let console_url = gateway_tasks.console_link_url();
-            operator::ensure_exists(&client, &address, public_key, console_url, &file).await?
+            operator::ensure_exists(&client, &address, public_key, console_url, &storage, &file)
+                .await?
         };
+        Box::pin(storage.protect(&client, &config, &file)).await;
         if !has_file {
             crate::credentials::log_replacement(&file, &config, &address);
         }
@@ -297,8 +304,10 @@ pub async fn run(
         let mut ready = ReadyReport::new("server", address.clone(), data.path().to_path_buf());
         ready.declared_key = declared.access_key().map(str::to_owned);
         ready.key_variables = declared.key_variables;
-        ready.has_s3_key =
-            endpoints.s3.is_some() && !has_peers && operator::ensure_s3_key(&client, &file).await;
+        ready.has_s3_key = endpoints.s3.is_some()
+            && !has_peers
+            && !storage.is_on_data_disk
+            && operator::ensure_s3_key(&client, &file).await;
         // Print the login URL only to a terminal: others may read a journal or a file.
         if let Some(url) =
             endpoints.console.as_ref().filter(|_| !output.json && stdout().is_terminal())

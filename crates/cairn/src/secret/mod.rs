@@ -5,12 +5,17 @@
 
 mod disks;
 mod keeper;
+pub mod password;
 mod place;
 mod plan;
 mod sharing;
 
+pub use disks::in_time;
 pub use keeper::{KeeperHandle, ShareKeeper};
-pub use place::{Origin, Place, ServerSecret, mark_as_new, recover_at_start, was_never_used};
+pub use place::{
+    Origin, Place, ServerSecret, is_on_data_disk, mark_as_new, other_directories, recover_at_start,
+    was_never_used,
+};
 
 use anyhow::{Context, Result};
 use chunk::{DISK_VOLUME, SHARE_FILE, identity::KnownVolumes};
@@ -21,7 +26,8 @@ use std::{
     io::Write,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    time::SystemTime,
+    sync::mpsc,
+    time::{Duration, SystemTime},
 };
 use transport::Secret;
 
@@ -31,6 +37,9 @@ pub const FILE: &str = "secret";
 /// In a data directory without [`FILE`]: the next step of a rotation, encrypted under the present secret. The start that
 /// shares the step empties the file.
 const STEP_FILE: &str = "secret.step";
+
+/// How long a command waits for the next disk's share.
+const SHARE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Whether a secret has one of the fingerprints, as adjacent steps of a rotation do.
 pub fn are_related(secret: &Secret, fingerprints: &[String]) -> bool {
@@ -70,7 +79,31 @@ fn from_own_disks(file: &Path) -> Option<Secret> {
     })
 }
 
-/// Combines the shares of volumes, or of disks of `minio server DIR{1...4}`. Passes over all other paths.
+/// Calls `attempt` with the secret of the first disks that respond, until it succeeds. A disk that hangs must not stop
+/// the commands that report it.
+fn try_fastest_disks<T>(file: &Path, attempt: impl Fn(&Secret) -> Option<T>) -> Option<T> {
+    let known = KnownVolumes::read(&OsDisk, file.parent()?).unwrap_or_default();
+    let (sender, receiver) = mpsc::channel();
+    for volume in known.volumes.into_keys() {
+        let sender = sender.clone();
+        std::thread::spawn(move || {
+            if let Ok(disk) = FoundOnDisk::read(&volume) {
+                let _ = sender.send(disk);
+            }
+        });
+    }
+    drop(sender);
+    let mut found = Vec::new();
+    loop {
+        found.push(receiver.recv_timeout(SHARE_TIMEOUT).ok()?);
+        let secret = disks::recover(found.clone(), known.cluster, None);
+        if let Some(result) = secret.as_ref().and_then(&attempt) {
+            return Some(result);
+        }
+    }
+}
+
+/// Combines the shares of volumes, or of disks of `minio server DIR{1...4}`. Ignores all other paths.
 pub fn from_disks(paths: &[PathBuf]) -> Option<Secret> {
     recover_from(paths.iter().flat_map(|path| [path.clone(), path.join(DISK_VOLUME)]), None)
 }
@@ -102,7 +135,8 @@ pub fn replace(path: &Path, old: &Secret, new: &Secret) -> Result<()> {
         from_own_disks(&path).as_ref() == Some(old),
         "the data disks do not hold the last step yet: `cairn status` says why"
     );
-    let (context, text) = (old.reveal(), new.reveal());
+    let context = old.reveal();
+    let text = new.reveal();
     let sealed = old.sealing_key().seal(rand::random(), context.as_bytes(), text.as_bytes());
     Ok(write_for_owner(&path.with_file_name(STEP_FILE), &hex::encode(sealed.0), &record)?)
 }
@@ -131,4 +165,21 @@ fn write_for_owner(path: &Path, text: &str, model: &Path) -> std::io::Result<()>
     new.as_file().sync_all()?;
     new.persist(path)?;
     std::fs::File::open(dir)?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_of_a_rotation_is_refused_until_the_disks_hold_the_last() {
+        let data = tempfile::tempdir().unwrap();
+        std::fs::write(KnownVolumes::path(data.path()), "{}").unwrap();
+        let step_file = data.path().join(STEP_FILE);
+        std::fs::write(&step_file, "last step").unwrap();
+        let last = Secret::new([1; 32]).announce([2; 32]);
+        let error = replace(&data.path().join(FILE), &last, &last.swap().unwrap()).unwrap_err();
+        assert!(error.to_string().contains("do not hold the last step"), "{error}");
+        assert_eq!(std::fs::read_to_string(step_file).unwrap(), "last step");
+    }
 }

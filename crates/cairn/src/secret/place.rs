@@ -31,7 +31,7 @@ pub enum Place {
 impl Place {
     pub fn of(config: &ServerSettings) -> Self {
         let volumes = config.local_volumes();
-        let is_on_data_disk = volumes.iter().any(|volume| is_beside(volume, &config.data));
+        let is_on_data_disk = is_on_data_disk(config);
         let Some(path) = &config.secret else {
             return if is_on_data_disk {
                 Self::DataDisks
@@ -57,6 +57,18 @@ impl Place {
     pub(super) fn is_named(&self) -> bool {
         matches!(self, Self::DataDirectory { is_named: true } | Self::Elsewhere(_))
     }
+}
+
+/// Whether the data directory is on one of the disks of `minio server DIR{1...4}`.
+pub fn is_on_data_disk(config: &ServerSettings) -> bool {
+    config.local_volumes().iter().any(|volume| is_beside(volume, &config.data))
+}
+
+/// The directories on the other disks of `minio server DIR{1...4}`, each of which may have been the data directory.
+pub fn other_directories(config: &ServerSettings) -> Vec<PathBuf> {
+    let volumes = config.local_volumes();
+    let others = volumes.iter().filter(|volume| !is_beside(volume, &config.data));
+    others.filter_map(|volume| directory_beside(volume)).collect()
 }
 
 /// Whether a volume is on the disk of `minio server DIR{1...4}` that has the data directory.

@@ -6,6 +6,7 @@ use crate::{
     config::ClusterTls,
     failure::{says_bucket, usage},
     output::{Output, printable},
+    secret::password,
 };
 use client::{Client, Credentials};
 use model::{AccountName, ContainerId, Subject};
@@ -71,7 +72,18 @@ pub fn option(flag: &str, variable: &str, value: Option<String>) -> String {
 }
 
 /// Reads the credentials file that the user named, or else the first that exists in the default locations.
+/// Decrypts its password if necessary.
 pub fn credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
+    let stored = stored_credentials(access)?;
+    if password::is_encrypted(stored.key())
+        && let Some(file) = access.credentials.clone().or_else(Credentials::default_file)
+    {
+        return password::unlock(&stored, &file);
+    }
+    Ok(stored)
+}
+
+fn stored_credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
     let Some(path) = &access.credentials else { return Ok(Credentials::from_env()?) };
     Credentials::read(path).map_err(|error| {
         let mut error = anyhow::Error::new(error);
@@ -87,7 +99,7 @@ pub fn credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
 pub async fn wait_for_credentials(access: &ConnectionArgs) {
     let default_file = Path::new(Credentials::DATA).join(Credentials::FILE);
     let (file, started) = (access.credentials.as_ref().unwrap_or(&default_file), Instant::now());
-    while !file.exists() && credentials(access).is_err() {
+    while !file.exists() && stored_credentials(access).is_err() {
         let created = file.with_file_name("lock").metadata().and_then(|lock| lock.modified());
         let is_new = created.is_ok_and(|at| at.elapsed().unwrap_or_default() < NEW_DIRECTORY_AGE);
         // Wait briefly even without a new lock file: right after `cairn server &`, the data directory may not exist
