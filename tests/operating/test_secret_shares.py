@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -212,6 +213,150 @@ def test_a_wrong_secret_destroys_no_share_and_the_right_one_can_be_named(tmp_pat
         assert not list(home.glob("disk*/_cairn-volume/secret*"))
     refused = run(home, DISKS, SETTINGS | KEY)
     assert refused.returncode == 2 and "CAIRN_SECRET_FILE" in refused.stderr, refused.stderr
+
+
+def users_seen_by(home, file):
+    return run(home, f"cairn user list --credentials {file}", {})
+
+
+def test_no_disk_of_minio_alone_logs_in(tmp_path):
+    home = link_names(tmp_path)
+    with minio(home):
+        file = home / "disk1/_cairn/credentials.toml"
+        assert "operator" in users_seen_by(home, file).stdout
+        assert "secret_key" not in file.read_text()
+        copy = shutil.copy(file, home / "copy.toml")
+        refused = users_seen_by(home, copy)
+        assert refused.returncode and "is encrypted" in refused.stderr, refused.stderr
+
+
+def test_the_credentials_of_an_earlier_release_stop_working_on_every_disk(tmp_path):
+    home = link_names(tmp_path)
+    own, former = (home / f"disk{number}/_cairn/credentials.toml" for number in (1, 2))
+    with minio(home):
+        for name in "own", "former":
+            create = f"user create {name} --role operator --out {name}.toml"
+            for command in create, f"key create {name} --save {name}.toml":
+                run(home, f"cairn {command}", {"CAIRN_DATA": "disk1"}).check_returncode()
+    shutil.copy(home / "own.toml", own)
+    shutil.copy(home / "former.toml", former)
+    with minio(home):
+        assert "operator" in users_seen_by(home, own).stdout
+        assert "secret_key" not in own.read_text() and not former.exists()
+        address = tomllib.loads(own.read_text())["address"]
+        for name in "own", "former":
+            text = (home / f"{name}.toml").read_text()
+            old = tomllib.loads(text.replace("# access_key", "access_key").replace("# secret_key", "secret_key"))
+            for fields in ("user", "key"), ("access_key", "secret_key"):
+                lines = [f'address = "{address}"'] + [f'{field} = "{old[field]}"' for field in fields]
+                (home / f"{name}.toml").write_text("\n".join(lines))
+                refused = users_seen_by(home, f"{name}.toml")
+                assert refused.returncode and "nothing listens" not in refused.stderr, refused.stderr
+
+
+def test_a_named_path_that_stands_for_the_shares_keeps_them(tmp_path):
+    home = link_names(tmp_path)
+    disks = [home / f"disk{number}" for number in (1, 2, 3, 4)]
+    with minio(home):
+        secret = held_by(*disks)
+    with minio(home, {"CAIRN_SECRET_FILE": "disk1/secret"}):
+        assert "operator" in users_seen_by(home, "disk1/_cairn/credentials.toml").stdout
+    assert_split(disks, secret)
+
+
+def test_a_named_secret_that_is_mounted_from_a_data_disk_stays(tmp_path):
+    home = link_names(tmp_path)
+    with minio(home):
+        run(home, "cairn secret export disk1/_cairn/secret --out disk2/_cairn/secret", {}).check_returncode()
+    # Like a bind mount, a hard link gives the same inode a second path.
+    os.link(home / "disk2/_cairn/secret", home / "mounted")
+    with minio(home, {"CAIRN_SECRET_FILE": "mounted"}):
+        assert not list(home.glob("disk*/_cairn-volume/secret*"))
+        assert (home / "disk2/_cairn/secret").exists()
+        assert "operator" in users_seen_by(home, "disk1/_cairn/credentials.toml").stdout
+
+
+def test_status_advises_saving_the_named_secret_and_not_an_old_copy():
+    with Store("--partitions", "1") as store:
+        store.stop()
+        named = shutil.copy(f"{store.data}/secret", f"{store.directory}/named")
+        store.options += ["--secret", named]
+        store.start()
+        assert f"keep a copy of {named} " in status_of(store)
+
+
+def give_up_secret(store):
+    os.remove(f"{store.data}/secret")
+    subprocess.run([binary(), "secret", "reset", f"{store.data}/secret", "--lose-keys"], check=True)
+
+
+@contextlib.contextmanager
+def unmounted(disks):
+    for disk in disks.paths:
+        disks.unmount(disk)
+    yield
+    for disk in disks.paths:
+        disks.mount(disk)
+
+
+@needs_mounts
+def test_a_reset_is_cancelled_if_the_disks_return_before_the_start(tmp_path):
+    with store_on_disks(tmp_path, 3) as (store, disks, read):
+        secret = secret_of(store)
+        store.stop()
+        with unmounted(disks):
+            give_up_secret(store)
+        store.start()
+        assert secret_of(store) == secret and read() == b"data"
+        assert_split(disks.paths, secret)
+
+
+@needs_mounts
+def test_shares_that_return_after_a_reset_are_set_aside(tmp_path):
+    with store_on_disks(tmp_path, 3) as (store, disks, _):
+        secret = secret_of(store)
+        store.stop()
+        shares = {disk / "secret.share": (disk / "secret.share").read_bytes() for disk in disks.paths}
+        for file in shares:
+            file.unlink()
+        give_up_secret(store)
+        store.start()
+        store.stop()
+        for file, share in shares.items():
+            file.write_bytes(share)
+        store.start()
+        assert secret_of(store) != secret
+        assert_split(disks.paths, secret_of(store))
+        copies = [tmp_path / f"copy{number}" for number in (1, 2)]
+        for disk, copy in zip(disks.paths[:2], copies, strict=True):
+            copy.mkdir()
+            (aside,) = disk.glob("secret.share.replaced-*")
+            shutil.copy(aside, copy / "secret.share")
+            shutil.copy(disk / "volume.json", copy)
+        assert held_by(*copies) == secret
+
+
+@needs_mounts
+def test_a_second_recovery_revokes_the_credentials_of_the_first(tmp_path):
+    with store_on_disks(tmp_path, 3) as (store, _, read):
+        lose_system_disk(store)
+        store.start()
+        file = Path(store.ready["credentials"])
+        lost = file.read_text()
+        lose_system_disk(store)
+        store.start()
+        assert read() == b"data" and 'result="failed"' not in store.log()
+        assert store.cairn("user", "list").decode().count("operator@") == 1
+        new = tomllib.loads(file.read_text())
+        old = tomllib.loads(lost.replace("# access_key", "access_key").replace("# secret_key", "secret_key"))
+        copy = tmp_path / "lost.toml"
+        copy.touch(0o600)
+        for login, fields in (new, ("user", "key")), (old, ("user", "key")), (old, ("access_key", "secret_key")):
+            lines = [f'address = "{new["address"]}"'] + [f'{field} = "{login[field]}"' for field in fields]
+            copy.write_text("\n".join(lines))
+            done = subprocess.run([binary(), "bucket", "list", "--account", "main", "--credentials", copy], env={},
+                                  capture_output=True)
+            assert (done.returncode == 0) == (login is new), done
 
 
 def failing_report(store, *words):
