@@ -3,7 +3,8 @@
 //!
 //! All partitions share one log, so every prefix of the log, with a snapshot of each partition, is a state that a crash
 //! could have left. A *cut* is such a state. A *round* appends the bytes of a cut that a volume lacks, and then writes
-//! a *head* that names them. At a start, a *takeover* replaces missing or older metadata with the newest copy.
+//! a *head* that names them. If only the log has grown, it adds a record to the head's *journal* instead. At a start, a
+//! *takeover* replaces missing or older metadata with the newest copy.
 //!
 //! The *members* are the volumes whose copies count. The invariants, each with the module that keeps it:
 //!
@@ -20,6 +21,7 @@ mod cut;
 mod gate;
 mod head;
 mod history;
+mod journal;
 mod members;
 mod record;
 mod round;
@@ -98,6 +100,7 @@ async fn beside_queue<T: Send + 'static>(
 pub(crate) enum CopyFault {
     HeadWithoutSnapshot,
     UnsyncedFile,
+    UnsyncedJournal,
     NoReplyWait,
     SuccessWithoutCopy,
     NoDeletionWait,

@@ -42,6 +42,11 @@ fn the_checker_finds_a_head_with_unsynced_bytes() {
 }
 
 #[test]
+fn the_checker_finds_an_unsynced_journal() {
+    assert_found(CopyFault::UnsyncedJournal, "promised changes");
+}
+
+#[test]
 fn the_checker_finds_a_reply_that_did_not_wait() {
     assert_found(CopyFault::NoReplyWait, "promised changes");
 }

@@ -3,8 +3,8 @@
 //! directory (a *cut*).
 //!
 //! A copy has two head files, which are overwritten in turn. Each is the magic `CAIRNHD1`, the body's length, the
-//! CRC-32 of magic and body (u32 LE each), and the body: [`Head`] in postcard's encoding. All other files are named by
-//! a number.
+//! CRC-32 of magic and body (u32 LE each), and the body: [`Head`] in postcard's encoding. All other files but the
+//! [journal](super::journal) are named by a number.
 
 use super::{history::Position, members::MemberLists};
 use disk::{Disk, OpenMode};
@@ -17,6 +17,9 @@ use std::{
 };
 
 const MAGIC: &[u8; 8] = b"CAIRNHD1";
+
+/// The magic, the length and the checksum.
+pub const FRAME_HEADER_BYTES: u64 = 16;
 
 /// Maximum size of a head file: several times what the largest number of partitions needs.
 const MAX_BYTES: u64 = 16 << 20;
@@ -166,12 +169,18 @@ fn checksum(magic: &[u8], body: &[u8]) -> [u8; 4] {
     hasher.finalize().to_le_bytes()
 }
 
-fn frame(body: &[u8]) -> Vec<u8> {
+pub fn frame(body: &[u8]) -> Vec<u8> {
     [&MAGIC[..], &(body.len() as u32).to_le_bytes(), &checksum(MAGIC, body), body].concat()
 }
 
+/// The length of the whole frame that begins with these bytes.
+pub fn framed_length(header: &[u8]) -> Option<u64> {
+    let length = header.strip_prefix(MAGIC)?.first_chunk::<4>()?;
+    Some(FRAME_HEADER_BYTES + u64::from(u32::from_le_bytes(*length)))
+}
+
 /// The magic and the body, if they match their checksum.
-fn unframe(bytes: &[u8]) -> Option<(&[u8; 8], &[u8])> {
+pub fn unframe(bytes: &[u8]) -> Option<(&[u8; 8], &[u8])> {
     let (magic, rest) = bytes.split_first_chunk::<8>()?;
     let (length, rest) = rest.split_first_chunk::<4>()?;
     let (crc, rest) = rest.split_first_chunk::<4>()?;

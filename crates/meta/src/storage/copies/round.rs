@@ -2,12 +2,14 @@
 //!
 //! A *round* brings the copy up to a *cut*, which is one consistent state of the node's directory. The round appends
 //! the bytes that the copy's files lack, syncs them, and then writes a *head* that lists the files and their lengths.
+//! Most rounds only add a record to the [journal].
 
 use super::{
     CopyFault, DIRECTORY, VolumeDir,
     cut::{Cut, SourceFile, read},
     head::{Head, StoredFile, StoredSnapshot},
     history::Position,
+    journal::{self, Journal},
 };
 use disk::{Disk, OpenMode};
 use std::{
@@ -25,10 +27,6 @@ const BUFFER_BYTES: u64 = 1 << 20;
 
 /// A file is synced after this many bytes, because other syncs on the disk would wait for a large one.
 const SYNC_BYTES: u64 = 8 << 20;
-
-/// The log's copy is extended by up to this many zeros. The next rounds then overwrite blocks, which takes a hard disk
-/// one seek, and not the three of a commit of the file system's journal.
-const ZEROS_BYTES: u64 = if cfg!(test) { 2 << 10 } else { 512 << 10 };
 
 /// Snapshot files, and each section of a base file, end with a hash and less than 4 KiB of padding. So two files that
 /// share this many bytes up to the end of a section are equal up to there.
@@ -54,6 +52,8 @@ pub struct VolumeCopy {
     head: Option<Head>,
     /// The bytes of the last head that this value wrote.
     written_head: Option<Vec<u8>>,
+    /// The journal of that head.
+    journal: Option<Journal>,
     /// The synced bytes of each file, by its path in the node's directory.
     files: BTreeMap<String, StoredFile>,
     snapshots: BTreeMap<u32, StoredSnapshot>,
@@ -75,14 +75,18 @@ struct UnverifiedFile {
 
 impl VolumeCopy {
     /// Reads a volume's copy, if it has one. Rounds append to its files only if the copy is an earlier state of the
-    /// node's directory, which is now at `node_position`. Otherwise they copy everything anew.
+    /// node's directory, which is now at `node_position`. Otherwise they copy everything again.
     pub fn open(volume: &VolumeDir, identity: &str, node_position: &Position) -> io::Result<Self> {
         let disk = &*volume.disk;
         let dir = volume.path.join(DIRECTORY);
         let entries = if disk.exists(&dir)? { disk.read_dir(&dir)? } else { Vec::new() };
         let file_numbers =
             BTreeSet::from_iter(entries.iter().filter_map(|entry| entry.name.parse().ok()));
-        let head = Head::read_newest(disk, &dir)?;
+        let mut head = Head::read_newest(disk, &dir)?;
+        if let Some(head) = &mut head {
+            // An unreadable journal must not prevent the round that replaces it.
+            let _ = journal::replay(disk, &dir, head, |_| ());
+        }
         let listed = head.iter().flat_map(Head::all_files).map(|file| file.number);
         let last_number = listed.chain(file_numbers.last().copied()).max().unwrap_or(0);
         let mut copy = Self {
@@ -92,6 +96,7 @@ impl VolumeCopy {
             dir,
             head,
             written_head: None,
+            journal: None,
             files: BTreeMap::new(),
             snapshots: BTreeMap::new(),
             file_numbers,
@@ -183,7 +188,9 @@ impl VolumeCopy {
         let can_start = cut.purged.iter().all(covers_purge);
         let mut snapshots = None;
         if can_start || CopyFault::HeadWithoutSnapshot.is_planted() {
-            self.copy_log_and_write_head(cut)?;
+            if !self.append_to_journal(cut)? {
+                self.copy_log_and_write_head(cut)?;
+            }
             let indexes =
                 self.snapshots.iter().map(|(partition, stored)| (*partition, stored.index));
             snapshots = Some(indexes.collect());
@@ -214,7 +221,7 @@ impl VolumeCopy {
                 self.forget_if_replaced(file)?;
                 let bytes = self.missing_bytes(file).min(budget);
                 budget -= bytes;
-                let stored = self.append(file, bytes, 0)?;
+                let stored = self.append(file, bytes)?;
                 if stored.length < file.length {
                     return Ok(false);
                 }
@@ -240,16 +247,15 @@ impl VolumeCopy {
         Ok(())
     }
 
-    /// Appends the next bytes of a file, and syncs them. If that extends the file, `zeros` more bytes follow.
-    fn append(&mut self, source: &SourceFile, bytes: u64, zeros: u64) -> io::Result<StoredFile> {
+    /// Appends the next bytes of a file, and syncs them.
+    fn append(&mut self, source: &SourceFile, bytes: u64) -> io::Result<StoredFile> {
         let (mut stored, mode) = match self.files.get(&source.path) {
             Some(stored) if bytes == 0 => return Ok(stored.clone()),
             Some(stored) => (stored.clone(), OpenMode::ReadWrite),
             None => (self.new_file(source), OpenMode::CreateNew),
         };
         let file = self.disk.open(&stored.path_in(&self.dir), mode)?;
-        let file_length = file.len()?;
-        if file_length < stored.length {
+        if file.len()? < stored.length {
             return Err(io::Error::other("a file of the copy was truncated"));
         }
         let end = stored.length + bytes;
@@ -259,10 +265,6 @@ impl VolumeCopy {
             read_and_extend(&read_source, &mut stored, piece_end, &mut |bytes, offset| {
                 file.write_all_at(&[IoSlice::new(bytes)], offset)
             })?;
-            if piece_end == end && end > file_length && zeros > 0 {
-                // The zeros only save time, so a disk without space for them is no failure.
-                let _ = file.write_all_at(&[IoSlice::new(&vec![0; zeros as usize])], end);
-            }
             if !CopyFault::UnsyncedFile.is_planted() {
                 file.sync_data()?;
             }
@@ -279,14 +281,49 @@ impl VolumeCopy {
         StoredFile { path: source.path.clone(), number, length: 0, crc: 0 }
     }
 
+    /// Whether the newest head lists the same segments of the log as the cut.
+    fn has_segments_of(&self, cut: &Cut) -> bool {
+        let paths = cut.log.iter().map(|segment| &segment.path);
+        self.head.as_ref().is_some_and(|head| head.log.iter().map(|file| &file.path).eq(paths))
+    }
+
+    /// Whether a new head would differ from `head` only by the end of the log's last segment.
+    fn has_only_log_grown(&self, head: &Head, cut: &Cut) -> bool {
+        let mut label = cut.label.clone();
+        label.position.sequence = head.label.position.sequence;
+        label.time = head.label.time;
+        let mut closed_segments = cut.log.iter().rev().skip(1);
+        let mut listed = head.log.iter().chain(&head.kept);
+        label == head.label
+            && self.has_segments_of(cut)
+            && closed_segments.all(|segment| self.missing_bytes(segment) == 0)
+            && self.files.len() == head.log.len() + head.kept.len()
+            && listed.all(|file| self.files.get(&file.path) == Some(file))
+            && self.snapshots == head.snapshots
+            && self.verified_at == Some(head.verified_at)
+    }
+
+    /// Returns false if the cut needs a new head.
+    fn append_to_journal(&mut self, cut: &Cut) -> io::Result<bool> {
+        let Some(head) = &self.head else { return Ok(false) };
+        if self.written_head.is_none() || !self.has_only_log_grown(head, cut) {
+            return Ok(false);
+        }
+        if self.journal.is_none() {
+            self.journal = Journal::create(&*self.disk, &self.dir, head)?;
+        }
+        self.journal.as_mut().map_or(Ok(false), |journal| journal.append(&*self.disk, cut))
+    }
+
+    fn remove_journal(&mut self) -> io::Result<()> {
+        self.journal = None;
+        remove_if_present(&*self.disk, &Journal::path(&self.dir))
+    }
+
     fn copy_log_and_write_head(&mut self, cut: &Cut) -> io::Result<()> {
         let mut log = Vec::new();
         for segment in &cut.log {
-            let bytes = self.missing_bytes(segment);
-            let is_last = log.len() + 1 == cut.log.len();
-            let grows_slowly = is_last && bytes < ZEROS_BYTES / 2;
-            let zeros = if grows_slowly { ZEROS_BYTES.min(segment.length) } else { 0 };
-            log.push(self.append(segment, bytes, zeros)?);
+            log.push(self.append(segment, self.missing_bytes(segment))?);
         }
         if !self.is_dir_synced {
             self.disk.sync_dir(&self.dir)?;
@@ -303,8 +340,13 @@ impl VolumeCopy {
             verified_at: *self.verified_at.get_or_insert(cut.label.time),
         };
         self.written_head = Some(head.write(&*self.disk, &self.dir)?);
-        self.head = Some(head);
-        Ok(())
+        let has_same_segments = self.has_segments_of(cut);
+        let head = self.head.insert(head);
+        match &mut self.journal {
+            Some(journal) if has_same_segments => journal.restart(head),
+            // Old records may have the bytes of deleted objects, which must go when the log is purged.
+            _ => self.remove_journal(),
+        }
     }
 
     fn files_in_use(&self) -> impl Iterator<Item = &StoredFile> {
@@ -388,6 +430,7 @@ impl VolumeCopy {
         }
         self.files.clear();
         self.snapshots.clear();
+        self.remove_journal()?;
         self.remove_unused_files()
     }
 }

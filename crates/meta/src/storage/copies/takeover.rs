@@ -12,6 +12,7 @@ use super::{
     CopyFault, DIRECTORY, beside_queue, cut,
     head::{Head, StoredFile},
     history::Position,
+    journal,
     record::CopyRecord,
     round::read_and_extend,
 };
@@ -47,7 +48,10 @@ pub struct VolumeDir {
 #[derive(Clone)]
 pub struct FoundCopy {
     volume: VolumeDir,
+    /// With the sequence and the time of its journal.
     head: Head,
+    /// How many bytes the journal adds to the log.
+    journal_bytes: usize,
 }
 
 /// The copies on some volumes, newest first. A volume that cannot be read within `patience` has none.
@@ -61,9 +65,15 @@ pub async fn find_copies(volumes: Vec<VolumeDir>, patience: Duration) -> Vec<Fou
 async fn find_copy(volume: VolumeDir, patience: Duration) -> Option<FoundCopy> {
     let dir = volume.path.join(DIRECTORY);
     let disk = volume.disk.clone();
-    let reading = beside_queue(disk.clone(), move || Head::read_newest(&*disk, &dir));
+    let found = volume.clone();
+    let reading = beside_queue(disk.clone(), move || -> io::Result<_> {
+        let Some(mut head) = Head::read_newest(&*disk, &dir)? else { return Ok(None) };
+        let mut journal_bytes = 0;
+        journal::replay(&*disk, &dir, &mut head, |bytes| journal_bytes += bytes.len())?;
+        Ok(Some(FoundCopy { volume: found, head, journal_bytes }))
+    });
     match tokio::time::timeout(patience, reading).await {
-        Ok(Ok(head)) => head.map(|head| FoundCopy { volume, head }),
+        Ok(Ok(copy)) => copy,
         Ok(Err(error)) => {
             let path = volume.path.display();
             tracing::warn!(%path, %error, "cannot read a copy of the metadata");
@@ -133,6 +143,11 @@ impl FoundCopy {
                 return Ok(false);
             }
         }
+        if let Err(error) = self.extract_journal(disk, to).map_err(failed)? {
+            let path = self.volume.path.join(DIRECTORY);
+            tracing::warn!(path = %path.display(), %error, "a copy of the metadata is damaged");
+            return Ok(false);
+        }
         dirs.iter().try_for_each(|dir| disk.sync_dir(dir)).map_err(failed)?;
         let label = &self.head.label;
         let mut history = label.position.history.clone();
@@ -174,6 +189,24 @@ impl FoundCopy {
             return Ok(Err(io::Error::other("it does not match its checksum")));
         }
         Ok(read)
+    }
+
+    /// Appends the journal to the last segment of the extracted log. The errors are those of [`Self::extract_file`].
+    fn extract_journal(&self, disk: &dyn Disk, to: &Path) -> io::Result<io::Result<()>> {
+        let Some(segment) = self.head.log.last() else { return Ok(Ok(())) };
+        if self.journal_bytes == 0 {
+            return Ok(Ok(()));
+        }
+        let copy = self.volume.path.join(DIRECTORY);
+        let mut bytes = Vec::new();
+        let collect = |more: &[u8]| bytes.extend_from_slice(more);
+        let read = journal::replay(&*self.volume.disk, &copy, &mut self.head.clone(), collect);
+        let Some(bytes) = bytes.get(..self.journal_bytes) else {
+            return Ok(read.and(Err(io::Error::other("its journal has become shorter"))));
+        };
+        let target = disk.open(&to.join(&segment.path), OpenMode::ReadWrite)?;
+        target.write_all_at(&[IoSlice::new(bytes)], segment.length)?;
+        target.sync_data().map(Ok)
     }
 }
 
