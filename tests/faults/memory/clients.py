@@ -118,7 +118,7 @@ class Client:
     def native(self, method: str, message: bytes) -> bytes:
         def attempt() -> bytes | None:
             reply = native.call(self.store.ready["address"], self.native_token, method, message)
-            expect(reply.status in (native.OK, native.UNAVAILABLE), f"{method}: {reply.headers}")
+            expect(reply.status == native.OK or reply.is_slow_down, f"{method}: {reply.headers}")
             return reply.message if reply.status == native.OK else None
 
         return self.repeat(attempt)

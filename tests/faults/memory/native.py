@@ -7,13 +7,19 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-OK, UNAVAILABLE = 0, 14
+OK, UNKNOWN, UNAVAILABLE = 0, 2, 14
 
 
 class Reply(NamedTuple):
     status: int | None
     message: bytes
     headers: str
+
+    @property
+    def is_slow_down(self) -> bool:
+        """A change that times out under overload may have been applied. The library repeats it with the same request ID,
+        and S3 reports SlowDown."""
+        return self.status == UNAVAILABLE or (self.status == UNKNOWN and "store%20is%20overloaded" in self.headers)
 
 
 def varint(number: int) -> bytes:
