@@ -17,8 +17,8 @@ class Reply(NamedTuple):
 
     @property
     def is_slow_down(self) -> bool:
-        """A change that times out under overload may have been applied. The library repeats it with the same request ID,
-        and S3 reports SlowDown."""
+        """A change that times out under overload may have been applied. The library repeats it with the same
+        request ID, and S3 reports SlowDown."""
         return self.status == UNAVAILABLE or (self.status == UNKNOWN and "store%20is%20overloaded" in self.headers)
 
 
