@@ -360,12 +360,10 @@ def test_changes_made_elsewhere_hold_after_five_seconds(start):
     def statuses(key):
         return user.send("GET", f"/{bucket}/{key}").status, swift(user, "GET", f"{bucket}/{key}").status
 
-    store.cairn("cluster", "set", "--policies-bind", "s3", "--yes")
-    assert (statuses("by-bucket"), statuses("by-user")) == ((403, 200), (200, 200))
-    store.cairn("cluster", "set", "--policies-bind", "all", "--yes")
+    assert (statuses("by-bucket"), statuses("by-user")) == ((403, 403), (200, 200))
     attach(user, s3_statement("GetObject", f"{bucket}/by-user"))
     # Requests in between must not prolong the life of cached entries.
     for _ in range(5):
-        statuses("by-bucket")
+        statuses("by-user")
         time.sleep(1)
     assert statuses("by-bucket") == statuses("by-user") == (403, 403)

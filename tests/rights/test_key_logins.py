@@ -91,17 +91,15 @@ def test_an_object_of_another_account_stays_closed(store):
     assert native(owner, "object", "get", bucket, "k", "-") == b"data"
 
 
-def test_a_bucket_policy_binds_a_key_where_it_binds_only_s3():
-    with serving() as store:
-        owner = store.user("a:owner")
-        bucket = owner.bucket()
-        owner.s3.put_object(Bucket=bucket, Key="k", Body=b"data")
-        deny = json.loads(policy("s3:GetObject", f"arn:aws:s3:::{bucket}/*", "Deny"))
-        deny["Statement"]["Principal"] = "*"
-        owner.s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps(deny))
-        store.cairn("cluster", "set", "--policies-bind", "s3", "--yes")
-        assert store.cairn("object", "get", bucket, "k", "-", "-a", "a") == b"data"
-        assert b"the bucket policy" in native(owner, "object", "get", bucket, "k", "-", code=DENIED)
+def test_a_bucket_policy_binds_a_key_and_a_password(store):
+    owner = store.user("a:owner")
+    bucket = owner.bucket()
+    owner.s3.put_object(Bucket=bucket, Key="k", Body=b"data")
+    deny = json.loads(policy("s3:GetObject", f"arn:aws:s3:::{bucket}/*", "Deny"))
+    deny["Statement"]["Principal"] = "*"
+    owner.s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps(deny))
+    store.cairn("object", "get", bucket, "k", "-", "-a", "a", code=DENIED)
+    assert b"the bucket policy" in native(owner, "object", "get", bucket, "k", "-", code=DENIED)
 
 
 def test_expired_wrong_and_temporary_keys_say_what_to_do(store):

@@ -201,16 +201,6 @@ def test_only_operators_order_a_mirror(mirrored):
 
 
 @pytest.mark.long
-def test_a_mirror_needs_policies_that_bind_every_api(mirrored):
-    a, b, _ = mirrored
-    only_s3 = ("cluster", "set", "--policies-bind", "s3")
-    assert b"bind every API" in b.cairn(*only_s3, code=2)
-    replication(a, "stop", "--all")
-    a.cairn(*only_s3)
-    assert "--policies-bind all" in replication(a, "start", "--all", "--to", "other", code=2)
-
-
-@pytest.mark.long
 def test_a_mirrored_account_is_not_flushed_or_deleted(mirrored):
     a, b, admin = mirrored
     for site in a, b:

@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn many_warnings_are_counted_and_hide_no_other_note() {
         let mut notes = vec![text::overdue(&"a".parse().unwrap(), &"b".parse().unwrap()); 12];
-        notes.push(Warning::PoliciesBindS3.note());
+        notes.push(Warning::NoMinParity { policy: "SINGLE".parse().unwrap(), parity: 0 }.note());
         let notes = text::shortened(notes);
         assert_eq!((notes[10].label, &*notes[11].text), ("access", "2 more replication warnings"));
     }

@@ -120,8 +120,6 @@ pub enum Warning {
         /// The recommended goal.
         failures: Failures,
     },
-    /// Bucket policies and public access blocks bind S3 alone, as before the cluster's upgrade.
-    PoliciesBindS3,
     /// Objects have less parity than the default policy, and no minimum keeps users from choosing that.
     #[non_exhaustive]
     NoMinParity {
@@ -499,7 +497,6 @@ impl Warning {
             Self::LogTimeAhead { .. } => "log_time_ahead",
             Self::ClockUnconfirmed { .. } => "clock_unconfirmed",
             Self::ClockOverdue { .. } => "clock_overdue",
-            Self::PoliciesBindS3 => "policies_bind_s3",
             Self::NoMinParity { .. } => "no_min_parity",
             Self::MetadataCopies { .. } => "metadata_copies",
             Self::MetadataNotCopied { .. } => "metadata_not_copied",

@@ -14,13 +14,9 @@ pub use bounds::{
 pub use built_in::{BUILT_IN_POLICIES, built_in_policy};
 pub use name::{AccountNumber, IdentityKind, IdentityName};
 
-use crate::{AccessKeyId, Error, Role, Suspension, User, UserName};
+use crate::{AccessKeyId, Role, Suspension, User, UserName};
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    str::FromStr,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A user's rights, a group, an IAM role, a named policy or an OIDC provider. Fields of other kinds stay empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -176,14 +172,14 @@ pub enum TlsVersion {
     V1_3,
 }
 
-/// The APIs that bucket policies and the public access block bind. Identity policies bind all.
+/// A setting of earlier releases, which is in their logs. Bucket policies bind every API, whatever its value.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum PoliciesBind {
-    /// S3 alone, as in an upgraded cluster.
+    /// S3 alone.
     #[default]
     S3,
-    /// Every API, as in a new cluster.
+    /// Every API.
     All,
 }
 
@@ -193,8 +189,6 @@ pub enum PoliciesBind {
 pub struct ClusterFeatures {
     /// The feature level of the directory partition, which is upgraded last; 0 from older releases.
     pub level: u32,
-    /// The APIs that bucket policies bind.
-    pub policies_bind: PoliciesBind,
 }
 
 impl Identity {
@@ -348,29 +342,5 @@ impl Protocol {
             Self::Console => "console",
             Self::Native => "native",
         }
-    }
-}
-
-impl PoliciesBind {
-    /// The name in commands and JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::S3 => "s3",
-            Self::All => "all",
-        }
-    }
-}
-
-impl fmt::Display for PoliciesBind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
-impl FromStr for PoliciesBind {
-    type Err = Error;
-    fn from_str(s: &str) -> Result<Self, Error> {
-        let known = [Self::S3, Self::All].into_iter().find(|bind| bind.as_str() == s);
-        known.ok_or_else(|| Error::invalid(format!("policies bind `all` or `s3`, not {s:?}")))
     }
 }

@@ -179,3 +179,6 @@ pub const KEY_LOGINS: u32 = 14;
 
 /// The feature level from which the directory records whether an operator has chosen the default policy.
 pub const CHOSEN_DEFAULT: u32 = 15;
+
+/// The feature level from which no store has the setting by which bucket policies bound S3 alone.
+pub const BOUND_POLICIES: u32 = 15;

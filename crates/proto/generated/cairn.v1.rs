@@ -841,7 +841,7 @@ pub struct ClusterMap {
     /// The feature level of the directory partition; 0 from older releases.
     #[prost(uint32, tag = "13")]
     pub level: u32,
-    /// Whether bucket policies bind every API, and not S3 alone.
+    /// Always true. Release 0.5 otherwise lets bucket policies bind S3 alone.
     #[prost(bool, tag = "14")]
     pub policies_bind_all: bool,
     /// The unconfirmed steps of the clock in the directory partition, the oldest first. Only on a request for the leader's map.
@@ -10633,7 +10633,7 @@ pub mod iam_client {
                 request.into_request(),
             )
         }
-        /// Sets the APIs that bucket policies bind. The cluster map has the current value.
+        /// Accepts only `all`, because bucket policies bind every API.
         pub fn set_policies_bind(
             &mut self,
             request: impl tonic::IntoRequest<super::SetPoliciesBindRequest>,
@@ -10745,7 +10745,7 @@ pub mod iam_server {
             &self,
             request: tonic::Request<super::ListNumberedAccountsRequest>,
         ) -> tonic::Result<tonic::Response<super::ListAccountsResponse>>;
-        /// Sets the APIs that bucket policies bind. The cluster map has the current value.
+        /// Accepts only `all`, because bucket policies bind every API.
         async fn set_policies_bind(
             &self,
             request: tonic::Request<super::SetPoliciesBindRequest>,

@@ -383,6 +383,9 @@ fn raise_feature_level(cx: &mut ApplyContext, level: u32) -> Result<CommandRespo
     if level >= level::SUSPENSIONS && before < level::SUSPENSIONS {
         suspension::suspend_grants_of_former_accounts(cx)?;
     }
+    if level >= level::BOUND_POLICIES && before < level::BOUND_POLICIES {
+        identity::bind_all_apis(cx)?;
+    }
     if level >= level::DATES && before < level::DATES {
         cx.accept_clock();
     }

@@ -134,25 +134,18 @@ fn commands_and_declarations_make_the_same_identities() {
 }
 
 #[test]
-fn health_advises_binding_every_api_until_the_operator_switches() {
+fn bucket_policies_bind_every_api() {
     let scene = Scene::new();
     let (_server, shell) = TestShell::start(&scene);
     file(&scene, "logs.json", DENY_ALL);
     apply(&scene, &shell, "[account.default.bucket]\nlogs.policy_file = 'logs.json'\nplain = {}");
-    let is_advised = || shell.text("cluster health").contains("--policies-bind all");
     let read = "operator s3:GetObject logs/secret --protocol native";
 
-    shell.text("cluster set --policies-bind s3");
-    let bucket = json!({"account": "default", "bucket": "logs", "policy": true, "public_access_block": false});
+    shell.run("cluster set --policies-bind s3").assert_error(2, &["cairn:Protocol"]);
     assert_eq!(
-        shell.json("cluster set --policies-bind all --plan"),
-        json!({"policies_bind": "s3", "changed": false, "buckets": [bucket]})
+        shell.json("cluster set --policies-bind all"),
+        json!({"policies_bind": "all", "changed": false, "buckets": []})
     );
-    assert!(is_advised());
-    assert_decision(&shell, read, "allowed by the base role");
-
-    shell.assert_prints("cluster set --policies-bind all", "logs");
-    assert!(!is_advised());
     assert_decision(&shell, read, "denied by statement 1 of the bucket policy");
     shell.text("user create second --role operator");
     let of_another = shell.run("iam check second s3:GetObject logs/secret --protocol native");

@@ -3,7 +3,7 @@
 
 use crate::{NOW, accepted, constant};
 use http::HeaderMap;
-use model::{AccessKey, PoliciesBind, Protocol, Role, Tags};
+use model::{AccessKey, Protocol, Role, Tags};
 use s3::{
     access::{AccessRequest, ConditionContext, Policy, S3Caller, decide},
     operation::{BucketSetting, Operation},
@@ -47,7 +47,7 @@ fn is_allowed(caller: &S3Caller, operation: Operation, settings: &BucketSettings
     headers.insert("x-amz-tagging", constant("a=1&b=2"));
     let (headers, source) = (&headers, Some(constant("192.0.2.1")));
     let query = &Query::parse("prefix=home/&max-keys=10").unwrap_or_default();
-    let context = ConditionContext::new(caller, Protocol::S3, PoliciesBind::All, source, true, NOW);
+    let context = ConditionContext::new(caller, Protocol::S3, source, true, NOW);
     let context = ConditionContext { operation, headers, query, ..context };
     let (account, bucket, key) =
         (constant("main"), constant("bucket"), constant("home/admin/é.txt"));

@@ -4,9 +4,7 @@
 use crate::{NOW, accepted, constant};
 use model::{
     Role, User,
-    iam::{
-        EffectivePolicy, Identity, IdentityKind, IdentityName, PoliciesBind, Principal, Protocol,
-    },
+    iam::{EffectivePolicy, Identity, IdentityKind, IdentityName, Principal, Protocol},
 };
 use s3::{
     access::{
@@ -24,7 +22,7 @@ pub fn run(input: &[u8]) -> bool {
 
 fn context(caller: &S3Caller, protocol: Protocol) -> ConditionContext<'_> {
     let source = Some(constant("192.0.2.1"));
-    ConditionContext::new(caller, protocol, PoliciesBind::All, source, true, NOW)
+    ConditionContext::new(caller, protocol, source, true, NOW)
 }
 
 fn check_trust(text: &str) {

@@ -82,12 +82,8 @@ Example: cairn cluster upgrade")]
         #[arg(long, value_name = "NODE")]
         without: Vec<u64>,
     },
-    /// Set the minimum parity or the APIs that policies bind, or confirm the clock
+    /// Set the minimum parity, or confirm the clock
     #[command(after_help = "\
---policies-bind: a new cluster has `all`. An upgraded cluster keeps `s3`, so Swift, the console, the
-command line and the libraries ignore bucket policies and public access blocks until you switch. The
-command first lists the affected buckets.
-
 --min-parity: nobody can store or convert objects so that they survive fewer lost disks. The
 default is 0, which allows every policy.
 
@@ -96,18 +92,25 @@ default is 0, which allows every policy.
 that runs with --trust-clock needs none.
 
 Examples:
-  cairn cluster set --policies-bind all --plan
-  cairn cluster set --policies-bind all
+  cairn cluster set --confirm-clock
   cairn cluster set --min-parity 2")]
     Set(ClusterSettings),
+}
+
+fn every_api(text: &str) -> Result<model::PoliciesBind, &'static str> {
+    match text {
+        "all" => Ok(model::PoliciesBind::All),
+        _ => Err("bucket policies always bind every API: to confine a statement to S3, give it a \
+                  condition on cairn:Protocol"),
+    }
 }
 
 /// `cairn cluster set`.
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("setting").required(true))]
 pub struct ClusterSettings {
-    /// `all` for every API, or `s3` for S3 alone
-    #[arg(long, value_name = "APIS", group = "setting")]
+    /// Changes nothing: bucket policies bind every API
+    #[arg(long, value_name = "APIS", group = "setting", hide = true, value_parser = every_api)]
     pub policies_bind: Option<model::PoliciesBind>,
     /// The least number of lost disks that new objects must survive
     #[arg(long, value_name = "NUMBER", group = "setting")]
@@ -118,9 +121,9 @@ pub struct ClusterSettings {
     /// Show the effect, and change nothing
     #[arg(long)]
     pub plan: bool,
-    /// Do not ask for confirmation
-    #[arg(long, short)]
-    pub yes: bool,
+    /// Changes nothing: no setting asks for confirmation
+    #[arg(id = "yes", long = "yes", short = 'y', hide = true)]
+    _yes: bool,
 }
 
 /// `cairn volume`.

@@ -29,8 +29,8 @@ mod user;
 
 pub use activity::{ActivityScope, SortOrder, StatusRange, TopCommand, TraceCommand};
 pub use admin::{
-    ClusterAction, ClusterCommand, ClusterSettings, PolicyAction, PolicyCommand, SecretAction,
-    SecretCommand, SecretFile, UsageCommand, VolumeAction, VolumeCommand,
+    ClusterAction, ClusterCommand, PolicyAction, PolicyCommand, SecretAction, SecretCommand,
+    SecretFile, UsageCommand, VolumeAction, VolumeCommand,
 };
 pub use apply::ApplyCommand;
 pub use bare_numbers::notes as bare_number_notes;

@@ -13,7 +13,7 @@ use diagnosis::{
 use futures::{StreamExt, stream};
 use model::{
     AccountName, Administrative, ClusterMap, ContainerName, Node, NodeId, ObjectName, PartitionId,
-    PoliciesBind, Policy, SetsReport, Version, Volume, VolumeId, level,
+    Policy, SetsReport, Version, Volume, VolumeId, level,
 };
 use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepClient};
 use serde::Serialize;
@@ -196,8 +196,7 @@ impl Cluster {
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
         let features = self.cached_features();
-        let can_switch = features.level >= level::IAM && features.policies_bind == PoliciesBind::S3;
-        let mut warnings = Vec::from_iter(can_switch.then_some(Warning::PoliciesBindS3));
+        let mut warnings = Vec::new();
         if features.level >= level::KEPT_REDUNDANCY {
             warnings.extend(survey.min_parity_warning());
         }

@@ -355,7 +355,7 @@ impl Cluster {
         self.metadata.known_features()
     }
 
-    /// Sets the APIs that bucket policies and the public access block bind.
+    /// Confirms that bucket policies and the public access block bind every API. Any other value is *invalid*.
     #[boxed]
     pub async fn set_policies_bind(&self, bind: PoliciesBind) -> Result<(), Error> {
         let (request_id, all) = (self.metadata.request_id(), bind == PoliciesBind::All);

@@ -24,13 +24,10 @@ async fn a_user_keeps_its_identity_through_an_upgrade_and_a_restore() {
     assert!(error.to_string().contains("cairn cluster upgrade"), "{error}");
 
     let cluster = cluster.upgrade().await;
-    assert_eq!(cluster.client.cluster().cached_features().policies_bind, PoliciesBind::S3);
+    let only_s3 = cluster.client.cluster().set_policies_bind(PoliciesBind::S3).await;
+    assert_eq!(only_s3.unwrap_err().kind(), model::ErrorKind::Invalid);
     cluster.client.cluster().set_policies_bind(PoliciesBind::All).await.unwrap();
-    let features = admin.cluster().features().await.unwrap();
-    assert_eq!(
-        (features.level, features.policies_bind),
-        (model::level::HIGHEST, PoliciesBind::All)
-    );
+    assert_eq!(admin.cluster().features().await.unwrap().level, model::level::HIGHEST);
     assert!(matches!(admin.iam().put(&before.identity).await, Err(Error::Denied(_))));
     try_join_all((0..8).map(|_| iam.revoke_sessions(&name))).await.unwrap();
 

@@ -125,7 +125,6 @@ impl SafetyReport {
                     | Warning::FormerMember { .. }
                     | Warning::MetadataCopies { .. }
                     | Warning::SecretShares { .. }
-                    | Warning::PoliciesBindS3
                     | Warning::NoMinParity { .. }
                     | Warning::LogTimeAhead { dates_follow_clock: true, .. }
             )

@@ -139,12 +139,6 @@ impl Warning {
                 format!("a lock, a lifecycle rule or an expiry in bucket {bucket} is over a day overdue, because the store was down or its clock jumped ahead"),
                 CONFIRM_CLOCK.to_owned(),
             ),
-            Self::PoliciesBindS3 => note(
-                "access",
-                "bucket policies and public access blocks bind only S3, not Swift, the console or the command line"
-                    .to_owned(),
-                "run `cairn cluster set --policies-bind all`; with --plan, it only lists the affected buckets".to_owned(),
-            ),
             Self::NoMinParity { policy, parity } => note(
                 "access",
                 format!("any writer can choose less redundancy than the default, and policy {policy} is in use"),

@@ -9,24 +9,19 @@ use crate::{
     },
 };
 use client::Container;
-use model::PoliciesBind;
 use s3::{
     access::{Policy, acl},
     settings::BucketSettings,
 };
 
 /// The APIs through which a bucket's own settings admit strangers. The ACLs of single objects are not examined.
-pub fn public_apis(
-    container: &Container,
-    settings: &BucketSettings,
-    bind: PoliciesBind,
-) -> Vec<&'static str> {
+pub fn public_apis(container: &Container, settings: &BucketSettings) -> Vec<&'static str> {
     let block = settings.public_access_block();
     let by_policy =
         settings.policy.as_ref().is_some_and(Policy::is_public) && !block.restrict_buckets;
     let honours_acl = settings.uses_acls() && !block.ignore_acls;
     let by_acl = honours_acl && settings.acl.as_deref().is_some_and(acl::is_public);
-    let blocks_swift = bind == PoliciesBind::All && (block.ignore_acls || block.restrict_buckets);
+    let blocks_swift = block.ignore_acls || block.restrict_buckets;
     let by_swift_acl = [READ_ACL, WRITE_ACL]
         .into_iter()
         .filter_map(|name| properties::internal(&container.properties, name))

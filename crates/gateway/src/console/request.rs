@@ -16,7 +16,7 @@ use crate::{
 use audit::{Event, Outcome};
 use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, ObjectName, UserName};
 use http::{HeaderMap, Uri};
-use model::{Action, ClusterFeatures, PoliciesBind, Right};
+use model::{Action, ClusterFeatures, Right};
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
     settings::{BucketSettings, PublicAccess, S3BucketConfig},
@@ -147,15 +147,9 @@ impl Deref for UserRequest {
 }
 
 impl UserRequest {
-    /// Mints the token with which the request calls the cluster. `bind` must have been looked up just now.
-    pub fn new(
-        request: ConsoleRequest,
-        body: RequestPayload,
-        user: ConsoleUser,
-        bind: PoliciesBind,
-    ) -> Self {
-        let mut features = request.gateway_cluster().cached_features();
-        features.policies_bind = bind;
+    /// Mints the token with which the request calls the cluster.
+    pub fn new(request: ConsoleRequest, body: RequestPayload, user: ConsoleUser) -> Self {
+        let features = request.gateway_cluster().cached_features();
         let ConditionContext {
             protocol,
             mut source,
@@ -164,7 +158,7 @@ impl UserRequest {
             mut tls_version,
             now,
             ..
-        } = request.gateway.condition_context(bind);
+        } = request.gateway.condition_context();
         if features.level < model::level::CONDITION_KEYS {
             tls_version = None;
         }
@@ -195,7 +189,7 @@ impl UserRequest {
 
     /// What the conditions of policies can test.
     pub fn context(&self) -> ConditionContext<'_> {
-        self.gateway.condition_context(self.features.policies_bind)
+        self.gateway.condition_context()
     }
 
     /// Whether the cluster has the feature level of IAM.

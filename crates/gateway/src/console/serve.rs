@@ -22,7 +22,7 @@ use crate::{
 use audit::Event;
 use client::ErrorKind;
 use http::{Method, Request, Response, StatusCode, Uri, header};
-use model::{PoliciesBind, Role};
+use model::Role;
 use serde_json::json;
 use std::mem;
 use transport::Body;
@@ -77,8 +77,8 @@ async fn respond(
             }
             (Ok(reply), None)
         }
-        Ok(AdmissionResult::User(route, user, bind)) => {
-            let mut user_request = UserRequest::new(request, body, user, bind);
+        Ok(AdmissionResult::User(route, user)) => {
+            let mut user_request = UserRequest::new(request, body, user);
             let outcome = match route {
                 Route::Open(handler) => handler(&user_request).await,
                 Route::User(handler) => handler(&user_request).await,
@@ -174,7 +174,7 @@ fn log_failure(failure: &ConsoleError) {
 
 enum AdmissionResult {
     Handled(Reply),
-    User(Route, ConsoleUser, PoliciesBind),
+    User(Route, ConsoleUser),
 }
 
 /// Parses the parameters and checks the session. Responds directly if the route needs no session, or if the request
@@ -197,8 +197,8 @@ async fn admit(
         request.query = parameters(uri, Some((body, MAX_LOGIN_FORM_BYTES))).await?;
         return handler(request).await.map(AdmissionResult::Handled);
     }
-    let (user, bind) = match Box::pin(session::authenticate(request)).await? {
-        SessionState::Valid(user, bind) => (user, bind),
+    let user = match Box::pin(session::authenticate(request)).await? {
+        SessionState::Valid(user) => user,
         _ if wants_json(request) => {
             return Err(ConsoleError::new(ErrorKind::Unauthenticated, "the session has ended"));
         }
@@ -218,7 +218,7 @@ async fn admit(
     }
     request.query =
         parameters(uri, matches!(route, Route::User(_)).then_some((body, MAX_FORM_BYTES))).await?;
-    Ok(AdmissionResult::User(route, user, bind))
+    Ok(AdmissionResult::User(route, user))
 }
 
 async fn parameters(uri: &Uri, form: Option<(&mut RequestPayload, usize)>) -> Result<Query> {

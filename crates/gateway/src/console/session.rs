@@ -14,7 +14,7 @@ use crate::{
 use audit::Event;
 use client::{Role, User};
 use http::{Response, header};
-use model::{PoliciesBind, Protocol, Session};
+use model::{Protocol, Session};
 use std::time::Duration;
 use tokio::time::timeout;
 use transport::{Body, Claims, Delegation};
@@ -34,8 +34,8 @@ pub enum SessionState {
     Anonymous,
     /// The user was deleted, or has a new key or role; or the role's sessions were revoked.
     Outdated,
-    /// A logged-in user, and the APIs that bucket policies bind.
-    Valid(ConsoleUser, PoliciesBind),
+    /// A logged-in user.
+    Valid(ConsoleUser),
 }
 
 /// Runs a call that needs the cluster partition, with a timeout.
@@ -60,9 +60,11 @@ pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
             ))
             .await?
         };
-        Ok((user, gateway.policies_bind().await?))
+        // The request is decided by the feature level, which travels with the map.
+        gateway.map().await?;
+        Ok(user)
     });
-    let (Some(user), bind) = found.await? else {
+    let Some(user) = found.await? else {
         request
             .deny(Event { user: Some(&claims.user), ..Event::default() }, "the login was revoked");
         // An old cookie must not remove the entry of a newer login.
@@ -74,7 +76,7 @@ pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
     if user.role == Role::Operator {
         request.state.operators.insert(claims.user, claims.revision);
     }
-    Ok(SessionState::Valid(user, bind))
+    Ok(SessionState::Valid(user))
 }
 
 /// Whether the cookie belongs to an operator whom the metadata confirmed recently.

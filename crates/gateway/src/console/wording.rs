@@ -41,7 +41,6 @@ const PHRASES: &[(&str, &str)] = &[
     (" (--volume)", ""),
     ("; --require-full-redundancy checks only that no chunk is missing", ""),
     ("; a change of --volume needs a restart", ""),
-    ("with --plan, it only lists", "`cairn cluster set --policies-bind all --plan` only lists"),
     ("see --set of `cairn token --role meta`", "see `cairn token --role meta --set NUMBER`"),
 ];
 

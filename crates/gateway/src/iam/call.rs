@@ -2,7 +2,7 @@
 
 use crate::{http::request_info::RequestInfo, objects::gateway::Gateway};
 use http::HeaderMap;
-use model::{Action, PoliciesBind, Protocol};
+use model::{Action, Protocol};
 use s3::{
     access::{ConditionContext, S3Caller},
     iam::Parameters,
@@ -35,14 +35,8 @@ impl QueryCall<'_> {
     /// What the conditions of policies can test.
     pub fn context(&self) -> ConditionContext<'_> {
         let (source, now) = (Some(self.info.remote), self.gateway.env.now_seconds());
-        let context = ConditionContext::new(
-            &self.caller,
-            Protocol::S3,
-            PoliciesBind::All,
-            source,
-            self.info.is_secure(),
-            now,
-        );
+        let context =
+            ConditionContext::new(&self.caller, Protocol::S3, source, self.info.is_secure(), now);
         ConditionContext { headers: &self.headers, hides_source: self.info.hides_remote, ..context }
     }
 }

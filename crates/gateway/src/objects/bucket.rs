@@ -125,7 +125,7 @@ impl ClusterAccess {
             S3BucketConfig::Policy(policy) => {
                 policy.check_for_bucket(&container.name)?;
                 settings.check_new_policy(policy)?;
-                let context = self.gateway.condition_context(model::PoliciesBind::All);
+                let context = self.gateway.condition_context();
                 if policy.tests_tls_version() && context.hides_tls_version() {
                     let message = "The policy tests s3:TlsVersion, but TLS ends at a proxy, so the version \
                         is unknown and a Deny would reject every request. Set the oldest version at the \

@@ -12,7 +12,7 @@ use client::{
     AccountName, ContainerName, ErrorKind, KeyId, KmsKey, KmsKeyRef, ObjectName, Subject,
     WrappingKey,
 };
-use model::{AccountNumber, Action, PoliciesBind, Protocol};
+use model::{AccountNumber, Action, Protocol};
 use s3::access::{ServiceRequest, decide_service, explain_service};
 use std::sync::Arc;
 
@@ -174,7 +174,7 @@ impl Gateway {
             return Err(self.deny_key(name, key_use, reason, format!("Access Denied: {reason}.")));
         }
         let request = ServiceRequest {
-            context: self.condition_context(PoliciesBind::All),
+            context: self.condition_context(),
             action: key_use.action,
             account: Some(account),
             resource: &format!("key/{name}"),

@@ -12,7 +12,7 @@ use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as ClientError,
     User, UserKey, UserName,
 };
-use model::{ContainerRole, IdentityName, PoliciesBind, Protocol};
+use model::{ContainerRole, IdentityName, Protocol};
 use s3::storage_class::StorageClasses;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -135,18 +135,6 @@ impl Gateway {
         let classes = Arc::new(StorageClasses { map, goals });
         *self.caches.map.lock() = Some((fetched_at, classes.clone()));
         Ok(classes)
-    }
-
-    /// Looks up the APIs that bucket policies bind, through the cache.
-    pub(crate) async fn policies_bind(&self) -> Result<PoliciesBind, Error> {
-        let cached = *self.caches.policies_bind.lock();
-        if let Some((_, bind)) = cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
-            return Ok(bind);
-        }
-        let start = Instant::now();
-        let bind = Box::pin(self.client.cluster().features()).await?.policies_bind;
-        *self.caches.policies_bind.lock() = Some((start, bind));
-        Ok(bind)
     }
 
     /// Looks up by how much log time is ahead of the clock, through the cache.

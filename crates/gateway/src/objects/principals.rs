@@ -8,8 +8,7 @@ use crate::objects::{
     shared::{access_key::CachedAccessKey, caller_limits::LimitHolder},
 };
 use model::{
-    AccessKey, AccountName, Identity, IdentityKind, IdentityName, PoliciesBind, Protocol, Session,
-    Suspension,
+    AccessKey, AccountName, Identity, IdentityKind, IdentityName, Protocol, Session, Suspension,
 };
 use s3::access::{ConditionContext, ParsedPrincipal, Policy, S3Caller, TOO_MANY_POLICIES};
 use std::{sync::Arc, time::Duration};
@@ -173,7 +172,7 @@ impl Gateway {
     }
 
     /// What policy conditions know about this request, without its headers.
-    pub(crate) fn condition_context(&self, bind: PoliciesBind) -> ConditionContext<'_> {
+    pub(crate) fn condition_context(&self) -> ConditionContext<'_> {
         let (protocol, source, is_secure) = match &self.scope {
             Some(scope) => (scope.protocol, Some(scope.source), scope.is_secure),
             None => (Protocol::S3, None, false),
@@ -181,7 +180,6 @@ impl Gateway {
         let context = ConditionContext::new(
             self.sender(),
             protocol,
-            bind,
             source,
             is_secure,
             self.env.now_seconds(),

@@ -6,7 +6,7 @@ use crate::{
 };
 use client::{Condition, ObjectName, Tags, Which};
 use http::header::{IF_MATCH, IF_NONE_MATCH};
-use model::{Action, PoliciesBind, Protocol};
+use model::{Action, Protocol};
 use s3::{
     Code,
     access::{AccessRequest, ConditionContext, ObjectFacts, acl, arn, decide},
@@ -34,7 +34,6 @@ impl S3Call {
             tls_version: self.info.tls_version,
             now: self.now(),
             protocol: Protocol::S3,
-            bind: PoliciesBind::All,
         }
     }
 

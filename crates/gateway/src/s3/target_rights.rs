@@ -8,7 +8,7 @@ use crate::{
 use client::{AccountName, ContainerName, Object};
 use futures::{FutureExt, future::BoxFuture};
 use http::HeaderMap;
-use model::{Action, PoliciesBind};
+use model::Action;
 use s3::{
     access::{AccessRequest, ConditionContext},
     operation::Operation,
@@ -42,13 +42,8 @@ impl TargetRights {
         container: &'a ContainerName,
     ) -> AccessRequest<'a> {
         let Self { ref gateway, operation, ref headers, ref query, now } = *self;
-        let context = ConditionContext {
-            operation,
-            headers,
-            query,
-            now,
-            ..gateway.condition_context(PoliciesBind::All)
-        };
+        let context =
+            ConditionContext { operation, headers, query, now, ..gateway.condition_context() };
         AccessRequest::new(context, action, account, Some(container))
     }
 

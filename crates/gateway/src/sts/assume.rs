@@ -4,7 +4,7 @@ use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway, shared::oidc::OidcProvider},
     s3::error::{Result, S3Error},
 };
-use model::{IdentityKind, IdentityName, PoliciesBind, Session};
+use model::{IdentityKind, IdentityName, Session};
 use s3::{
     Code,
     access::{
@@ -123,8 +123,7 @@ impl SessionRequest {
         let principal = gateway.principal_uncached(role).await?;
         let principal = principal.ok_or_else(|| self.deny("the role does not exist"))?;
         let caller = S3Caller::Anonymous;
-        let context =
-            ConditionContext { caller: &caller, ..gateway.condition_context(PoliciesBind::All) };
+        let context = ConditionContext { caller: &caller, ..gateway.condition_context() };
         self.check_trust(context, &principal, Some(WebIdentity { issuer, claims: &claims }))?;
         let session = Session {
             issuer: Some(issuer.to_owned()),

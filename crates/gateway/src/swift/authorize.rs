@@ -26,7 +26,7 @@ use audit::{Event, Outcome};
 use client::{AccountName, Container, ContainerName, Object, SYSTEM_ACCOUNT, Which};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use model::{
-    Action, PoliciesBind,
+    Action,
     action::{Service, Verb},
 };
 use s3::{
@@ -149,8 +149,7 @@ impl SwiftCall {
         let container = Some(self.container()?);
         let settings = self.gateway.settings_by_name(self.account(), container).await?;
         let headers = self.rights().condition_headers(self.action(), &settings);
-        let mut context =
-            self.gateway.condition_context(policies_bind(&self.gateway, &settings).await?);
+        let mut context = self.gateway.condition_context();
         context.headers = &headers;
         actions.retain(|action| {
             let request = AccessRequest::new(context, *action, self.account(), container);
@@ -164,9 +163,7 @@ impl SwiftCall {
         const REASON: &str = "BlockPublicAcls is set in the container's public access block";
         let gateway = &self.gateway;
         let settings = gateway.settings_by_name(self.account(), Some(self.container()?)).await?;
-        if settings.public_access_block().block_acls
-            && gateway.policies_bind().await? == PoliciesBind::All
-        {
+        if settings.public_access_block().block_acls {
             let event = self.action().named(Action::PutBucketAcl).event();
             gateway.audit(Event { outcome: Outcome::Denied, reason: Some(REASON), ..event });
             return Err(SwiftError::with_message(StatusCode::FORBIDDEN, REASON));
@@ -189,17 +186,6 @@ impl SwiftCall {
             readable: None,
         }
     }
-}
-
-/// The APIs that a container's policy binds. Without a policy, the look-up is saved.
-async fn policies_bind(
-    gateway: &Gateway,
-    settings: &BucketSettings,
-) -> Result<PoliciesBind, Error> {
-    if settings.policy.is_none() && settings.public_access.is_none() {
-        return Ok(PoliciesBind::All);
-    }
-    gateway.policies_bind().await
 }
 
 impl CallerRights for SwiftRights {
@@ -256,9 +242,8 @@ impl SwiftRights {
             return Ok(SwiftPermit { is_owner, used_tags: false });
         }
         let settings = gateway.settings_by_name(action.account, action.container).await?;
-        let bind = policies_bind(gateway, &settings).await?;
         let (headers, object);
-        let mut context = gateway.condition_context(bind);
+        let mut context = gateway.condition_context();
         if has_policies(&context, &settings) {
             headers = self.condition_headers(action, &settings);
             context.headers = &headers;

@@ -14,7 +14,7 @@ use crate::{
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use http::Method;
-use model::{AccountName, Action, ContainerName, Error, ObjectName, PoliciesBind, Protocol};
+use model::{AccountName, Action, ContainerName, Error, ObjectName, Protocol};
 use provider::api::{ApiRequest, ApiResponse, ApiResult, ListEntry};
 use s3::{
     access::{AccessRequest, ConditionContext, Policy, S3Caller, decide},
@@ -59,8 +59,7 @@ impl Exposure {
 
     fn allows(&self, settings: &BucketSettings, action: Action, key: Option<&ObjectName>) -> bool {
         let caller = S3Caller::Anonymous;
-        let context =
-            ConditionContext::new(&caller, Protocol::S3, PoliciesBind::All, None, true, 0);
+        let context = ConditionContext::new(&caller, Protocol::S3, None, true, 0);
         let request = AccessRequest::new(context, action, &self.account, Some(&self.bucket));
         decide(&AccessRequest { key, ..request }, settings).is_ok()
     }

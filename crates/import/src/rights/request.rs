@@ -10,8 +10,8 @@ use super::{
 };
 use http::{HeaderMap, HeaderName, HeaderValue};
 use model::{
-    AccountName, Action, ContainerName, Lock, ObjectName, PoliciesBind, Protocol, Retention, Tags,
-    Which, action::Verb,
+    AccountName, Action, ContainerName, Lock, ObjectName, Protocol, Retention, Tags, Which,
+    action::Verb,
 };
 use s3::{
     access::{AccessRequest, ConditionContext, ObjectFacts, S3Caller, decide},
@@ -129,7 +129,6 @@ impl Request<'_> {
             tls_version: None,
             now: self.seconds(TIME).unwrap_or_default(),
             protocol: Protocol::S3,
-            bind: PoliciesBind::All,
         };
         let key = self.key.parse::<ObjectName>().ok();
         let existing_tags = self.tags(EXISTING_TAG);

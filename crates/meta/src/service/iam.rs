@@ -136,18 +136,12 @@ impl Services {
         &self,
         message: v1::SetPoliciesBindRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let bind = if message.all { PoliciesBind::All } else { PoliciesBind::S3 };
-        if bind == PoliciesBind::S3 {
-            let view = self.node.directory().linearizable_view().await?;
-            if let Some(mirror) = read::sites(&*view, None)?.mirrors.first() {
-                let text = format!(
-                    "the mirror of account {} needs bucket policies that bind every API",
-                    mirror.account
-                );
-                return Err(Error::invalid(text).into());
-            }
+        if !message.all {
+            let text = "bucket policies always bind every API: to confine a statement to S3, give it a \
+                condition on cairn:Protocol";
+            return Err(Error::invalid(text).into());
         }
-        let command = Command::SetPoliciesBind(bind);
+        let command = Command::SetPoliciesBind(PoliciesBind::All);
         self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }

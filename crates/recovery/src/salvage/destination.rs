@@ -3,10 +3,7 @@
 use super::denies::{self, denies_reads};
 use client::{Client, Error};
 use logging::printable;
-use model::{
-    AccountName, ContainerName, DocumentKind, ErrorKind, PoliciesBind, Subject, UserName,
-    Versioning, level,
-};
+use model::{AccountName, ContainerName, DocumentKind, ErrorKind, Subject, UserName, Versioning};
 use s3::settings::S3BucketConfig;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,9 +71,6 @@ impl<'a> Destinations<'a> {
         if !self.created.contains_key(account) {
             let readers = self.denied_readers(account).await?;
             let is_shared = denies::is_account_shared(self.client, account).await?;
-            if is_shared || !readers.is_empty() {
-                self.require_binding_policies(account)?;
-            }
             self.client.cluster().claim_recovered(account, self.container).await?;
             let create = self.client.create_container(account, self.container);
             let is_created = create.versioning(Versioning::Unlimited).await?;
@@ -105,21 +99,6 @@ impl<'a> Destinations<'a> {
             unknown => unknown.insert(denies::users_with_keys(self.client, denies_reads).await?),
         };
         denies::holders(self.client, account, with_denied_keys, denies_reads).await
-    }
-
-    fn require_binding_policies(&self, account: &AccountName) -> Result<(), Error> {
-        let features = self.client.cluster().cached_features();
-        let binds_only_s3 =
-            features.level >= level::IAM && features.policies_bind == PoliciesBind::S3;
-        if binds_only_s3 {
-            let message = format!(
-                "a policy must deny the copies in account {} to some users, who could still read them \
-                 outside S3: first run `cairn cluster set --policies-bind all`",
-                printable(account.as_str())
-            );
-            return Err(model::Error::new(ErrorKind::Conflict, Subject::Request, message).into());
-        }
-        Ok(())
     }
 
     /// Denies the copies to these readers, or else to all users of accounts.

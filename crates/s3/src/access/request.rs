@@ -10,8 +10,8 @@ use crate::{
 };
 use http::HeaderMap;
 use model::{
-    AccountName, Action, ContainerName, Grant, Identity, Lock, Object, ObjectName, PoliciesBind,
-    Protocol, Tags, Upload, UserName, Which, iam::TlsVersion,
+    AccountName, Action, ContainerName, Grant, Identity, Lock, Object, ObjectName, Protocol, Tags,
+    Upload, UserName, Which, iam::TlsVersion,
 };
 use std::{collections::BTreeMap, net::IpAddr, sync::LazyLock};
 
@@ -37,8 +37,6 @@ pub struct ConditionContext<'a> {
     pub now: u64,
     /// The API.
     pub protocol: Protocol,
-    /// The cluster's setting. Ignored for S3.
-    pub bind: PoliciesBind,
 }
 
 impl<'a> ConditionContext<'a> {
@@ -46,7 +44,6 @@ impl<'a> ConditionContext<'a> {
     pub fn new(
         caller: &'a S3Caller,
         protocol: Protocol,
-        bind: PoliciesBind,
         source: Option<IpAddr>,
         secure: bool,
         now: u64,
@@ -64,18 +61,12 @@ impl<'a> ConditionContext<'a> {
             tls_version: None,
             now,
             protocol,
-            bind,
         }
     }
 
     /// Whether the client used TLS to a proxy, so that the version is unknown.
     pub fn hides_tls_version(&self) -> bool {
         self.secure && self.tls_version.is_none()
-    }
-
-    /// Whether the bucket's policy and public access block apply.
-    pub(super) fn is_bound_by_bucket(&self) -> bool {
-        self.protocol == Protocol::S3 || self.bind == PoliciesBind::All
     }
 
     /// An empty header has no effect on a request, so it counts as absent.

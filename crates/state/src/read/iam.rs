@@ -197,7 +197,7 @@ fn referenced(view: &dyn Read, name: &IdentityName) -> Result<Identity, Fatal> {
     Ok(kv::required::<IdentityRecord>(view, &iam::key(name))?.0)
 }
 
-/// The APIs that bucket policies bind.
+/// The APIs that bucket policies bind in releases up to 0.5.
 pub fn policies_bind(view: &dyn Read) -> Result<PoliciesBind, Failure> {
     Ok(kv::get(view, iam::policies_bind_key().as_bytes())?.unwrap_or_default())
 }

@@ -186,14 +186,11 @@ fn only_an_operator_deletes_a_key_with_limits() {
 }
 
 #[test]
-fn policies_bind_every_api_unless_the_cluster_could_have_had_one() {
-    use PoliciesBind::{All, S3};
+fn the_upgrade_makes_policies_bind_every_api() {
     let bind = |partition: &TestPartition| read::policies_bind(&partition.memory).unwrap();
-    assert_eq!([0, 1, 6, 7, 11].map(|level| bind(&upgraded_from(level))), [All, All, All, S3, S3]);
-    let mut partition = upgraded_from(1);
-    partition.apply_ok(Command::SetPoliciesBind(S3));
-    partition.upgrade();
-    assert_eq!(bind(&partition), S3);
+    for level in [0, 1, 6, 7, 11] {
+        assert_eq!(bind(&upgraded_from(level)), PoliciesBind::All, "from level {level}");
+    }
 }
 
 fn put_key(key: &KmsKey) -> Command {

@@ -1,6 +1,6 @@
 //! `cairn cluster`.
 
-use super::{clock, health, min_parity, policies_bind};
+use super::{clock, health, min_parity};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, readiness, session},
@@ -121,14 +121,28 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
     }
 }
 
+/// `--policies-bind all`, which asks for the only behaviour.
+async fn confirm_policies_bind(
+    client: &client::Client,
+    is_plan: bool,
+    output: Output,
+) -> anyhow::Result<()> {
+    if !is_plan {
+        client.cluster().set_policies_bind(model::PoliciesBind::All).await?;
+    }
+    let json = serde_json::json!({"policies_bind": "all", "changed": false, "buckets": []});
+    Ok(output
+        .show(&json, |_| "bucket policies and public access blocks bind every API".to_owned())?)
+}
+
 async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<Exit> {
     let (check, wait) = match command.action {
         ClusterAction::Status { check, wait } => (check, wait),
         ClusterAction::Health(args) => return health::run(&command.access, &args, output).await,
         ClusterAction::Set(args) => {
             let client = session::open(&command.access, output).await?;
-            if let Some(wanted) = args.policies_bind {
-                policies_bind::run(&client, wanted, &args, output).await?;
+            if args.policies_bind.is_some() {
+                confirm_policies_bind(&client, args.plan, output).await?;
             }
             if let Some(parity) = args.min_parity {
                 min_parity::run(&client, parity, args.plan, output).await?;

@@ -9,7 +9,6 @@ pub mod join;
 pub mod member;
 mod min_parity;
 pub mod moves;
-mod policies_bind;
 pub mod policy;
 mod rebuild;
 pub mod redundancy;

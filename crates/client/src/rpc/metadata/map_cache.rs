@@ -2,7 +2,7 @@
 
 use super::{MAX_MESSAGE_BYTES, MetadataRpc, inline_limits::InlineLimits};
 use crate::Error;
-use model::{ClusterFeatures, ClusterMap, Goals, PartitionId, PoliciesBind, SetId};
+use model::{ClusterFeatures, ClusterMap, Goals, PartitionId, SetId};
 use proto::v1;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -99,7 +99,7 @@ impl MetadataRpc {
         sent_at: Instant,
     ) -> Result<Arc<ClusterMap>, Error> {
         self.time.update(response.time, sent_at);
-        let v1::ClusterMap { small_bytes, level, policies_bind_all, .. } = response;
+        let v1::ClusterMap { small_bytes, level, .. } = response;
         let goals = Goals::try_from(response.goals.take().unwrap_or_default())?;
         let partition_sets = std::mem::take(&mut response.partition_sets);
         let map: Arc<ClusterMap> = Arc::new(response.try_into()?);
@@ -114,8 +114,6 @@ impl MetadataRpc {
         let is_same_epoch = cached.map.as_ref().is_some_and(|(known, _)| known.epoch == map.epoch);
         if !is_same_epoch || level >= cached.features.level {
             cached.features.level = level;
-            cached.features.policies_bind =
-                if policies_bind_all { PoliciesBind::All } else { PoliciesBind::S3 };
         }
         cached.inline_limits.map_limit = small_bytes.into();
         cached.goals = Arc::new(goals);

@@ -8,7 +8,7 @@ use crate::{
     uploads::UploadFixture,
 };
 use cairn_client::{Client, DescriptionChanges, ErrorKind, Role, Versioning};
-use model::{DocumentKind, Identity, IdentityKind, IdentityName, PoliciesBind, Protocol, Session};
+use model::{DocumentKind, Identity, IdentityKind, IdentityName, Protocol, Session};
 use proto::v1::{
     self, metadata_client::MetadataClient, uploads_client::UploadsClient, users_client::UsersClient,
 };
@@ -171,7 +171,7 @@ async fn an_allow_gives_a_member_exactly_its_actions() {
 }
 
 #[tokio::test]
-async fn bucket_settings_bind_native_calls_once_the_cluster_says_so() {
+async fn bucket_settings_bind_native_calls() {
     let (cluster, user) = start(Role::Admin).await;
     let (bucket, secret) = (stones(&user), object("secret"));
     let tags = Some([("class".to_owned(), "secret".to_owned())].into());
@@ -187,18 +187,14 @@ async fn bucket_settings_bind_native_calls_once_the_cluster_says_so() {
     configure(&cluster, DocumentKind::Policy, json!(policy(&denies))).await;
     // An unreadable public access block blocks everything.
     configure(&cluster, DocumentKind::PublicAccess, json!(0)).await;
-    for (bind, expected) in [(PoliciesBind::All, Some(ErrorKind::Denied)), (PoliciesBind::S3, None)]
-    {
-        cluster.client.cluster().set_policies_bind(bind).await.unwrap();
-        bucket.show_object(&object("open")).await.unwrap();
-        bucket.put_object(&object("new"), test_data(1)).encrypt().await.unwrap();
-        let errors = [
-            bucket.show_object(&secret).await.err(),
-            bucket.put_object(&object("new"), test_data(1)).await.err(),
-            bucket.update_container().set("swift:x-container-read", "a:b,.r:*").await.err(),
-        ];
-        assert_eq!(errors.map(|error| error.map(|error| error.kind())), [expected; 3]);
-    }
+    bucket.show_object(&object("open")).await.unwrap();
+    bucket.put_object(&object("new"), test_data(1)).encrypt().await.unwrap();
+    let errors = [
+        bucket.show_object(&secret).await.err(),
+        bucket.put_object(&object("new"), test_data(1)).await.err(),
+        bucket.update_container().set("swift:x-container-read", "a:b,.r:*").await.err(),
+    ];
+    assert_eq!(errors.map(|error| error.map(|error| error.kind())), [Some(ErrorKind::Denied); 3]);
     cluster.stop().await;
 }
 

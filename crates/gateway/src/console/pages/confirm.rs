@@ -64,16 +64,12 @@ pub fn ask(request: &UserRequest, folder: &Folder, question: Question) -> Handle
 }
 
 /// The question for a new bucket policy, or for its removal; `None` if the change publishes nothing.
-pub fn for_policy(
-    request: &UserRequest,
-    bucket: &UserBucket<'_>,
-    policy: Option<&Policy>,
-) -> Option<Question> {
+pub fn for_policy(bucket: &UserBucket<'_>, policy: Option<&Policy>) -> Option<Question> {
     let before = bucket.settings.policy.as_ref();
     let is_unchanged = before.map(Policy::text) == policy.map(Policy::text);
     let after =
         BucketSettings { policy: policy.cloned(), ..BucketSettings::clone(&bucket.settings) };
-    let is_public = !public_apis(bucket, &after, request.context().bind).is_empty();
+    let is_public = !public_apis(bucket, &after).is_empty();
     // A Deny may have been all that kept strangers out of a bucket with a public ACL.
     let opens = policy.is_some_and(Policy::is_public) || before.is_some_and(Policy::has_deny);
     if is_unchanged || !is_public || !opens {

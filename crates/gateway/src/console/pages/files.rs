@@ -114,7 +114,7 @@ async fn row(
     let mut is_public = false;
     if let Some(container) = request.gateway.container_uncached(account, &entry.name).await? {
         let settings = request.gateway.settings(&container).await?;
-        is_public = !public_apis(&container, &settings, request.context().bind).is_empty();
+        is_public = !public_apis(&container, &settings).is_empty();
     }
     Ok(ContainerRow {
         name: name(entry.name.as_str()),

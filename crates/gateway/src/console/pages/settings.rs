@@ -129,7 +129,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let map = &classes.map;
     let is_writable = |name: &PolicyName| unwritable_policy(map, &classes.goals, name).is_none();
     let policy = container.policy.as_ref();
-    let publicity = match public_apis(&container, settings, request.context().bind).as_slice() {
+    let publicity = match public_apis(&container, settings).as_slice() {
         [] => "no".to_owned(),
         apis => format!("yes, through {}", apis.join(" and ")),
     };

@@ -5,7 +5,7 @@
 
 use super::VersionArchive;
 use crate::objects::{address::VersionAddress, cluster_access::ClusterAccess, error::Error};
-use model::{Action, IdentityKind, IdentityName, PoliciesBind, Protocol, level};
+use model::{Action, IdentityKind, IdentityName, Protocol, level};
 use s3::access::{AccessRequest, ConditionContext, S3Caller, find_deny};
 
 impl VersionArchive {
@@ -60,7 +60,7 @@ async fn check_copy_for_all_users(
     to: VersionAddress<'_>,
 ) -> Result<(), Error> {
     let client = &access.gateway.client;
-    // Below this level, no policy binds Swift.
+    // Below this level, users cannot be listed as identities.
     if client.cluster().cached_features().level < level::IAM {
         return Ok(());
     }
@@ -100,13 +100,11 @@ async fn is_denied(
     VersionAddress { account, container, object, .. }: VersionAddress<'_>,
 ) -> Result<bool, Error> {
     let gateway = &access.gateway;
-    let bind = gateway.policies_bind().await?;
     let settings = gateway.settings_by_name(account, Some(container)).await?;
-    let sender = gateway.condition_context(bind);
-    let bind = if sender.protocol == Protocol::S3 { PoliciesBind::All } else { bind };
+    let sender = gateway.condition_context();
     let caller = user.unwrap_or(sender.caller);
     // By Swift's rules, a Deny that tests the unknown tags of an object applies.
-    let context = ConditionContext { caller, protocol: Protocol::Swift, bind, ..sender };
+    let context = ConditionContext { caller, protocol: Protocol::Swift, ..sender };
     let request = AccessRequest::new(context, action, account, Some(container));
     Ok(find_deny(&AccessRequest { key: Some(object), ..request }, &settings).is_some())
 }

@@ -5,7 +5,7 @@ use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerId, ContainerName,
     ContentId, Documents, Properties, User, UserName, Version,
 };
-use model::{AccountNumber, ContainerRole, IdentityName, KmsKey, PoliciesBind};
+use model::{AccountNumber, ContainerRole, IdentityName, KmsKey};
 use parking_lot::Mutex;
 use s3::{
     access::{ParsedPrincipal, Policy},
@@ -145,8 +145,6 @@ pub struct LookupCaches {
     pub principal_lookups: Budget,
     /// The parsed policies of identities, access keys and sessions.
     pub policies: Interner<Policy>,
-    /// The APIs that bucket policies bind, and the start of that look-up.
-    pub policies_bind: Mutex<Option<(Instant, PoliciesBind)>>,
     /// By how much log time is ahead of the clock.
     pub log_time_ahead: Mutex<Option<(Instant, u64)>>,
     /// Existing access keys.
@@ -207,7 +205,6 @@ impl LookupCaches {
             }),
             principal_lookups: Budget::new(MAX_PRINCIPAL_LOOKUPS),
             policies: Interner::new("policies", policy_memory),
-            policies_bind: Mutex::default(),
             log_time_ahead: Mutex::default(),
             access_keys: TtlCache::new("access_keys", 8 * MIB, |_, (_, key)| {
                 let policy_bytes = key.details.key.policy.as_ref().map_or(0, String::len);

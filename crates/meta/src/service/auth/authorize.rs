@@ -25,9 +25,7 @@ use super::{
 };
 use crate::{consensus::partition::RequestError, node::Node};
 use bucket::{BucketDecider, BucketView};
-use model::{
-    AccountName, Action, ContainerId, ContainerName, Error, PoliciesBind, Right, action::Service,
-};
+use model::{AccountName, Action, ContainerId, ContainerName, Error, Right, action::Service};
 use proto::{ResourceNames, v1};
 use std::{any::Any, collections::BTreeMap, sync::Arc, time::Duration};
 use transport::{AdmittedCall, Claims, SupervisedCall, denied};
@@ -150,7 +148,7 @@ impl<'a> UserCall<'a> {
         let denied_items = self.check_actions(&decider, &other_buckets)?;
         decider.check_key_write()?;
         decider.check_redirects(self.request)?;
-        self.check_public_access_block(&user, &bucket)?;
+        self.check_public_access_block(&bucket)?;
         self.check_encryption_keys(&user, account)?;
 
         let sees_grants = self.shows_properties()
@@ -199,16 +197,9 @@ impl<'a> UserCall<'a> {
         Ok(denied_items)
     }
 
-    /// Rejects opening the bucket to anonymous callers, if its public access block forbids that and binds this API.
-    fn check_public_access_block(
-        &self,
-        user: &AuthorizedUser,
-        bucket: &BucketView,
-    ) -> Result<(), Error> {
-        if self.needs.publishes
-            && user.resolved.bind == PoliciesBind::All
-            && bucket.settings.public_access_block().block_acls
-        {
+    /// Rejects opening the bucket to anonymous callers, if its public access block forbids that.
+    fn check_public_access_block(&self, bucket: &BucketView) -> Result<(), Error> {
+        if self.needs.publishes && bucket.settings.public_access_block().block_acls {
             let reason = "the grant is public, and BlockPublicAcls is set";
             return Err(denial(Action::PutBucketAcl, reason));
         }

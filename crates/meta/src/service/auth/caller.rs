@@ -40,8 +40,8 @@ impl AuthorizedUser {
     pub(super) fn context(&self) -> ConditionContext<'_> {
         let Delegation { protocol, source, hides_source, secure, tls_version, .. } =
             self.call.origin;
-        let ResolvedUser { caller, bind, .. } = &*self.resolved;
-        let context = ConditionContext::new(caller, protocol, *bind, source, secure, self.now);
+        let caller = &self.resolved.caller;
+        let context = ConditionContext::new(caller, protocol, source, secure, self.now);
         ConditionContext { hides_source, tls_version, ..context }
     }
 

@@ -102,9 +102,8 @@ impl Services {
         let parse = |text: &str| asker.cache.parsed_policy(&name, text);
         let caller =
             S3Caller::with_shared_policies(&principal, key.as_ref(), session.as_ref(), &parse)?;
-        let bind = read::policies_bind(&*view)?;
         let mut context =
-            ConditionContext::new(&caller, protocol, bind, source, !message.plain_http, now);
+            ConditionContext::new(&caller, protocol, source, !message.plain_http, now);
         context.tls_version = context.secure.then_some(model::iam::TlsVersion::V1_3);
         let resource = message.resource.as_deref();
         let is_in_account = action.rules().resource != Resource::Service;

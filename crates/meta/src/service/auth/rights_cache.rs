@@ -10,7 +10,7 @@ use crate::{
 use kvstore::Read;
 use model::{
     AccessKey, AccessKeyId, ContainerId, DocumentKind, Error, IdentityName, Limits, PartitionId,
-    PoliciesBind, Session, level,
+    Session, level,
 };
 use parking_lot::Mutex;
 use s3::{
@@ -73,15 +73,12 @@ pub(super) struct ResolvedUser {
     pub(super) limits: Limits,
     /// The limits of the access key that logged in.
     pub(super) key_limits: Limits,
-    /// The APIs that bucket policies bind.
-    pub(super) bind: PoliciesBind,
 }
 
 /// A user or IAM role, as the directory had it.
 #[derive(Clone)]
 struct CachedPrincipal {
     principal: Arc<ParsedPrincipal>,
-    bind: PoliciesBind,
     /// The directory's applied index before the records were read.
     applied: u64,
 }
@@ -118,7 +115,7 @@ impl RightsCache {
     }
 
     /// Waits until a replica has all changes that are older than `max_age`. Returns false, without waiting, on a
-    /// follower below feature level 12: no policy binds native calls there, and the leader may be too old to ask.
+    /// follower below feature level 12, whose leader may be too old to ask.
     pub(super) async fn confirm(
         &self,
         node: &Node,
@@ -131,9 +128,9 @@ impl RightsCache {
         if self.confirmed.lock().get(&replica).is_some_and(|at| at.elapsed() < max_age) {
             return Ok(true);
         }
-        let policies_bind =
+        let has_iam_level =
             node.partitions.values().any(|local| local.feature_level() >= level::IAM);
-        if !policies_bind && !partition.is_leader() {
+        if !has_iam_level && !partition.is_leader() {
             return Ok(false);
         }
         let cause = match timeout(CONFIRM_TIMEOUT, Box::pin(node.catch_up(partition))).await {
@@ -176,7 +173,7 @@ impl RightsCache {
             Some(session) => session.principal.clone(),
             None => IdentityName::of_user(&claims.user),
         };
-        let Some(CachedPrincipal { principal, bind, .. }) = self.principal(node, &name)? else {
+        let Some(CachedPrincipal { principal, .. }) = self.principal(node, &name)? else {
             return Ok(None);
         };
         let now = node.time() / 1_000_000;
@@ -220,8 +217,6 @@ impl RightsCache {
             resource: arn::resource(&name, &principal.identity.path),
             limits: principal.identity.limits,
             key_limits: key_limits.copied().unwrap_or_default(),
-            // As through S3, a bucket's policy always binds an access key.
-            bind: if own_key.is_some() { PoliciesBind::All } else { bind },
         }))
     }
 
@@ -266,8 +261,7 @@ impl RightsCache {
         let found = read::resolve_principal(&*view, name)?;
         let Some(principal) = found else { return Ok(None) };
         let principal = ParsedPrincipal::new(principal, &|text| self.parsed_policy(name, text))?;
-        let bind = read::policies_bind(&*view)?;
-        let cached = CachedPrincipal { principal: Arc::new(principal), bind, applied };
+        let cached = CachedPrincipal { principal: Arc::new(principal), applied };
         self.principals.insert(name.clone(), cached.clone());
         Ok(Some(cached))
     }

@@ -379,6 +379,9 @@ impl Services {
             partition.check_is_leader()?;
             self.suspend_grants_of_former_accounts().await?;
         }
+        if level >= level::BOUND_POLICIES {
+            self.log_newly_bound_buckets(partition).await?;
+        }
         // A single server keeps a copy of its metadata from before the upgrade, for a rollback, and spares the packs
         // created up to that copy's modification time. Log time can be ahead of the clock, so the modification time is
         // raised to it. Otherwise a pack that the copy needs could be compacted.
@@ -420,10 +423,8 @@ impl Services {
         let goals = Some(Arc::unwrap_or_clone(goals).into());
         let time = self.node.cluster_time().unwrap_or(0);
         let small_bytes = self.announced_inline_limit();
-        // Read after the map, so that the setting is never older than the epoch.
         let view = self.node.directory().local_view();
         let level = state::read::status(&*view)?.feature_level;
-        let bind = state::read::policies_bind(&*view)?;
         // The list of clock steps can be long. Daemons and clients keep fetching the map from any node, and do not need
         // the list.
         let steps = if message.leader {
@@ -452,7 +453,7 @@ impl Services {
             goals,
             level,
             partition_sets: outside_first_set.map(|(id, set)| (id.0, set.0)).collect(),
-            policies_bind_all: bind == model::PoliciesBind::All,
+            policies_bind_all: true,
             ..map.into()
         })
     }

@@ -1,6 +1,7 @@
 //! Handlers for the cluster itself: the map, goals, membership, peer calls, workers, lost objects and recovery.
 
 mod activity;
+mod bound_buckets;
 pub(crate) mod directory;
 mod former_accounts;
 mod goal;

@@ -17,8 +17,7 @@ use crate::{
     service::{Services, parse_container, unexpected_result},
 };
 use model::{
-    AccountName, AccountNumber, ContainerId, Error, Frozen, PoliciesBind, ReplicationMode,
-    SYSTEM_ACCOUNT,
+    AccountName, AccountNumber, ContainerId, Error, Frozen, ReplicationMode, SYSTEM_ACCOUNT,
     sites::{AccountMirror, BucketChange, MirrorRole, Remote, site_user},
 };
 use proto::v1;
@@ -148,14 +147,7 @@ impl Services {
         }
         let view = self.node.directory().linearizable_view().await?;
         let sites = read::sites(&*view, Some(AccountNumber::of(account)))?;
-        let bind = read::policies_bind(&*view)?;
         let is_new_mirror = sites.mirrors.is_empty();
-        // Users could otherwise evade the Denies of the mirrored buckets through another API.
-        if is_new_mirror && bind != PoliciesBind::All {
-            let text = "an account mirror needs bucket policies that bind every API: see \
-                `cairn cluster set --policies-bind all --plan`";
-            return Err(Error::invalid(text).into());
-        }
         // Grants are suspended if an earlier account of this name was deleted. The other site would not know of that.
         if is_new_mirror
             && mirror.role == MirrorRole::Source

@@ -7,8 +7,7 @@ use crate::{
     settings::{BucketSettings, PublicAccess},
 };
 use model::{
-    AccessKey, EffectivePolicy, Identity, IdentityKind, IdentityName, PoliciesBind, Protocol, Role,
-    Session,
+    AccessKey, EffectivePolicy, Identity, IdentityKind, IdentityName, Protocol, Role, Session,
 };
 use proptest::{collection::vec, prelude::*, sample::select};
 use serde_json::{Value, json};
@@ -110,7 +109,6 @@ struct Call<'a> {
     key: &'a str,
     keys: Keys<'a>,
     protocol: Protocol,
-    bind: PoliciesBind,
     grant: ApiGrant,
     facts: Option<ObjectFacts<'a>>,
 }
@@ -121,7 +119,6 @@ const READ: Call<'_> = Call {
     key: "k",
     keys: Keys::Named,
     protocol: Protocol::S3,
-    bind: PoliciesBind::All,
     grant: ApiGrant::BaseRole,
     facts: None,
 };
@@ -129,8 +126,8 @@ const NATIVE: Call<'_> = Call { protocol: Protocol::Native, ..READ };
 
 impl Call<'_> {
     fn reason(self, caller: &S3Caller, settings: &BucketSettings) -> String {
-        let Self { keys, grant, bind, .. } = self;
-        let context = ConditionContext { bind, ..context(caller, self.protocol) };
+        let Self { keys, grant, .. } = self;
+        let context = context(caller, self.protocol);
         let (account, bucket, key) =
             ("main".parse().unwrap(), self.bucket.parse().ok(), self.key.parse().ok());
         let request = AccessRequest::new(
@@ -204,14 +201,11 @@ fn other_apis_keep_their_grants_and_obey_denies() {
     let (plain, nobody) = (BucketSettings::default(), S3Caller::Anonymous);
     let (admin, stranger) = (user("main:a", Role::Admin, ""), user("other:a", Role::Member, "Allow * *"));
     let [granted, public, withheld] = [ApiGrant::Granted, ApiGrant::Public, ApiGrant::Withheld].map(|grant| Call { grant, ..NATIVE });
-    let upgraded = |call| Call { bind: PoliciesBind::S3, ..call };
     for (rule, call, caller, settings, expected) in [
         ("a Deny beats the API's grant", granted, &admin, &closed, false),
-        ("unless policies bind S3 alone", upgraded(granted), &admin, &closed, true),
-        ("S3 is always bound", upgraded(READ), &admin, &closed, false),
-        ("identity policies always bind", upgraded(granted), &member("Deny * *"), &plain, false),
+        ("and the base role", READ, &admin, &closed, false),
+        ("identity policies bind too", granted, &member("Deny * *"), &plain, false),
         ("a bucket's Allow counts in its account", withheld, &member(""), &open, true),
-        ("but only after the switch", upgraded(withheld), &member(""), &open, false),
         ("the API can withhold the base role", withheld, &admin, &plain, false),
         ("an Allow publishes nothing", NATIVE, &nobody, &open, false),
         ("an Allow admits no other account", NATIVE, &stranger, &open, false),
@@ -219,7 +213,6 @@ fn other_apis_keep_their_grants_and_obey_denies() {
         ("an identity policy opens no other account", READ, &stranger, &plain, false),
         ("a signed URL is not public", granted, &nobody, &blocked, true),
         ("public access is blocked", public, &nobody, &blocked, false),
-        ("but only after the switch", upgraded(public), &nobody, &blocked, true),
         ("a bucket cannot pose as a prefix", Call { bucket: "b/x", ..NATIVE }, &member("Allow * b/*"), &plain, false),
         ("a role needs a session", READ, &S3Caller::new(&iam_role("main:r", "Allow * *"), None, None), &plain, false),
         ("a member needs an account", READ, &in_session(&iam_role("r", "Allow * *"), None), &plain, false),

@@ -13,7 +13,7 @@ mod trust_tests;
 use crate::{
     Result,
     access::{
-        policy::{Policy, PolicyVerdict},
+        policy::PolicyVerdict,
         request::{AccessRequest, AnyRequest, ApiGrant, ConditionContext},
     },
     settings::BucketSettings,
@@ -73,20 +73,13 @@ pub fn find_deny<'a>(
 
 /// Whether any policy takes part in the decision.
 pub fn has_policies(context: &ConditionContext<'_>, settings: &BucketSettings) -> bool {
-    context.caller.has_policies() || bucket_policy(context, settings).is_some()
+    context.caller.has_policies() || settings.policy.is_some()
 }
 
 /// Whether the decision can depend on the tags of an existing object.
 pub fn needs_object_tags(context: &ConditionContext<'_>, settings: &BucketSettings) -> bool {
-    let mut policies = context.caller.policies().chain(bucket_policy(context, settings));
+    let mut policies = context.caller.policies().chain(&settings.policy);
     policies.any(|policy| policy.needs.object_tags)
-}
-
-fn bucket_policy<'a>(
-    context: &ConditionContext<'_>,
-    settings: &'a BucketSettings,
-) -> Option<&'a Policy> {
-    settings.policy.as_ref().filter(|_| context.is_bound_by_bucket())
 }
 
 /// Whether the request administers a bucket from above its account. A tenant's bucket policy cannot prevent that: it
@@ -115,7 +108,7 @@ const SHOW_BUCKET: [Action; 6] = [
 fn unless_denied<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
     let evaluator = Evaluator::new(AnyRequest::S3(request));
     evaluator.caller(request.context.caller, false)?;
-    if let Some(policy) = bucket_policy(&request.context, settings)
+    if let Some(policy) = &settings.policy
         && !is_administration(request)
     {
         evaluator.policy(policy, PolicySource::Bucket)?;
@@ -161,7 +154,7 @@ fn s3_outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Out
     if replaces_policy || is_administration(request) {
         return Ok(BASE_ROLE);
     }
-    let by_bucket = match bucket_policy(context, settings) {
+    let by_bucket = match &settings.policy {
         Some(policy) => evaluator.policy(policy, PolicySource::Bucket)?.filter(|_| {
             is_same_account
                 || !settings.public_access_block().restrict_buckets
@@ -200,8 +193,7 @@ fn api_grant<'a>(
     by_role: Option<Allowance<'a>>,
 ) -> Outcome<'a> {
     let block = settings.public_access_block();
-    let is_blocked =
-        request.context.is_bound_by_bucket() && (block.ignore_acls || block.restrict_buckets);
+    let is_blocked = block.ignore_acls || block.restrict_buckets;
     match request.grant {
         ApiGrant::BaseRole => by_role.ok_or(NO_RIGHT),
         ApiGrant::Public if is_blocked => Err(Denial::Rule("the bucket blocks public access")),

@@ -7,9 +7,7 @@ use crate::{
     settings::{BucketSettings, ObjectOwnership},
 };
 use http::{HeaderMap, HeaderName};
-use model::{
-    AccessKey, AccountName, DocumentKind, Grant, ObjectName, PoliciesBind, Protocol, Tags, UserName,
-};
+use model::{AccessKey, AccountName, DocumentKind, Grant, ObjectName, Protocol, Tags, UserName};
 use serde_json::{Value, json};
 
 /// A request to the bucket `b` of the account `main`, on 15 January 2027.
@@ -58,7 +56,7 @@ pub(crate) fn case_for(user: &'static str, action: &'static str) -> AccessCase {
 
 pub(super) fn context(caller: &S3Caller, protocol: Protocol) -> ConditionContext<'_> {
     let source = "::ffff:192.0.2.7".parse().ok();
-    ConditionContext::new(caller, protocol, PoliciesBind::All, source, false, 1_800_000_000)
+    ConditionContext::new(caller, protocol, source, false, 1_800_000_000)
 }
 
 pub(crate) fn statement(effect: &str, principal: &str) -> Value {

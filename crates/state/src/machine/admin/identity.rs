@@ -231,6 +231,14 @@ pub(crate) fn upgrade(cx: &mut ApplyContext, from: u32) -> Result<(), Fatal> {
     account_number::reserve_all(cx)
 }
 
+/// Replaces the setting by which bucket policies bound S3 alone.
+pub(crate) fn bind_all_apis(cx: &mut ApplyContext) -> Result<(), Fatal> {
+    if is_directory(cx)? {
+        kv::put(&mut cx.txn, iam::policies_bind_key(), &PoliciesBind::All)?;
+    }
+    Ok(())
+}
+
 fn is_directory(cx: &ApplyContext) -> Result<bool, Fatal> {
     cx.has(kv::admin::cluster::key().as_bytes())
 }

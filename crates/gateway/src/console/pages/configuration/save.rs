@@ -94,14 +94,14 @@ impl ConfigChange {
                     // A policy that is going to be rejected needs no question.
                     let is_valid = policy.check_for_bucket(&bucket.name).is_ok()
                         && bucket.settings.check_new_policy(policy).is_ok();
-                    confirm::for_policy(request, bucket, Some(policy)).filter(|_| is_valid)
+                    confirm::for_policy(bucket, Some(policy)).filter(|_| is_valid)
                 }
                 S3BucketConfig::Lifecycle(rules) => {
                     Some(Box::pin(expiry::question(request, bucket, rules)).await?)
                 }
                 _ => None,
             },
-            Self::Delete(DocumentKind::Policy) => confirm::for_policy(request, bucket, None),
+            Self::Delete(DocumentKind::Policy) => confirm::for_policy(bucket, None),
             Self::Delete(_) => None,
             Self::Lock(lock) => confirm::for_lock(bucket, *lock),
         })
