@@ -12,6 +12,7 @@ import pytest
 
 from support.mounted_disks import MountedDisks
 from support.store import Store
+from support.temporary import FREE_PORTS
 from support.waiting import TIMEOUT_SECONDS, Failed, wait_until
 
 
@@ -110,6 +111,54 @@ def test_each_volume_that_is_given_up_admits_one_new_disk_at_any_path(tmp_path):
         wait_for_volumes(store, working | {6: d})
         disks.replace(f)
         wait_for_volumes(store, working | {6: d, 8: f})
+
+
+@pytest.mark.needs("mounts")
+def test_a_directory_of_the_host_replaces_no_disk(tmp_path):
+    with MountedDisks(tmp_path, 3) as disks, new_store(disks.paths) as store:
+        a, b, c = disks.paths
+        disks.destroy(c)
+        (stand_in := Path(store.directory, "stand-in")).mkdir()
+        subprocess.run(["mount", "--bind", stand_in, c], check=True)
+        disks.mounted.add(c)
+        wait_for_volumes(store, {1: a, 2: b})
+        store.cairn("volume", "rebuild", "3", "--no-wait")
+        wait_until("the path is passed over", lambda: f"{c} stays unused" in store.log())
+        wait_for_advice(store, f"mount an empty file system at {c}")
+        assert not os.listdir(stand_in)
+        disks.replace(c)
+        wait_for_volumes(store, {1: a, 2: b, 4: c})
+
+
+@pytest.mark.needs("mounts")
+def test_nothing_is_created_below_an_unmounted_path_of_fstab(tmp_path):
+    with MountedDisks(tmp_path, 2) as disks, new_store(disks.paths[:1]) as store:
+        present, absent = disks.paths
+        disks.unmount(absent)
+        (fstab := tmp_path / "fstab").write_text("".join(f"none {path} tmpfs nofail 0 0\n" for path in disks.paths))
+        with_fstab = tmp_path / "cairn"
+        with_fstab.write_text(f"""#!/bin/sh
+exec unshare --mount --propagation slave sh -c 'mount --bind {fstab} /etc/fstab && exec "$@"' - {store.binary} "$@"
+""")
+        with_fstab.chmod(0o755)
+        store.binary = str(with_fstab)
+        store.environment |= FREE_PORTS
+        refusal = f"/etc/fstab names {absent}, which is not mounted"
+        store.cairn("backup", backup := tmp_path / "backup")
+        for command in (f"server --data {absent}/cairn", f"server --data {tmp_path}/new --volume {absent}",
+                        f"restore {backup} --data {absent}/meta --address 127.0.0.1:1", f"backup {absent}/backup"):
+            assert refusal in store.cairn(*command.split(), code=1).decode(), command
+        assert not (tmp_path / "new/meta").exists()
+
+        # A store that exists starts without the new disk.
+        store.stop()
+        store.options += ["--volume", f"{present},{absent}"]
+        store.start()
+        assert refusal in store.log() and not os.listdir(absent)
+        store.stop()
+        disks.mount(absent)
+        store.start()
+        wait_for_volumes(store, {1: present, 2: absent})
 
 
 def test_a_lost_trial_volume_is_replaced_by_the_first_step_and_its_disk_counts_once():

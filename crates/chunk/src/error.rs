@@ -219,6 +219,9 @@ pub enum VolumeOpenError {
         /// The directory.
         path: PathBuf,
     },
+    /// The disk for a new volume is missing.
+    #[error("{0}; then reload or restart the server")]
+    NotMounted(disk::NotMounted),
     /// The directory holds something else.
     #[error(
         "{path} is not a volume and not empty, so it is left unchanged: move its files away or use another \
@@ -303,7 +306,9 @@ impl VolumeOpenError {
     /// served this volume before, so the configuration was right.
     pub fn is_disk_fault(&self, known: bool) -> bool {
         match self {
-            Self::Vanished { .. } | Self::Io { .. } | Self::Bucket { .. } => true,
+            Self::Vanished { .. } | Self::NotMounted(_) | Self::Io { .. } | Self::Bucket { .. } => {
+                true
+            }
             Self::Malformed { .. } | Self::NewerFormat { .. } | Self::Locked { .. } => known,
             _ => false,
         }

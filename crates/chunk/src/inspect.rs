@@ -6,7 +6,7 @@ use crate::{
 use disk::{DirEntry, Disk, offload};
 use std::{
     io::{self, ErrorKind},
-    path::Path,
+    path::{Path, PathBuf},
     sync::Arc,
 };
 
@@ -80,6 +80,28 @@ pub(crate) fn is_mount_point(disk: &dyn Disk, path: &Path) -> bool {
         (Ok(own), Ok(above)) => own.is_none() || own != above,
         _ => false,
     }
+}
+
+/// Whether the mount for the volume at a path is, unlike those of the `volumes`, a directory and no disk. A container
+/// sees such a mount where its host has not mounted the disk.
+pub(crate) fn stands_in_for_disk(
+    disk: &dyn Disk,
+    path: &Path,
+    volumes: &[PathBuf],
+    data_dir: &Path,
+) -> bool {
+    let path = model::absence::mount_point(path);
+    if !disk.is_on_mounted_directory(path) {
+        return false;
+    }
+    let own = disk.hardware(path).device;
+    let is_beside = |other: &Path| disk.hardware(other).device == own;
+    if volumes.iter().all(|volume| is_beside(volume)) {
+        return false;
+    }
+    // A container gets this file from its host.
+    let is_on_system_disk = is_beside(data_dir) || is_beside(Path::new("/etc/hosts"));
+    is_on_system_disk || !volumes.iter().any(|volume| disk.is_on_mounted_directory(volume))
 }
 
 /// Whether a directory has only what formatting writes before the identity. A volume that was ever open has a lock

@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 
 mod foreign;
+mod fstab;
 mod hardware;
 mod mounts;
 mod os;
@@ -17,6 +18,7 @@ mod queue;
 pub mod testing;
 
 pub use foreign::{is_foreign, remove_own};
+pub use fstab::NotMounted;
 pub use hardware::{DeviceCounters, DiskHardware, group_overlapping, independent_disks};
 pub use os::OsDisk;
 pub use queue::{DiskQueue, WorkCounts, WorkKind, blocking_threads};
@@ -179,6 +181,14 @@ pub trait Disk: Send + Sync + 'static {
     /// space is not shared.
     fn file_system(&self, _path: &Path) -> io::Result<Option<u64>> {
         Ok(None)
+    }
+    /// Fails if `/etc/fstab` names a mount point at or above `path` that is not mounted. `path` need not exist.
+    fn check_mounted(&self, _path: &Path) -> Result<(), NotMounted> {
+        Ok(())
+    }
+    /// Whether the mount that holds `path` shows only a directory of its file system.
+    fn is_on_mounted_directory(&self, _path: &Path) -> bool {
+        false
     }
     /// The disks that hold `path`, as far as known. Nothing is known of a path that cannot be opened.
     fn hardware(&self, _path: &Path) -> DiskHardware {

@@ -4,12 +4,16 @@
 //! space. The mount table shows which belong together.
 
 use rustix::fs::makedev;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A line of `/proc/self/mountinfo`.
 struct MountLine<'a> {
     id: u64,
+    parent: u64,
     device: u64,
+    /// The directory of the file system that is mounted.
+    root: &'a str,
+    point: &'a str,
     kind: &'a str,
     source: &'a str,
     options: &'a str,
@@ -20,15 +24,49 @@ impl<'a> MountLine<'a> {
         let (mount, file_system) = line.split_once(" - ")?;
         let (mut mount, mut file_system) = (mount.split(' '), file_system.split(' '));
         let id = mount.next()?.parse().ok()?;
-        let (major, minor) = mount.nth(1)?.split_once(':')?;
+        let parent = mount.next()?.parse().ok()?;
+        let (major, minor) = mount.next()?.split_once(':')?;
         let device = makedev(major.parse().ok()?, minor.parse().ok()?);
         let (kind, source) = (file_system.next()?, file_system.next()?);
-        Some(Self { id, device, kind, source, options: file_system.next().unwrap_or_default() })
+        let root = mount.next()?;
+        let point = mount.next()?;
+        let options = file_system.next().unwrap_or_default();
+        Some(Self { id, parent, device, root, point, kind, source, options })
+    }
+
+    /// Whether this mount covers the very directory that it shows, as those of systemd's `ReadWritePaths` do.
+    fn repeats(&self, parent: &Self) -> bool {
+        let Ok(below) = Path::new(self.point).strip_prefix(parent.point) else { return false };
+        self.device == parent.device && Path::new(parent.root).join(below) == Path::new(self.root)
     }
 
     fn zfs_pool(&self) -> Option<&'a str> {
         self.source.split(['/', '@']).next().filter(|_| self.kind == "zfs")
     }
+}
+
+/// A path as the mount table and `/etc/fstab` write it.
+pub(crate) fn unescape(path: &str) -> PathBuf {
+    let path = path.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n");
+    path.replace("\\134", "\\").into()
+}
+
+/// The paths at which a mount leads to other files, from `/proc/self/mountinfo`.
+pub(crate) fn mount_points(mountinfo: &str) -> Vec<PathBuf> {
+    let mounts = Vec::from_iter(mountinfo.lines().filter_map(MountLine::parse));
+    let changes_nothing = |mount: &MountLine<'_>| {
+        mounts.iter().any(|parent| parent.id == mount.parent && mount.repeats(parent))
+    };
+    let effective = mounts.iter().filter(|mount| !changes_nothing(mount));
+    effective.map(|mount| unescape(mount.point)).collect()
+}
+
+/// Whether a mount shows a directory, and not a whole file system or btrfs subvolume.
+pub(crate) fn is_directory(mountinfo: &str, mount: u64) -> bool {
+    let mut mounts = mountinfo.lines().filter_map(MountLine::parse);
+    let Some(this) = mounts.find(|line| line.id == mount) else { return false };
+    let subvolume = this.options.split(',').find_map(|option| option.strip_prefix("subvol="));
+    this.root != subvolume.unwrap_or("/")
 }
 
 /// One device number for all subvolumes of a btrfs, or all datasets of a ZFS pool, from `/proc/self/mountinfo`. `None`
@@ -65,7 +103,7 @@ pub(crate) fn backing(mountinfo: &str, mount: u64) -> Option<Backing> {
         "zfs" => Backing::Zfs { pool: this.zfs_pool()?.to_owned() },
         "overlay" => {
             let upper = this.options.split(',').find_map(|option| option.strip_prefix("upperdir="));
-            Backing::Overlay { upper: upper?.replace("\\040", " ").into() }
+            Backing::Overlay { upper: unescape(upper?) }
         }
         _ => Backing::Device,
     })
@@ -114,6 +152,17 @@ mod tests {
             Backing::Device,
         ];
         assert_eq!([26, 27, 28, 29].map(|mount| backing(mountinfo, mount).unwrap()), expected);
+    }
+
+    #[test]
+    fn a_bound_directory_is_no_whole_file_system() {
+        let mountinfo = "\
+            26 1 8:17 / /data1 rw - ext4 /dev/sdb1 rw\n\
+            27 1 8:1 /mnt/disk2 /data2 rw - ext4 /dev/sda1 rw\n\
+            28 1 0:24 /@data /data3 rw - btrfs /dev/sdc rw,subvol=/@data\n\
+            29 1 0:25 /@/mnt/disk4 /data4 rw - btrfs /dev/sda2 rw,subvol=/@\n";
+        let found = [26, 27, 28, 29].map(|mount| is_directory(mountinfo, mount));
+        assert_eq!(found, [false, true, false, true]);
     }
 
     #[test]

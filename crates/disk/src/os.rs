@@ -1,7 +1,7 @@
 //! The operating system's file systems.
 
 use crate::{
-    DirEntry, Disk, DiskSpace, File, FileSize, InodeCounts, OpenMode,
+    DirEntry, Disk, DiskSpace, File, FileSize, InodeCounts, NotMounted, OpenMode, fstab,
     mounts::{self, Backing},
 };
 use rustix::fs::{OFlags, StatVfs, StatVfsMountFlags};
@@ -22,6 +22,8 @@ use std::{
 pub struct OsDisk;
 
 struct OsFile(fs::File);
+
+const MOUNTINFO: &str = "/proc/self/mountinfo";
 
 /// Maximum slices per writev (IOV_MAX on Linux).
 const MAX_SLICES: usize = 1024;
@@ -172,12 +174,20 @@ impl File for OsFile {
     }
 }
 
+/// The text of a system table; empty if it cannot be read.
+fn read_table(path: &str) -> String {
+    String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned()
+}
+
+fn mount_of(file: &fs::File) -> Option<u64> {
+    mounts::mount_of(&read_table(&format!("/proc/self/fdinfo/{}", file.as_raw_fd())))
+}
+
 /// The device number that all paths of the file system at `path` share, and what is behind that file system.
 fn file_system_of(path: &Path) -> io::Result<(u64, Backing)> {
     let directory = fs::File::open(path)?;
-    let read = |file: &str| fs::read_to_string(format!("/proc/self/{file}")).unwrap_or_default();
-    let mount = mounts::mount_of(&read(&format!("fdinfo/{}", directory.as_raw_fd())));
-    let mountinfo = read("mountinfo");
+    let mount = mount_of(&directory);
+    let mountinfo = read_table(MOUNTINFO);
     let pool = mount.and_then(|mount| mounts::pool_device(&mountinfo, mount));
     let backing = mount.and_then(|mount| mounts::backing(&mountinfo, mount));
     Ok((pool.unwrap_or(directory.metadata()?.dev()), backing.unwrap_or(Backing::Device)))
@@ -325,6 +335,15 @@ impl Disk for OsDisk {
 
     fn file_system(&self, path: &Path) -> io::Result<Option<u64>> {
         Ok(Some(file_system_of(path)?.0))
+    }
+
+    fn check_mounted(&self, path: &Path) -> Result<(), NotMounted> {
+        fstab::check(&read_table("/etc/fstab"), &read_table(MOUNTINFO), path)
+    }
+
+    fn is_on_mounted_directory(&self, path: &Path) -> bool {
+        let mount = fs::File::open(path).ok().and_then(|file| mount_of(&file));
+        mount.is_some_and(|mount| mounts::is_directory(&read_table(MOUNTINFO), mount))
     }
 
     fn hardware(&self, path: &Path) -> crate::DiskHardware {

@@ -28,6 +28,10 @@ impl DataDir {
     /// Creates the directory with mode 0700 if it is missing, and locks it.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
         crate::config::check_tilde(path)?;
+        let store_files = ["volumes.json", "node.json", "meta/node.json"];
+        if !store_files.iter().any(|file| path.join(file).exists()) {
+            OsDisk.check_mounted(path)?;
+        }
         let name = path.display();
         // Parents get the default mode; only the directory itself is private.
         if let Some(parent) = path.parent().filter(|p| !p.as_os_str().is_empty()) {

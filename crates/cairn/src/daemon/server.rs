@@ -31,6 +31,7 @@ use ::meta::{Node, Services, copies::RunningCopies};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use client::{Client, Credentials};
+use disk::{Disk, OsDisk};
 use futures::future::OptionFuture;
 use model::{ClusterMap, SetId};
 use std::{
@@ -89,6 +90,8 @@ pub async fn run(
     let created = has_node && !meta_dir.exists();
     let is_new_store = created && config.metadata.join().is_empty();
     if is_new_store {
+        // The missing disks may hold the real store, and the first policy depends on them.
+        config.local_volumes().iter().try_for_each(|volume| OsDisk.check_mounted(volume))?;
         output.note(&format!("creating a store in {} ...", data.path().display()));
     }
     let secret = Box::pin(cluster_secret(&config, &data)).await?;

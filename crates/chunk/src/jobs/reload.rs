@@ -7,7 +7,7 @@ use super::probe::{VOLUME_MISSING, VOLUME_REPLACED, VOLUME_UNREADABLE, check_ide
 use crate::{
     VolumeConfig, VolumeOpenError,
     identity::KnownVolumes,
-    inspect::{PathContents, inspect_path},
+    inspect::{PathContents, inspect_path, stands_in_for_disk},
     volume::{
         Volume,
         open::OpenContext,
@@ -281,11 +281,19 @@ impl VolumeSetReloader {
         let (config, data_dir) = (config.clone(), self.context.data_dir.clone());
         let working = self.working_volumes();
         let in_use = Vec::from_iter(working.iter().map(|volume| volume.drive.device.clone()));
+        let paths = Vec::from_iter(working.iter().map(|volume| volume.path().to_owned()));
         if !inspecting.lock().insert(config.path.clone()) {
             return None;
         }
         let check = offload(&*self.context.dependencies.disk, move || {
-            let state = PathState::of(&*disk, &config.path);
+            let state = match PathState::of(&*disk, &config.path) {
+                PathState::NewDisk
+                    if stands_in_for_disk(&*disk, &config.path, &paths, &data_dir) =>
+                {
+                    PathState::NoVolume
+                }
+                state => state,
+            };
             // The directory may be missing.
             let file_system = |path: &Path| {
                 path.ancestors().map(|dir| disk.hardware(dir).device).find(|it| !it.is_empty())

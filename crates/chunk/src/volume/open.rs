@@ -107,7 +107,6 @@ impl OpenContext {
         }
         let identity =
             VolumeIdentity::new(VOLUME_FORMAT, (self.dependencies.random)(), self.cluster);
-        tracing::info!(path = %path.display(), identity = identity.identity, "formatting a volume");
         let state = VolumeStateFile {
             starts: vec![self.first_start],
             created: (self.dependencies.now)() * 1000,
@@ -115,7 +114,11 @@ impl OpenContext {
         };
         let disk = self.dependencies.disk.clone();
         let path = path.to_owned();
-        let write = move || format::write(&*disk, &path, &identity, &state).map(|()| identity);
+        let write = move || {
+            disk.check_mounted(&path).map_err(VolumeOpenError::NotMounted)?;
+            tracing::info!(path = %path.display(), identity = identity.identity, "formatting a volume");
+            format::write(&*disk, &path, &identity, &state).map(|()| identity)
+        };
         offload(&*self.dependencies.disk, write).await
     }
 

@@ -4,7 +4,7 @@
 use crate::{
     ChunkDependencies, Config, VolumeConfig, VolumeOpenError,
     identity::{KnownVolumes, VolumeIdentity},
-    inspect::{PathContents, inspect_path, is_mount_point, is_new_disk},
+    inspect::{PathContents, inspect_path, is_mount_point, is_new_disk, stands_in_for_disk},
     volume::{Volume, open::OpenContext},
 };
 use disk::offload;
@@ -152,9 +152,14 @@ async fn expect_unmounted_disks(
         return;
     }
     let disk = context.dependencies.disk.clone();
+    let data_dir = config.data_dir.clone();
     let find_unmounted = move || {
         let has_disks = registered.iter().all(|path| is_mount_point(&*disk, path));
-        empty.retain(|path| has_disks && !is_mount_point(&*disk, path));
+        let lacks_disk = |path: &Path| {
+            !is_mount_point(&*disk, path)
+                || stands_in_for_disk(&*disk, path, &registered, &data_dir)
+        };
+        empty.retain(|path| has_disks && lacks_disk(path));
         empty
     };
     let unmounted =
