@@ -42,7 +42,9 @@ use state::read::RecordInventory;
 use std::{io, path::Path, sync::Arc};
 
 const MAGIC: &[u8; 8] = b"CAIRNBK1";
-const HEADER_BYTES: usize = 40;
+
+/// The length of a [`BackupHeader`].
+pub const HEADER_BYTES: usize = 40;
 
 /// The first bytes of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -64,7 +66,8 @@ impl BackupHeader {
         [&MAGIC[..], &self.cluster.0, &time, &level, &partitions].concat()
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    /// `None` if the bytes are no header of a backup.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (cluster, rest) = bytes.strip_prefix(MAGIC)?.split_first_chunk()?;
         let (time, rest) = rest.split_first_chunk()?;
         let (level, partitions) = rest.split_first_chunk()?;

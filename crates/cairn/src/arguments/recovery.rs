@@ -21,7 +21,7 @@ Examples:
 pub struct BackupCommand {
     #[command(subcommand)]
     pub action: Option<BackupAction>,
-    /// Backup file to write; an existing backup is replaced only after the new one is verified
+    /// Backup file to write; an earlier backup of this cluster is replaced after the new one is verified
     #[arg(required_unless_present = "out", conflicts_with = "out")]
     pub file: Option<PathBuf>,
     /// Take each partition from the newest of these instead of contacting the cluster: data directories of stopped

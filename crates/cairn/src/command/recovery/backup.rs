@@ -9,14 +9,14 @@ use crate::{
     output::{Output, TransferProgress, time, words},
 };
 use anyhow::Context;
-use disk::OsDisk;
+use disk::{Disk, OsDisk};
 use futures::TryStreamExt;
-use meta::backup::{self, VerifiedBackup};
+use meta::backup::{self, BackupHeader, VerifiedBackup};
 use recovery::restore::{self, Plan, Source};
 use serde::Serialize;
 use std::{
     fs::File,
-    io::{Read, Write},
+    io::{ErrorKind, Read, Write},
     path::{Path, PathBuf},
 };
 use tempfile::NamedTempFile;
@@ -58,6 +58,7 @@ pub async fn backup(command: BackupCommand, output: Output) -> anyhow::Result<()
     };
     file.as_file().sync_all().with_context(context)?;
     let verified = check(file.path()).await?;
+    check_replaceable(&path, &verified.header, plan.is_some())?;
     file.persist(&path)
         .map_err(Into::into)
         .and_then(|_| File::open(dir)?.sync_all())
@@ -72,14 +73,50 @@ pub async fn backup(command: BackupCommand, output: Output) -> anyhow::Result<()
     })?)
 }
 
-/// Creates a private temporary file that can replace `path`. Returns it with its directory.
-fn temporary_file(path: &Path) -> anyhow::Result<(NamedTempFile, PathBuf)> {
-    let mut magic = Vec::new();
-    if File::open(path).is_ok_and(|existing| {
-        existing.take(7).read_to_end(&mut magic).is_err() || !b"CAIRNBK".starts_with(&magic)
-    }) {
+/// The header of the backup at `path`. `None` if there is no file, or one that ends before it names a cluster.
+fn existing_backup(path: &Path) -> anyhow::Result<Option<BackupHeader>> {
+    let mut bytes = Vec::new();
+    let limit = backup::HEADER_BYTES as u64;
+    match File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(error) => {
+            return Err(usage!("cannot read {}: {error}; choose another file", path.display()));
+        }
+        Ok(_) => {}
+    }
+    let header = BackupHeader::decode(&bytes);
+    let is_cut =
+        bytes.len() < backup::HEADER_BYTES && bytes.iter().zip(b"CAIRNBK").all(|(a, b)| a == b);
+    if header.is_none() && !is_cut {
         return Err(usage!("{} exists and is not a backup: choose another file", path.display()));
     }
+    Ok(header)
+}
+
+/// Keeps a backup that knows what the new one does not. A running cluster has its newest state, whatever its clock says.
+fn check_replaceable(path: &Path, new: &BackupHeader, is_offline: bool) -> anyhow::Result<()> {
+    let Some(old) = existing_backup(path)? else { return Ok(()) };
+    let name = path.display();
+    if old.cluster != new.cluster {
+        return Err(usage!(
+            "{name} is a backup of another cluster ({}) than this one ({}), and is left unchanged. If you \
+             expected the same cluster, check that the server's disks are mounted. Otherwise choose another file",
+            old.cluster,
+            new.cluster
+        ));
+    }
+    if is_offline && old.time > new.time {
+        return Err(usage!(
+            "{name} is newer than the sources, and is left unchanged: choose another file"
+        ));
+    }
+    Ok(())
+}
+
+/// Creates a private temporary file that can replace `path`. Returns it with its directory.
+fn temporary_file(path: &Path) -> anyhow::Result<(NamedTempFile, PathBuf)> {
+    OsDisk.check_mounted(path)?;
+    existing_backup(path)?;
     let dir = std::path::absolute(path)?.parent().unwrap_or(Path::new("/")).to_owned();
     let file = tempfile::Builder::new().prefix(".cairn-backup-").tempfile_in(&dir);
     Ok((file.with_context(|| format!("cannot write into {}", dir.display()))?, dir))
