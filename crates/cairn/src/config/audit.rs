@@ -2,7 +2,7 @@
 
 use super::{
     section::{ArgExt, section},
-    validate::check_tilde,
+    validate::check_path,
     volume::host_name,
 };
 use crate::failure::usage;
@@ -70,7 +70,7 @@ impl AuditSection {
                 "--audit-bucket cannot upload standard output: give --audit-file a path"
             )),
             Some(file) => {
-                check_tilde(&file)?;
+                check_path(&file)?;
                 let node = format!("{}/{role}", host_name());
                 Ok(Some(AuditSettings { file, bucket, by_account, reads, node }))
             }

@@ -20,10 +20,20 @@ pub fn base_url(url: &str) -> anyhow::Result<String> {
 }
 
 /// Rejects a path that would create a directory named `~`. Shells expand `~` only at the start of a word, and nothing
-/// expands it in the settings file.
-pub fn check_tilde(path: &Path) -> anyhow::Result<()> {
+/// expands it in the settings file. Also rejects a new name with a comment, which files of variables leave in the value.
+pub fn check_path(path: &Path) -> anyhow::Result<()> {
     if path.starts_with("~") && !Path::new("~").exists() {
         return Err(usage!("the ~ in {} is not expanded: write the full path", path.display()));
+    }
+    let has_comment = |path: &Path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.split_whitespace().any(|word| word.starts_with('#'))
+    };
+    if let Some(new) = path.ancestors().find(|path| has_comment(path) && !path.exists()) {
+        return Err(usage!(
+            "{new:?} looks like a comment, or ends with one: put comments on their own lines. If the \
+             name is right, create it first"
+        ));
     }
     Ok(())
 }

@@ -43,7 +43,7 @@ impl TryFrom<VolumeSyntax> for VolumeSpec {
         match syntax {
             VolumeSyntax::Short(text) => text.parse(),
             VolumeSyntax::Long(VolumeTable { path, location, class }) => {
-                super::check_tilde(&path)?;
+                super::check_path(&path)?;
                 Ok(Self { path, location, class })
             }
         }
@@ -62,7 +62,7 @@ impl FromStr for VolumeSpec {
         if path.is_empty() {
             return Err(usage!("a volume needs a path, as in --volume /disks/a"));
         }
-        super::check_tilde(Path::new(path))?;
+        super::check_path(Path::new(path))?;
         Ok(Self { path: path.into(), location, class: None })
     }
 }

@@ -203,6 +203,8 @@ mod tests {
             ("/a=h.a /b=h.b", "with commas"),
             ("'/a'", "has a quote"),
             ("/a;/b", "with commas"),
+            ("/a # my disk", "comment"),
+            ("/a /b #ssd/new", "comment"),
             ("disk1 disk2", "with commas"),
         ] {
             let message = paths(text).unwrap_err().to_string();

@@ -27,7 +27,7 @@ pub struct DataDir {
 impl DataDir {
     /// Creates the directory with mode 0700 if it is missing, and locks it.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
-        crate::config::check_tilde(path)?;
+        crate::config::check_path(path)?;
         let store_files = ["volumes.json", "node.json", "meta/node.json"];
         if !store_files.iter().any(|file| path.join(file).exists()) {
             OsDisk.check_mounted(path)?;

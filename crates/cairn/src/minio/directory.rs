@@ -3,8 +3,8 @@
 use super::{arguments::MinioArgs, variables::MinioVariables};
 use crate::{
     config::{
-        MAX_EXPANDED, VolumeSpec, expand_volumes, has_minio_data, is_store, reject_minio_data,
-        store_directory,
+        MAX_EXPANDED, VolumeSpec, check_path, expand_volumes, has_minio_data, is_store,
+        reject_minio_data, store_directory,
     },
     failure::usage,
 };
@@ -146,6 +146,7 @@ fn expand<'a>(origin: &str, words: impl Iterator<Item = &'a str>) -> Result<Vec<
         if word.is_empty() {
             return Err(usage!("the directory has no name: write `server /data`"));
         }
+        check_path(Path::new(word)).map_err(|error| usage!("{origin}: {error}"))?;
         if word.contains('{') {
             let pattern = VolumeSpec { path: word.into(), location: None, class: None };
             let specs = expand_volumes(&[pattern]).map_err(|error| usage!("{origin}: {error}"))?;

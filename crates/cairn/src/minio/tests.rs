@@ -202,6 +202,12 @@ fn no_mix_of_arguments_and_variables_panics_or_writes() {
 }
 
 #[test]
+fn a_comment_after_the_volumes_names_no_disks() {
+    let error = Case::new(&[]).translate("server @ # my disk", "").err().unwrap();
+    assert!(error.to_string().contains("comment"), "{error}");
+}
+
+#[test]
 fn ranges_are_limited_together() {
     let error = Case::new(&[]).translate("server @/a{1...1000} @/b{1...1000}", "").err().unwrap();
     assert_eq!(error.to_string(), "the command names more than 1024 directories");
