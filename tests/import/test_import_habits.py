@@ -275,12 +275,13 @@ def test_minios_count_is_awaited_before_the_finish(source, bucket, run):
     assert "counts 3 objects, but 2 were found" in reasons(run.run("--finish", "--count-wait", "2s", code=1)[bucket])
     counts[:] = [0, 1, 2]
     assert run.run("--count-wait", "1m")[bucket]["notes"] == [] and counts == [2]
-    # The count still has the object that was deleted last. The finish does not wait for it.
+    # The count still has the object that was deleted last. The finish waits for the next one.
     del source.buckets[bucket][1]
+    counts[:] = [2, 1]
     output = run.text("--finish")
     assert "EQUAL" in output and "--also" in output.splitlines()[-1]
-    counts[:] = [0]
-    assert run.run("--finish", "--reopen")[bucket]["state"] == "equal"
+    counts[:] = [0, 0, 1]
+    assert run.run("--finish", "--reopen")[bucket]["state"] == "equal" and counts == [1]
 
 
 def test_a_count_that_is_too_low_is_no_difference(source, bucket, run):

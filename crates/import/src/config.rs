@@ -47,7 +47,7 @@ pub struct Config {
     /// Whether the source's ETags may differ from the MD5 of the data.
     pub ignore_etags: bool,
     /// How long to wait, in total, for MinIO's object counts to match its listings. Zero skips the check. Without a
-    /// value, only a finish waits, and only for a count that is too high.
+    /// value, only a finish waits.
     pub count_wait: Option<Duration>,
 }
 

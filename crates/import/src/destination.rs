@@ -3,7 +3,7 @@
 mod kept_access;
 mod records;
 
-pub use records::{CountRecord, FinishRecord};
+pub use records::FinishRecord;
 
 use crate::{
     config::Config,

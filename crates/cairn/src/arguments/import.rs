@@ -64,7 +64,7 @@ pub struct ImportArgs {
     #[arg(long, value_name = "FILE")]
     pub also: Option<PathBuf>,
     /// How long to wait for MinIO's object counts to match its listings; 0s skips the check
-    /// [default: no wait; with --finish, 20m if a count is too high]
+    /// [default: 20m with --finish, otherwise no wait]
     #[arg(long, value_name = "TIME")]
     pub count_wait: Option<TimeSpan>,
     /// Agree to pay for the requests to buckets with Requester Pays

@@ -11,7 +11,7 @@ use futures::TryStreamExt;
 use model::{ContainerName, DocumentKind, Error, ErrorKind, ObjectEntry, Peer, VersionPosition};
 use std::{collections::BTreeSet, fmt};
 
-/// The properties with a [`FinishRecord`] and a [`CountRecord`]. Their fields are separated by spaces.
+/// The properties with a [`FinishRecord`] and with MinIO's count. Their fields are separated by spaces.
 pub(super) const PROOF: &str = "swift:import-proof";
 pub(super) const COUNT: &str = "swift:import-count";
 
@@ -53,27 +53,10 @@ impl fmt::Display for FinishRecord {
     }
 }
 
-/// The last match of MinIO's count and its listing, or the last count that stayed too high.
-#[derive(Clone, Copy)]
-pub struct CountRecord {
-    /// Its time at the source, in seconds since 1970.
-    pub time: u64,
-    /// The versions that were removed since.
-    pub removed: u64,
-    /// The objects and the versions that MinIO counted.
-    pub counted: (u64, u64),
-    /// Whether the count was still too high after a wait.
-    pub is_too_high: bool,
-}
-
-impl CountRecord {
-    fn parse(text: &str) -> Option<Self> {
-        let mut numbers = text.split(' ').map(|field| field.parse::<u64>().ok());
-        let time = numbers.next()??;
-        let removed = numbers.next()??;
-        let counted = (numbers.next()??, numbers.next()??);
-        Some(Self { time, removed, counted, is_too_high: numbers.next()?? != 0 })
-    }
+/// The property has five numbers: two that are unused, the objects, the versions, and 1 if they were too many.
+fn parse_excess_count(text: &str) -> Option<(u64, u64)> {
+    let [_, _, objects, versions, "1"] = Vec::from_iter(text.split(' '))[..] else { return None };
+    Some((objects.parse().ok()?, versions.parse().ok()?))
 }
 
 impl Target<'_> {
@@ -114,17 +97,18 @@ impl Target<'_> {
         Ok(self.property(bucket, PROOF).await?.as_deref().and_then(FinishRecord::parse))
     }
 
-    pub async fn count_record(&self, bucket: &ContainerName) -> Result<Option<CountRecord>, Error> {
-        Ok(self.property(bucket, COUNT).await?.as_deref().and_then(CountRecord::parse))
+    /// The objects and versions that MinIO counted, if they were too many after a wait and no count has matched since.
+    pub async fn excess_count(&self, bucket: &ContainerName) -> Result<Option<(u64, u64)>, Error> {
+        Ok(self.property(bucket, COUNT).await?.as_deref().and_then(parse_excess_count))
     }
 
-    pub async fn set_count_record(
+    pub async fn set_excess_count(
         &self,
         bucket: &ContainerName,
-        record: CountRecord,
+        count: Option<(u64, u64)>,
     ) -> Result<(), Error> {
-        let CountRecord { time, removed, counted: (objects, versions), is_too_high } = record;
-        let text = format!("{time} {removed} {objects} {versions} {}", u8::from(is_too_high));
+        let (objects, versions) = count.unwrap_or_default();
+        let text = format!("0 0 {objects} {versions} {}", u8::from(count.is_some()));
         self.client
             .update_container(self.account, bucket)
             .set(COUNT, text)

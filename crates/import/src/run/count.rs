@@ -1,29 +1,23 @@
 //! Checks MinIO's listing against the count of its scanner, the only witness of the objects that listings omit.
 //!
-//! The count lags by minutes. A copy run can wait for it while the writers still work. `--finish` waits only for a count
-//! that would otherwise be a difference, or if it is asked to.
+//! The count lags by minutes. `--finish` waits for it, and a copy run does if it is asked to.
 
 use super::{Import, SelectedBucket};
 use crate::{
     config::Mode,
-    destination::CountRecord,
     pass::Depth,
     report::{BucketReport, Phase},
     source::{Dialect, ScannedCounts, Store},
 };
 use model::Error;
 use provider::api::ApiError;
-use s3::time::seconds;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How long `--finish` waits for a count that is too high, unless `--count-wait` is given.
+/// How long `--finish` waits for a count that matches, unless `--count-wait` is given.
 pub const DEFAULT_WAIT: Duration = Duration::from_secs(20 * 60);
 
 const INTERVAL: Duration = Duration::from_secs(2);
-
-/// For how many seconds after a match the deletions since then explain that the same count is too high.
-const RECORD_LIFETIME: u64 = 2 * 3600;
 
 const HIDDEN: &str = "its listings omit a/b while a exists, so pass such names with --also, which finds only their current versions";
 
@@ -93,22 +87,15 @@ impl Import<'_> {
         if self.source.dialect != Dialect::Minio {
             return Ok(CountFinding::None);
         }
-        let asked = self.config.count_wait;
-        let is_skipped = asked == Some(Duration::ZERO);
+        let is_asked = self.config.count_wait.is_some_and(|wait| !wait.is_zero());
         let excess_differs = self.excess_differs();
-        let now = seconds(self.source.connected);
-        let mut record = match gateway {
-            Some(_) => self.target.count_record(&bucket.name).await?,
+        let waits = gateway.is_some() && (is_asked || excess_differs);
+        // New objects can make up for hidden ones in the listing, until the scanner has seen them.
+        let earlier_excess = match gateway {
+            Some(_) => self.target.excess_count(&bucket.name).await?,
             None => None,
         };
-        record.take_if(|it| !it.is_too_high && now.saturating_sub(it.time) > RECORD_LIFETIME);
-        if let Some(record) = &mut record {
-            record.removed += self.report.borrow().removed;
-        }
-        // New objects can make up for hidden ones in the listing, until the scanner has seen them.
-        let earlier_excess = record.filter(|it| it.is_too_high).map(|it| it.counted);
-        let is_asked = gateway.is_some() && asked.is_some() && !is_skipped;
-        let must_match = is_asked || (earlier_excess.is_some() && excess_differs);
+        let mut excess_count = earlier_excess;
         let mut relisted_for = None;
         let finding = loop {
             let counts = match bucket.source.scanned_counts().await {
@@ -118,11 +105,10 @@ impl Import<'_> {
             let (excess, text) = compare(&counts, &self.report.borrow());
             let mut is_match = excess == 0 && counts.objects == self.report.borrow().objects;
             // The writers of a copy run still work. A count between two listings is as close as it can get.
-            let counted = (counts.objects, counts.versions);
-            let numbers = Some(counted);
+            let numbers = Some((counts.objects, counts.versions));
             if let Some(gateway) = gateway
                 && self.config.mode == Mode::Copy
-                && must_match
+                && waits
                 && excess > 0
                 && relisted_for != numbers
             {
@@ -132,21 +118,15 @@ impl Import<'_> {
             }
             let is_same_excess = earlier_excess == numbers && bucket.unlisted.is_empty();
             if is_match && counts.is_fresh && !is_same_excess {
-                record = Some(CountRecord { time: now, removed: 0, counted, is_too_high: false });
+                excess_count = None;
                 break CountFinding::Matches;
             }
-            // A count that has moved since the match may already have the deletions.
-            let explained = match record {
-                Some(it) if !must_match && !it.is_too_high && it.counted == counted => it.removed,
-                _ => 0,
-            };
-            let is_too_high = excess > explained;
-            let waits = must_match || (is_too_high && excess_differs);
             if waits && self.wait_for_count(&text).await {
                 continue;
             }
+            let is_too_high = excess > 0;
             if waits && is_too_high {
-                record = Some(CountRecord { time: now, removed: 0, counted, is_too_high });
+                excess_count = numbers;
             }
             break match (is_too_high, excess_differs) {
                 (true, true) => {
@@ -159,18 +139,13 @@ impl Import<'_> {
                 (false, false) if earlier_excess.is_some() => {
                     CountFinding::Inconclusive(Some(format!("{UNSETTLED}: {HIDDEN}")))
                 }
-                (false, _) if excess > 0 => CountFinding::Inconclusive(Some(format!(
-                    "{text}; deletions since the count last matched may explain that"
-                ))),
                 (false, _) => {
                     CountFinding::Inconclusive(waits.then(|| format!("{text}; the count lags")))
                 }
             };
         };
-        if let Some(record) = record
-            && gateway.is_some()
-        {
-            self.target.set_count_record(&bucket.name, record).await?;
+        if excess_count != earlier_excess {
+            self.target.set_excess_count(&bucket.name, excess_count).await?;
         }
         Ok(finding)
     }
