@@ -65,6 +65,16 @@ def test_a_lock_holds_on_every_path_and_allows_new_versions(main, writer, write)
     assert "Errors" not in main.s3.delete_objects(BypassGovernanceRetention=True, **deletion)
 
 
+def test_versioning_has_the_answers_that_terraform_expects(main, s3):
+    bucket = main.bucket(ObjectLockEnabledForBucket=True)
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled", "MFADelete": "Disabled"})
+    assert s3.get_bucket_versioning(Bucket=bucket)["MFADelete"] == "Disabled"
+    with raises_s3_error(409, "InvalidBucketState") as response:
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})
+    words = "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed"
+    assert words in response["Error"]["Message"]
+
+
 def test_versioning_cannot_be_enabled_while_only_the_newest_versions_are_kept(store, s3, bucket):
     change = "container", "set", bucket, "--account", "main"
     store.cairn(*change, "--keep-newest", 2)

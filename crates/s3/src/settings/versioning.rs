@@ -8,6 +8,9 @@ use model::{Container, Versioning};
 
 const ROOT: &str = "VersioningConfiguration";
 
+/// AWS's sentence. Terraform destroys a locked bucket's versioning only if the refusal has these words.
+const LOCKED: &str = "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.";
+
 /// Parses the body of PutBucketVersioning, and returns the container's new mode. `Enabled` leaves a container in
 /// [`Versioning::Keep`] unchanged.
 pub fn from_xml(root: &XmlElement, container: &Container) -> Result<Versioning> {
@@ -27,8 +30,9 @@ pub fn from_xml(root: &XmlElement, container: &Container) -> Result<Versioning> 
         }
         (Some("Enabled"), current) if current.keeps_versions() => Ok(current),
         (Some("Enabled"), _) => Ok(Versioning::Unlimited),
-        (Some("Suspended"), _) if container.lock.is_some() => Err(Code::InvalidBucketState
-            .because("The bucket has object lock, so its versioning cannot be suspended.")),
+        (Some("Suspended"), _) if container.lock.is_some() => {
+            Err(Code::InvalidBucketState.because(LOCKED))
+        }
         (Some("Suspended"), Versioning::Disabled) => Err(Code::InvalidBucketState
             .because("The bucket forbids overwrites, which suspended versioning would allow.")),
         (Some("Suspended"), _) => Ok(Versioning::Paused),
@@ -42,6 +46,9 @@ pub fn from_xml(root: &XmlElement, container: &Container) -> Result<Versioning> 
 pub fn to_xml(versioning: Versioning) -> String {
     let status = if versioning.keeps_versions() { "Enabled" } else { "Suspended" };
     let mut xml = XmlWriter::new(ROOT);
-    xml.optional("Status", versioning.has_ids().then_some(status));
+    if versioning.has_ids() {
+        // Terraform compares `MfaDelete` with what it has sent.
+        xml.text("Status", status).text("MfaDelete", "Disabled");
+    }
     xml.finish()
 }
