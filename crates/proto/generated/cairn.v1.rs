@@ -1832,6 +1832,10 @@ pub struct PrepareResponse {
     /// As many blob ids as were requested.
     #[prost(bytes = "vec", repeated, tag = "8")]
     pub blobs: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// In a first call under a quota: once an upload of unknown size has more bytes than this, it
+    /// repeats the call with its size so far.
+    #[prost(uint64, optional, tag = "9")]
+    pub check_quota_after: ::core::option::Option<u64>,
     /// An opaque proof that the blob was prepared for this container. From feature level 12 on, it also
     /// fixes the code and the volume class for the blob's later calls.
     #[prost(bytes = "vec", tag = "30")]

@@ -291,6 +291,7 @@ impl ChunkFixture {
             policy: policy.clone(),
             md5: self.md5.then(|| Hashers::of_the_process().md5()),
             length: source.size,
+            quota: None,
             stall_timeout: self.stall_timeout,
         };
         let candidates = self.volumes();

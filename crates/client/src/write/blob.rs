@@ -76,6 +76,7 @@ impl BlobWrite<'_> {
             policy: prepared.policy.clone(),
             md5: md5.then(|| self.client.hashers().md5()),
             length,
+            quota: prepared.quota.clone(),
             stall_timeout: SOURCE_STALL_TIMEOUT,
         };
         let context = WriteContext {

@@ -30,6 +30,28 @@ pub(crate) struct PreparedBlob {
     pub(crate) upload_token: Vec<u8>,
     pub(crate) policy: Policy,
     pub(crate) placements: Vec<MetachunkPlacement>,
+    /// Set for an upload of unknown size under a quota.
+    pub(crate) quota: Option<Box<QuotaWatch>>,
+}
+
+/// Stops an upload of unknown size at its quota. The metadata node decides, as it would for an upload of the size so far.
+#[derive(Clone)]
+pub(crate) struct QuotaWatch {
+    /// The upload's first call.
+    placer: MetadataPlacer,
+    /// The size up to which the upload need not ask.
+    check_after: u64,
+}
+
+impl QuotaWatch {
+    pub(crate) async fn check(&mut self, size: u64) -> Result<(), Error> {
+        if size > self.check_after {
+            self.placer.size = Some(size);
+            let response = Box::pin(self.placer.call(1, Vec::new())).await?;
+            self.check_after = response.check_quota_after.unwrap_or(u64::MAX);
+        }
+        Ok(())
+    }
 }
 
 /// Requests placements for metachunks from the leader of the container's partition.
@@ -82,8 +104,22 @@ impl MetadataPlacer {
     pub(crate) async fn prepare(
         &self,
         count: u32,
-        mut avoid: Vec<VolumeId>,
+        avoid: Vec<VolumeId>,
     ) -> Result<PreparedBlob, Error> {
+        let sent_at = Instant::now();
+        let response =
+            self.call(count, avoid).await.map_err(|error| error.with_write_size(self.size))?;
+        let check_after = response.check_quota_after.filter(|_| self.size.is_none());
+        let quota = check_after
+            .map(|check_after| Box::new(QuotaWatch { placer: self.clone(), check_after }));
+        Ok(PreparedBlob { quota, ..PreparedBlob::new(response, sent_at)? })
+    }
+
+    async fn call(
+        &self,
+        count: u32,
+        mut avoid: Vec<VolumeId>,
+    ) -> Result<v1::PrepareResponse, Error> {
         avoid.extend(self.unreachable_volumes());
         let request = v1::PrepareRequest {
             account: self.handle.account.to_string(),
@@ -103,11 +139,8 @@ impl MetadataPlacer {
             session: self.handle.session.map(|session| session.0.to_vec()),
             ..Default::default()
         };
-        let (route, sent_at) = (self.handle.route(), Instant::now());
-        let response = call!(self.handle.metadata, route, Read, MetadataClient::prepare, request)
-            .await
-            .map_err(|error| error.with_write_size(self.size))?;
-        PreparedBlob::new(response, sent_at)
+        let route = self.handle.route();
+        call!(self.handle.metadata, route, Read, MetadataClient::prepare, request).await
     }
 
     /// The volumes that this process cannot reach. Empty if that is most of them: then the fault is probably here,
@@ -234,6 +267,7 @@ impl PreparedBlob {
             upload_token: response.upload,
             placements: placed.collect::<Result<_, Error>>()?,
             policy,
+            quota: None,
         })
     }
 }

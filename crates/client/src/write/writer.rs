@@ -8,6 +8,7 @@ use crate::{
     write::{
         encoder::{self, MetachunkChecksums, StripeBuffer, StripeEncoder, buffer_bytes},
         metachunk::{MetachunkPlacement, MetachunkWriter, WriteContext},
+        prepare::QuotaWatch,
         source::{Source, read_error},
         source_file,
     },
@@ -73,6 +74,7 @@ pub(crate) struct WriteSpec {
     pub(crate) md5: Option<Md5Stream>,
     /// The expected length, if the caller specified one.
     pub(crate) length: Option<u64>,
+    pub(crate) quota: Option<Box<QuotaWatch>>,
     /// How long the source may take to fill a stripe while a metachunk is open.
     pub(crate) stall_timeout: Duration,
 }
@@ -223,6 +225,9 @@ impl DataWriter {
             let buffer = self.memory.buffer(&self.window, bytes).await;
             let mut input = StripeBuffer::new(buffer, self.spec.policy.method);
             let more = self.fill(source, &mut input, &mut active).await?;
+            if let Some(quota) = &mut self.spec.quota {
+                quota.check(self.written.size).await?;
+            }
             if input.bytes() > 0 {
                 self.send(input, &mut active).await?;
             }

@@ -93,9 +93,12 @@ impl Services {
             check_session(view, &container, message.session.as_deref())?;
         }
         // Truncations and snapshots add no new data.
-        if !message.shrinks {
-            self.check_quotas((partition, view), &container, message, quota_account).await?;
-        }
+        let check_quota_after = match message.shrinks {
+            true => None,
+            false => {
+                self.check_quotas((partition, view), &container, message, quota_account).await?
+            }
+        };
         let write =
             WriteId::new(log_time.as_millis(), u16::from_le_bytes(self.node.seams.random_bytes()));
         let new_blob = || BlobId::new(id.slot(), self.node.seams.random_bytes());
@@ -103,6 +106,7 @@ impl Services {
             container_id: id.0.to_vec(),
             incarnation: container.incarnation,
             write: write.0,
+            check_quota_after,
             ..Default::default()
         };
         // A caller that copies chunks within their volumes needs only ids, and no placement.

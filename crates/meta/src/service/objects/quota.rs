@@ -19,6 +19,11 @@ use tokio::time::Instant;
 use tonic::Request;
 use transport::{AdmittedCall, Caller};
 
+/// The bounds of the bytes between two checks of an upload of unknown size. The steps are multiples of the first, so they
+/// do not reveal the exact usage. With the second, the upload notices what others have stored meanwhile.
+const MIN_CHECK_STEP: u64 = 1 << 20;
+const MAX_CHECK_STEP: u64 = 128 << 20;
+
 /// The account whose quota applies to a request. Resellers, operators and daemons are exempt, as in Swift. A gateway
 /// sets a header on the calls that it makes for any other user.
 pub(crate) fn quota_account<T: RequestChecks>(request: &Request<T>) -> Option<AccountName> {
@@ -81,13 +86,14 @@ impl Services {
     }
 
     /// Rejects an upload whose commit would exceed a quota. `view` is a view of the container's partition.
+    /// Returns the size after which the upload must ask again, if a quota applies.
     pub(crate) async fn check_quotas(
         &self,
         (partition, view): (&Partition, &dyn Read),
         container: &Container,
         message: &v1::PrepareRequest,
         quota_account: Option<AccountName>,
-    ) -> Result<(), RequestError> {
+    ) -> Result<Option<u64>, RequestError> {
         // A container has two kinds of quota: `container.quota`, and Swift's in its properties. Swift's and the
         // account's are checked only in an upload's first call, because later calls do not specify the object that it
         // replaces.
@@ -99,7 +105,7 @@ impl Services {
             account_quota = self.account_and_quota(quota_account).await?;
         }
         if container.quota.is_none() && container_quota.is_none() && account_quota.is_none() {
-            return Ok(());
+            return Ok(None);
         }
         let (freed, is_new) = replaced_usage(view, container, message, self.node.date())?;
         // The parts of an open multipart upload count with their stored size, even if they are encrypted.
@@ -112,25 +118,32 @@ impl Services {
                 quota.check_unknown_size((subject, name), used.bytes, freed)?;
             }
             let after = used - Usage { bytes: freed, objects: 0 } + added;
-            quota.check((subject, name), used, after)
+            let room = quota.0.bytes.max(used.bytes).saturating_sub(after.bytes);
+            quota.check((subject, name), used, after).map(|()| room)
         };
+        let used_bytes = container.bytes.saturating_add(container.uploading);
+        let bytes_after = used_bytes.saturating_sub(freed).saturating_add(added.bytes);
+        let mut room = container.quota.map_or(u64::MAX, |limit| limit.saturating_sub(bytes_after));
         if let Some(quota) = container_quota {
-            let bytes = container.bytes.saturating_add(container.uploading);
-            let used = Usage { bytes, objects: container.live_objects };
-            check(quota, Subject::Container, &container.name, used)?;
+            let used = Usage { bytes: used_bytes, objects: container.live_objects };
+            room = room.min(check(quota, Subject::Container, &container.name, used)?);
         }
-        let Some((account, quota)) = account_quota else { return Ok(()) };
-        let check_account = |state: QuotaState| match state.quota {
-            Some(quota) => check(quota, Subject::Account, &account, state.here + state.elsewhere),
-            None => Ok(()),
-        };
-        let state = self.node.quota_state(&account, Some(quota), partition).await?;
-        if check_account(state).is_err() {
-            // A replica may not have applied an acknowledged deletion or a new quota yet, so catch up and check again.
-            let state = Box::pin(self.node.confirmed_quota_state(&account, partition)).await?;
-            check_account(state)?;
+        if let Some((account, quota)) = account_quota {
+            let check_account = |state: QuotaState| match state.quota {
+                Some(quota) => {
+                    check(quota, Subject::Account, &account, state.here + state.elsewhere)
+                }
+                None => Ok(u64::MAX),
+            };
+            let mut state = self.node.quota_state(&account, Some(quota), partition).await?;
+            if check_account(state).is_err() {
+                // A replica may not have applied an acknowledged deletion or a new quota yet, so catch up and check again.
+                state = Box::pin(self.node.confirmed_quota_state(&account, partition)).await?;
+            }
+            room = room.min(check_account(state)?);
         }
-        Ok(())
+        let step = room.clamp(MIN_CHECK_STEP, MAX_CHECK_STEP).next_multiple_of(MIN_CHECK_STEP);
+        Ok(is_first_call.then_some(message.size.unwrap_or(0).saturating_add(step)))
     }
 }
 
