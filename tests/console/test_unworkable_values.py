@@ -54,7 +54,8 @@ def test_a_bucket_gets_no_policy_that_cannot_be_written(s3, bucket, browser):
 def test_commands_warn_of_a_policy_and_status_names_its_buckets(own_store):
     store = own_store
     assert notes(store, "bucket", "create", "films", "--policy", "EC22") == ""
-    assert "keeps its other settings" in notes(store, "bucket", "create", "films", "--policy", "EC124")
+    assert notes(store, "bucket", "create", "films", "--policy", "EC22") == ""
+    assert b"exists with other settings" in store.cairn("bucket", "create", "films", "--policy", "EC124", code=6)
     assert "S3 cannot reach bucket My_Films" in notes(store, "bucket", "create", "My_Films")
     store.cairn("object", "put", "films", "o", "-", input=bytes(200_000))
     for command in ("bucket set films --policy EC124", "bucket create music --policy EC124",

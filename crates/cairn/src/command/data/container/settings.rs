@@ -105,8 +105,8 @@ pub async fn create(
             if has_quota(&properties) {
                 unworkable::warn_of_bucket_quota(client, account, container, output).await;
             }
-        } else if has_settings && let Ok(existing) = client.show_container(account, container).await
-        {
+        } else if has_settings {
+            let existing = client.show_container(account, container).await?;
             let has_all = policy.as_ref().is_none_or(|name| existing.policy.as_ref() == Some(name))
                 && versioning.is_none_or(|mode| existing.versioning == mode)
                 && quota.is_none_or(|bytes| existing.quota.unwrap_or(0) == bytes)
@@ -114,12 +114,17 @@ pub async fn create(
                     .iter()
                     .all(|(key, value)| existing.properties.get(key) == Some(value));
             if !has_all {
-                output.warning(&format!(
-                    "bucket {container} exists, and keeps its other settings: change them with \
-                     `cairn bucket set {} -a {}`",
+                let message = format!(
+                    "bucket {container} exists with other settings: change them with `cairn bucket set {} -a {}`",
                     shell_word(container.as_str()),
                     shell_word(account.as_str())
-                ));
+                );
+                return Err(model::Error::new(
+                    ErrorKind::AlreadyExists,
+                    Subject::Container,
+                    message,
+                )
+                .into());
             }
         }
         let view = CreatedContainerView {
