@@ -1,7 +1,7 @@
 //! Runs Cairn's daemons as child processes, and reads their CPU and memory usage.
 
 use anyhow::{Context, ensure};
-use client::{AccessKey, Client};
+use client::Client;
 use std::{
     io::{BufRead, BufReader},
     path::{Path, PathBuf},
@@ -47,7 +47,7 @@ pub struct Cluster {
     chunk: Daemon,
     meta: Daemon,
     pub meta_address: String,
-    key: AccessKey,
+    secret: Secret,
 }
 
 /// The daemons' binary: `CAIRN_TEST_BIN`, or the binary that was built with the bench.
@@ -78,12 +78,13 @@ impl Cluster {
             command.arg("--volume").arg(volume);
         }
         let chunk = Daemon::start(&mut command)?;
-        Ok(Self { chunk, meta, meta_address, key: secret.access_key() })
+        Ok(Self { chunk, meta, meta_address, secret })
     }
 
     pub async fn client(&self) -> anyhow::Result<Client> {
-        let builder = Client::builder().seed(&self.meta_address).access_key(self.key.clone());
-        Ok(builder.connect().await?)
+        let builder =
+            Client::builder().seed(&self.meta_address).access_key(self.secret.access_key());
+        Ok(builder.connector(self.secret.connector()).connect().await?)
     }
 
     pub fn chunk_pid(&self) -> u32 {

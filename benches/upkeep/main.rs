@@ -84,6 +84,7 @@ impl BenchCluster {
         let client = Client::builder()
             .seed(&address(&meta)?)
             .access_key(secret.access_key())
+            .connector(secret.connector())
             .connect()
             .await?;
         let objects = client.container(&"bench".parse()?, &"c".parse()?);

@@ -64,11 +64,10 @@ fn daemons_serve_health_and_metrics_and_exit_on_sigterm() {
         let sample = metrics.lines().find(|line| line.starts_with(expected)).unwrap_or_default();
         let value: f64 = sample.rsplit(' ').next().unwrap_or_default().parse().unwrap();
         assert!(value > 0.0, "{daemon_id:?}: {metrics}");
-        // Chunks require a capability, and metadata nodes have no chunks.
+        // Everything else requires TLS.
         let chunk = format!("/v1/volumes/1/chunks/{}.0.0.{}", "0".repeat(32), "0".repeat(16));
         let (status, page) = get(address, &chunk);
-        let expected_status = if matches!(daemon_id, DaemonId::Meta(_)) { 404 } else { 401 };
-        assert_eq!(status, expected_status, "{daemon_id:?}: {page}");
+        assert!(status == 401 && page.contains("requires TLS"), "{daemon_id:?}: {status} {page}");
     }
 
     // Chunk servers stop first, because they notify the metadata nodes when they shut down.

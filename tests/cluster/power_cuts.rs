@@ -4,7 +4,7 @@ use crate::harness::{
     Daemon, DaemonExit, DriveFormat, MixedWorkload, PowerCutDrive, Scene, Store, TestCluster,
     eventually, names, needs, server_arguments_with,
 };
-use client::{Client, LocatedChunk, TcpConnector};
+use client::{Client, LocatedChunk};
 use proto::v1::{
     VerifyChunkRequest, verify_chunk_response::Verdict, volumes_client::VolumesClient,
 };
@@ -12,7 +12,6 @@ use rand::RngExt;
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
-    sync::Arc,
     time::{Duration, Instant},
 };
 use transport::Secret;
@@ -90,7 +89,8 @@ impl PowerCutHistory {
     /// Verifies every referenced chunk on its disk. A successful read is not enough, because redundancy would hide a
     /// lost chunk.
     async fn check_chunks(&mut self, client: &Client, secret: &Path) -> Vec<String> {
-        let key = Secret::read(secret).unwrap().access_key();
+        let secret = Secret::read(secret).unwrap();
+        let key = secret.access_key();
         let mut failures = Vec::new();
         for (container, object) in self.workload.object_paths() {
             let (account, container, object) = names(&container, &object);
@@ -108,12 +108,8 @@ impl PowerCutHistory {
                 if !self.verified.insert(name.to_string()) {
                     continue;
                 }
-                let channel = transport::channel(
-                    Arc::new(TcpConnector),
-                    &volume.address,
-                    &key,
-                    CHECK_DEADLINE,
-                );
+                let channel =
+                    transport::channel(secret.connector(), &volume.address, &key, CHECK_DEADLINE);
                 let request = VerifyChunkRequest {
                     volume: volume.id.0,
                     chunk: name.to_string(),

@@ -2,7 +2,7 @@
 
 use crate::harness::{
     CHUNKED_BYTES, CliOutput, Daemon, DaemonId, Scene, Store, TestCluster, chunk_files, eventually,
-    names, read_volume_id, request, seeded_bytes, server_arguments,
+    names, read_volume_id, seeded_bytes, server_arguments,
 };
 use client::{ChunkName, Client, Error, UserKey, UserName};
 use std::{
@@ -10,7 +10,7 @@ use std::{
     os::unix::fs::PermissionsExt,
     time::{Duration, Instant},
 };
-use transport::{Secret, Verbs};
+use transport::{Bearer, CAPABILITY, HttpPool, Secret, Verbs, full_body};
 
 const TIMEOUT: Duration = Duration::from_secs(40);
 
@@ -314,24 +314,6 @@ fn token_is_renewed_until_the_user_is_deleted_or_its_key_changes() {
     assert_eq!(server.stop().code(), Some(0));
 }
 
-/// Sends a raw request to a chunk server, with an optional capability, and returns the response.
-fn chunk_request(
-    address: &str,
-    method: &str,
-    volume: u32,
-    chunk: &str,
-    capability: Option<&str>,
-) -> String {
-    let capability = capability
-        .map(|capability| format!("x-cairn-capability: {capability}\r\n"))
-        .unwrap_or_default();
-    let head = format!(
-        "{method} /v1/volumes/{volume}/chunks/{chunk} HTTP/1.1\r\nhost: {address}\r\n{capability}\
-         content-length: 0\r\nconnection: close\r\n\r\n"
-    );
-    String::from_utf8_lossy(&request(address, head.as_bytes())).into_owned()
-}
-
 #[test]
 fn chunk_server_requires_a_valid_capability() {
     let scene = Scene::new();
@@ -345,14 +327,20 @@ fn chunk_server_requires_a_valid_capability() {
     let name = chunk_files(&volume)[0].file_name().unwrap().to_str().unwrap().to_owned();
     let chunk: ChunkName = name.parse().unwrap();
     let address = cluster.address(DaemonId::Chunk(0)).to_owned();
+    let cluster_secret = || Secret::read(&scene.path("secret")).unwrap();
     let status = |method: &str, capability: Option<String>| {
-        let output = chunk_request(&address, method, id.0, &name, capability.as_deref());
-        output.split(' ').nth(1).unwrap().parse::<u16>().unwrap()
+        let path = format!("/v1/volumes/{}/chunks/{name}", id.0);
+        let mut request = http::Request::builder().method(method).uri(path);
+        if let Some(capability) = capability {
+            request = request.header(CAPABILITY, capability);
+        }
+        let request = request.body(full_body("")).unwrap();
+        let pool = HttpPool::new(cluster_secret().connector(), Bearer::default());
+        scene.run(pool.send(&address, request)).unwrap().status().as_u16()
     };
     let mint = |secret: Secret, expires| {
         secret.keys().capabilities.mint(&chunk.blob, id, Verbs::GET, expires).to_text()
     };
-    let cluster_secret = || Secret::read(&scene.path("secret")).unwrap();
     assert_eq!(status("GET", Some(mint(cluster_secret(), u64::MAX))), 200);
     for method in ["GET", "HEAD", "DELETE", "PUT", "COPY"] {
         assert_eq!(status(method, None), 401, "{method}");
@@ -419,9 +407,10 @@ fn login_works_on_any_metadata_node_and_survives_the_loss_of_one() {
     let put = ["object", "put", "c", "o", file.to_str().unwrap(), "--policy", "TWOCOPIES"];
     alice.cli(&put).ok();
     // A daemon may verify any user's key, and so may a user who knows their own key.
-    let daemon = Secret::read(&scene.path("secret")).unwrap().access_key();
+    let secret = Secret::read(&scene.path("secret")).unwrap();
     let addresses: Vec<_> = (0..3).map(|n| cluster.address(DaemonId::Meta(n)).to_owned()).collect();
-    let daemon = Client::builder().seeds(addresses).access_key(daemon).deadline(TIMEOUT);
+    let daemon = Client::builder().seeds(addresses).access_key(secret.access_key());
+    let daemon = daemon.connector(secret.connector()).deadline(TIMEOUT);
     let name = |text: &str| text.parse().unwrap();
     let key: UserKey = alice.key().parse().unwrap();
     for client in [daemon.build().unwrap(), alice.client(TIMEOUT)] {

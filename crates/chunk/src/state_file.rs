@@ -35,6 +35,9 @@ pub(crate) struct VolumeStateFile {
     /// A recent entry of each partition's log in that generation.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) committed: Vec<CommittedEntry>,
+    /// Whether the volume's cluster is known to refuse callers without TLS.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) requires_tls: bool,
 }
 
 /// An entry of a partition's log that was committed. Metadata that lacks it has been rolled back.

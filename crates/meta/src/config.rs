@@ -3,7 +3,7 @@
 use model::{PartitionId, Policy, PolicyName, SetId};
 use s3::access::MAX_PARSED_POLICY_BYTES;
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
-use transport::InternerMemory;
+use transport::{InternerMemory, OlderCallers};
 
 /// Settings of a metadata node.
 #[derive(Debug, Clone)]
@@ -79,6 +79,8 @@ pub struct Config {
     pub trusts_clock: bool,
     /// The audit log of the process.
     pub audit: audit::AuditLog,
+    /// The process's decision on older callers, which the node makes.
+    pub older_callers: OlderCallers,
     #[doc(hidden)]
     pub hooks: TestHooks,
 }
@@ -136,6 +138,7 @@ impl Config {
             small_bytes: Self::DEFAULT_SMALL_BYTES,
             trusts_clock: false,
             audit: audit::AuditLog::default(),
+            older_callers: OlderCallers::default(),
             hooks: TestHooks::default(),
         }
     }

@@ -177,6 +177,9 @@ pub const CHANGED_VERSIONS: u32 = 14;
 /// The feature level from which an access key logs in to the native API.
 pub const KEY_LOGINS: u32 = 14;
 
+/// The feature level from which daemons refuse callers without TLS, and the key that older daemons sent in plaintext.
+pub const TLS_ONLY: u32 = 15;
+
 /// The feature level from which the directory records whether an operator has chosen the default policy.
 pub const CHOSEN_DEFAULT: u32 = 15;
 

@@ -4546,6 +4546,10 @@ pub struct RaiseLevelRequest {
     pub partition: u32,
     #[prost(uint32, tag = "3")]
     pub level: u32,
+    /// Changes nothing, and only checks that the level would lock out no daemon. For the directory partition, and
+    /// levels from 15 on.
+    #[prost(bool, tag = "4")]
+    pub check_only: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetMapRequest {
@@ -4701,6 +4705,9 @@ pub struct HeartbeatResponse {
     /// Whether a log lacks an entry that the volumes remember.
     #[prost(bool, tag = "11")]
     pub rolled_back: bool,
+    /// Whether the node refuses callers without TLS, and the former key of the daemons.
+    #[prost(bool, tag = "12")]
+    pub requires_tls: bool,
 }
 /// Nested message and enum types in `HeartbeatResponse`.
 pub mod heartbeat_response {
@@ -5407,6 +5414,9 @@ pub struct IdentifyResponse {
     /// The current boot of the responding node. Older releases omit it.
     #[prost(message, optional, tag = "4")]
     pub boot: ::core::option::Option<Boot>,
+    /// As in `HeartbeatResponse`.
+    #[prost(bool, tag = "5")]
+    pub requires_tls: bool,
 }
 /// Identifies one start of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -4,11 +4,14 @@ mod call_memory;
 mod field_count;
 pub(crate) mod listen;
 mod preface;
+#[cfg(test)]
+mod tests;
 
 use crate::{
-    Body, Budget, Gate, HttpHandler, Io, Secret, VolumeQueue,
-    exchange::{HEADER_TIMEOUT, LAG, PADDING, boxed, text},
+    Body, Budget, Gate, HttpHandler, Io, OlderCallers, Secret, VolumeQueue,
+    exchange::{HEADER_TIMEOUT, LAG, PADDING, REQUIRES_TLS, boxed, text},
     guarded_body,
+    keys::DaemonKey,
     tls::accept::MaybeTlsStream,
     trace,
 };
@@ -20,7 +23,7 @@ use hyper_util::{
     server::{conn::auto, graceful::Watcher},
 };
 use metrics_exporter_prometheus::PrometheusHandle;
-use model::{Error, ErrorKind, Subject};
+use model::{Error, ErrorKind};
 use preface::PrefaceTimeout;
 use std::{
     convert::Infallible,
@@ -57,7 +60,7 @@ struct AppState {
     metrics: Option<PrometheusHandle>,
     metrics_texts: Vec<MetricsText>,
     tls: Option<TlsAcceptor>,
-    requires_tls: bool,
+    older_callers: OlderCallers,
     call_memory: Option<Budget>,
 }
 
@@ -68,10 +71,6 @@ pub struct PlaintextMarker;
 /// A request extension with the sender's address. Only requests from the network have it.
 #[derive(Debug, Clone, Copy)]
 pub struct PeerAddress(pub IpAddr);
-
-const TLS_REQUIRED: &str = "this cluster requires TLS: pass `--cluster-tls used` to daemons and commands that use \
- the cluster secret, and add the public key line from `cairn secret status FILE` to credentials \
- files";
 
 /// The size of a connection's read buffer. A `Bytes` slice keeps its whole buffer in memory, so with larger buffers
 /// small slices would cost several times their size.
@@ -96,20 +95,21 @@ impl App {
             metrics,
             metrics_texts: Vec::new(),
             tls: None,
-            requires_tls: false,
+            older_callers: OlderCallers::refused(),
             call_memory: None,
         }))
     }
 
-    /// Also accepts TLS. If TLS is `required`, plaintext connections get only health and metrics. Call this
-    /// before the app is cloned.
-    pub fn with_tls(mut self, secret: &Secret, required: bool) -> Result<Self, Error> {
+    /// Accepts TLS. Plaintext connections then get only health and metrics, unless `older_callers` admits them. Call
+    /// this before the app is cloned.
+    pub fn with_tls(mut self, secret: &Secret, older_callers: OlderCallers) -> Result<Self, Error> {
         let inner = Arc::get_mut(&mut self.0)
             .ok_or_else(|| Error::internal("cannot enable TLS after the server has been shared"))?;
         let acceptor = secret
             .acceptor()
             .map_err(|error| Error::internal(format!("cannot set up TLS: {error}")))?;
-        (inner.tls, inner.requires_tls) = (Some(acceptor), required);
+        inner.tls = Some(acceptor);
+        inner.older_callers = older_callers;
         Ok(self)
     }
 
@@ -217,12 +217,22 @@ impl App {
         B: hyper::body::Body<Data = Bytes> + Send + 'static,
         B::Error: std::error::Error + Send + Sync + 'static,
     {
+        // Probes count too: they are all that an idle gateway sends.
+        let key = self.0.gate.daemon_key.presented(request.headers());
+        if key == Some(DaemonKey::Former)
+            && let Some(peer) = request.extensions().get::<PeerAddress>()
+        {
+            self.0.older_callers.note_daemon(peer.0.to_canonical());
+        }
         match request.uri().path() {
             "/health/live" => {
                 let mut response = text(StatusCode::OK, "live\n");
                 if let Some(padding) = request.headers_mut().remove(PADDING) {
                     response.headers_mut().insert(PADDING, padding);
                     response.headers_mut().insert(LAG, crate::load::lag_millis().into());
+                    if !self.0.older_callers.are_admitted() {
+                        response.headers_mut().insert(REQUIRES_TLS, 1_u16.into());
+                    }
                     if let Some(handler) = &self.0.http {
                         VolumeQueue::write_all(&handler.queues(), response.headers_mut());
                     }
@@ -247,15 +257,9 @@ impl App {
             .headers()
             .get(header::CONTENT_TYPE)
             .is_some_and(|t| t.as_bytes().starts_with(b"application/grpc"));
-        if self.0.requires_tls && request.extensions().get::<PlaintextMarker>().is_some() {
-            return match is_grpc {
-                true => reject_call(&Error::new(
-                    ErrorKind::Unauthenticated,
-                    Subject::Request,
-                    TLS_REQUIRED,
-                )),
-                false => text(StatusCode::UNAUTHORIZED, format!("{TLS_REQUIRED}\n")),
-            };
+        let is_plaintext = request.extensions().get::<PlaintextMarker>().is_some();
+        if let Err(error) = self.check_older_caller(key, is_plaintext) {
+            return reject_older_caller(&error, is_grpc);
         }
         if is_grpc {
             let connection = |extensions: &http::Extensions| {
@@ -296,6 +300,15 @@ impl App {
         }
     }
 
+    /// Rejects a request without TLS or with only the former key, unless older callers are admitted.
+    fn check_older_caller(&self, key: Option<DaemonKey>, is_plaintext: bool) -> Result<(), Error> {
+        match (key, is_plaintext) {
+            (None | Some(DaemonKey::Current), false) => Ok(()),
+            (Some(DaemonKey::Current), true) => OlderCallers::refused().check(is_plaintext),
+            (Some(DaemonKey::Former), _) | (None, true) => self.0.older_callers.check(is_plaintext),
+        }
+    }
+
     /// Handles a request. If it has a trace ID, all its log lines include that ID.
     pub(crate) async fn handle_traced<B>(self, request: Request<B>) -> Response<Body>
     where
@@ -317,6 +330,21 @@ impl App {
             response
         };
         handling.instrument(span).await
+    }
+}
+
+/// The response to an older caller that is not admitted.
+fn reject_older_caller(error: &Error, is_grpc: bool) -> Response<Body> {
+    match (is_grpc, error.kind == ErrorKind::Unavailable) {
+        (true, true) => reject_call(error),
+        // With Cairn's own headers, release 0.5 would replace the message, and blame an older metadata node.
+        (true, false) => {
+            let status = tonic::Status::unauthenticated(error.message.clone());
+            let response: Response<tonic::body::Body> = status.into_http();
+            response.map(boxed)
+        }
+        (false, true) => text(StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")),
+        (false, false) => text(StatusCode::UNAUTHORIZED, format!("{error}\n")),
     }
 }
 

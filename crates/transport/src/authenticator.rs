@@ -1,5 +1,9 @@
 //! Authenticates callers by their key or token, and checks their role against the right that a call requires.
 
+mod older_callers;
+
+pub use older_callers::OlderCallers;
+
 use crate::{
     AccessKey, Keys,
     token::{Claims, Delegation, TokenKey},
@@ -14,7 +18,7 @@ use model::{
 use parking_lot::RwLock;
 use proto::{Effect, Rpc, Supervisor};
 use std::{net::IpAddr, sync::Arc};
-use tonic::metadata::{Ascii, MetadataValue};
+use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 
 /// The authenticated identity of a caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -165,7 +169,7 @@ pub fn revoked() -> Error {
 /// The authenticator of a server: identifies callers by their key or token.
 #[derive(Clone)]
 pub struct Gate {
-    daemon_key: AccessKey,
+    pub(crate) daemon_key: AccessKey,
     users: Option<(TokenKey, Seconds, Arc<dyn UserSupervisor>)>,
 }
 
@@ -257,14 +261,15 @@ impl Gate {
         caller.check_role(if rpc.is_open_to_policies() { Right::Known } else { rpc.right })
     }
 
-    /// Authenticates a request. A bad key or token is rejected, not treated as anonymous.
+    /// Authenticates a request. A bad key or token is rejected, not treated as anonymous. The server has asked
+    /// [`OlderCallers`] before, so the former key of the daemons counts too.
     pub fn identify(
         &self,
         headers: &HeaderMap,
     ) -> Result<(Caller, Option<Box<Delegation>>), Error> {
         let credential = headers.get(header::AUTHORIZATION);
         let Some(credential) = credential else { return Ok((Caller::Anonymous, None)) };
-        if self.daemon_key.admits(Some(credential)) {
+        if self.daemon_key.presented(headers).is_some() {
             return Ok((Caller::Daemon, None));
         }
         let token = credential.to_str().ok().and_then(|text| text.strip_prefix("Bearer "));
@@ -292,7 +297,7 @@ impl Gate {
 /// The credential that a client sends with each call: none, the daemon key, or a token, which can be
 /// renewed on open connections. Clones share it. Never printed.
 #[derive(Clone, Default)]
-pub struct Bearer(Arc<RwLock<Option<EncodedCredential>>>);
+pub struct Bearer(Arc<RwLock<Vec<EncodedCredential>>>);
 
 #[derive(Clone)]
 struct EncodedCredential {
@@ -300,11 +305,24 @@ struct EncodedCredential {
     metadata: MetadataValue<Ascii>,
 }
 
+impl EncodedCredential {
+    fn new(token: &str) -> Option<Self> {
+        let text = format!("Bearer {token}");
+        let mut header = HeaderValue::from_str(&text).ok()?;
+        let mut metadata: MetadataValue<Ascii> = text.parse().ok()?;
+        header.set_sensitive(true);
+        metadata.set_sensitive(true);
+        Some(Self { header, metadata })
+    }
+}
+
 impl From<&AccessKey> for Bearer {
+    /// Sends both keys, so that the sender need not know the receiver's release. An older one reads the first. Both
+    /// have the same header, because an older relay replaces that header, and passes all others on in plaintext.
     fn from(key: &AccessKey) -> Self {
-        let bearer = Self::default();
-        bearer.set(&key.reveal());
-        bearer
+        let keys = [key.reveal_former(), key.reveal()];
+        let credentials = keys.iter().filter_map(|key| EncodedCredential::new(key));
+        Self(Arc::new(RwLock::new(credentials.collect())))
     }
 }
 
@@ -317,22 +335,31 @@ impl From<&Bearer> for Bearer {
 impl Bearer {
     /// Sends this token from now on.
     pub fn set(&self, token: &str) {
-        let text = format!("Bearer {token}");
-        let credential = HeaderValue::from_str(&text).ok().zip(text.parse().ok());
-        *self.0.write() =
-            credential.map(|(mut header, mut metadata): (_, MetadataValue<Ascii>)| {
-                header.set_sensitive(true);
-                metadata.set_sensitive(true);
-                EncodedCredential { header, metadata }
-            });
+        *self.0.write() = Vec::from_iter(EncodedCredential::new(token));
     }
 
-    pub(crate) fn header(&self) -> Option<HeaderValue> {
-        self.0.read().as_ref().map(|credential| credential.header.clone())
+    pub(crate) fn is_set(&self) -> bool {
+        !self.0.read().is_empty()
     }
 
-    pub(crate) fn metadata(&self) -> Option<MetadataValue<Ascii>> {
-        self.0.read().as_ref().map(|credential| credential.metadata.clone())
+    /// Replaces the credentials of an HTTP request, if there are any to send.
+    pub(crate) fn add_to_headers(&self, headers: &mut HeaderMap) {
+        for (index, credential) in self.0.read().iter().enumerate() {
+            if index == 0 {
+                headers.remove(header::AUTHORIZATION);
+            }
+            headers.append(header::AUTHORIZATION, credential.header.clone());
+        }
+    }
+
+    /// The same for a gRPC call.
+    pub(crate) fn add_to_metadata(&self, metadata: &mut MetadataMap) {
+        for (index, credential) in self.0.read().iter().enumerate() {
+            if index == 0 {
+                metadata.remove("authorization");
+            }
+            metadata.append("authorization", credential.metadata.clone());
+        }
     }
 }
 

@@ -13,6 +13,10 @@ pub(crate) const PADDING: header::HeaderName = header::HeaderName::from_static("
 /// The header of a probe's response with the server's [lag](crate::load::lag), in milliseconds.
 pub(crate) const LAG: header::HeaderName = header::HeaderName::from_static("x-cairn-lag");
 
+/// The header of a probe's response from a server that refuses [older callers](crate::OlderCallers).
+pub(crate) const REQUIRES_TLS: header::HeaderName =
+    header::HeaderName::from_static("x-cairn-requires-tls");
+
 /// The timeout for a request's headers, counted from the end of the previous request. It also closes idle
 /// connections.
 pub(crate) const HEADER_TIMEOUT: Duration = Duration::from_secs(30);

@@ -69,9 +69,7 @@ impl Interceptor for AuthInterceptor {
         &mut self,
         mut request: tonic::Request<()>,
     ) -> Result<tonic::Request<()>, tonic::Status> {
-        if let Some(credential) = self.bearer.metadata() {
-            request.metadata_mut().insert("authorization", credential);
-        }
+        self.bearer.add_to_metadata(request.metadata_mut());
         if let Some(trace) = &self.trace {
             request.metadata_mut().insert(trace::HEADER, trace.clone());
         }

@@ -63,7 +63,18 @@ pub struct Keys {
 /// The bearer key with which daemons authenticate to each other; not an S3 access key. Compared in constant time, never
 /// printed by `Debug`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct AccessKey(pub(crate) KeyRing);
+pub struct AccessKey {
+    pub(crate) current: KeyRing,
+    /// The key of releases up to 0.5, which sent it in plaintext. See [`OlderCallers`](crate::OlderCallers).
+    pub(crate) former: KeyRing,
+}
+
+/// One of the two keys of an [`AccessKey`], the older first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum DaemonKey {
+    Former,
+    Current,
+}
 
 /// Keys for one purpose, one for each cluster secret during a rotation. The first is used, and all are accepted.
 /// `blake3::Hash` compares in constant time.
@@ -78,16 +89,19 @@ impl fmt::Debug for AccessKey {
 impl AccessKey {
     /// Parses a key of 64 hexadecimal digits.
     pub fn parse(text: &str) -> Option<Self> {
-        let digits = text.trim();
-        let is_valid = digits.len() == 64 && digits.bytes().all(|b| b.is_ascii_hexdigit());
-        is_valid
-            .then(|| blake3::Hash::from_hex(digits).ok().map(|key| Self([key].into())))
-            .flatten()
+        let keys = KeyRing::from([parse_key(text)?]);
+        Some(Self { current: keys.clone(), former: keys })
     }
 
     /// The key as 64 hexadecimal digits. Store it only where nobody but its owner can read it.
     pub fn reveal(&self) -> String {
-        self.0[0].to_hex().to_string()
+        self.current[0].to_hex().to_string()
+    }
+
+    /// Like [`Self::reveal`], for the key of releases up to 0.5.
+    #[doc(hidden)]
+    pub fn reveal_former(&self) -> String {
+        self.former[0].to_hex().to_string()
     }
 
     /// The value of the `authorization` header.
@@ -97,10 +111,26 @@ impl AccessKey {
 
     /// Whether an `authorization` header has this key; compared in constant time.
     pub fn admits(&self, header: Option<&http::HeaderValue>) -> bool {
-        let presented =
-            header.and_then(|h| h.to_str().ok()).and_then(|h| h.strip_prefix("Bearer "));
-        presented.and_then(Self::parse).is_some_and(|presented| self.0.contains(&presented.0[0]))
+        header.and_then(|header| self.find(header)) == Some(DaemonKey::Current)
     }
+
+    /// The newest key in a request's `authorization` headers.
+    pub(crate) fn presented(&self, headers: &http::HeaderMap) -> Option<DaemonKey> {
+        let values = headers.get_all(http::header::AUTHORIZATION);
+        values.iter().filter_map(|header| self.find(header)).max()
+    }
+
+    fn find(&self, header: &http::HeaderValue) -> Option<DaemonKey> {
+        let presented = parse_key(header.to_str().ok()?.strip_prefix("Bearer ")?)?;
+        if self.current.contains(&presented) {
+            return Some(DaemonKey::Current);
+        }
+        self.former.contains(&presented).then_some(DaemonKey::Former)
+    }
+}
+
+fn parse_key(text: &str) -> Option<blake3::Hash> {
+    blake3::Hash::from_hex(text.trim()).ok()
 }
 
 /// Reads a small file that only its owner may read. A file that systemd passed to this service (`LoadCredential=`) may

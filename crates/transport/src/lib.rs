@@ -47,8 +47,8 @@ pub use app::{
     listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp},
 };
 pub use authenticator::{
-    AdmittedCall, Bearer, Caller, Gate, Seconds, SupervisedCall, UserSupervisor, denied,
-    denied_to_access_key, revoked,
+    AdmittedCall, Bearer, Caller, Gate, OlderCallers, Seconds, SupervisedCall, UserSupervisor,
+    denied, denied_to_access_key, revoked,
 };
 pub use budget::{ACCOUNT_HEADER, AccountTag, Budget, Permit, Tenant, network};
 pub use buffers::{BUFFERS, Buffer, BufferPool};

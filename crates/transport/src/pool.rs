@@ -2,7 +2,7 @@
 
 use crate::{
     App, Bearer, BoxIo, Connect, VolumeQueue,
-    exchange::{self, HEADER_TIMEOUT, LAG, PADDING},
+    exchange::{self, HEADER_TIMEOUT, LAG, PADDING, REQUIRES_TLS},
     local,
 };
 use boxed::boxed;
@@ -78,6 +78,8 @@ pub struct ProbeResponse {
     pub lag: Duration,
     /// The queues at its volumes.
     pub queues: Vec<VolumeQueue>,
+    /// Whether it refuses [older callers](crate::OlderCallers).
+    pub requires_tls: bool,
 }
 
 /// The size of a probe and of its response.
@@ -105,7 +107,7 @@ struct PoolState {
 impl HttpPool {
     /// Whether requests carry a key or a token.
     pub fn has_bearer(&self) -> bool {
-        self.shared.bearer.header().is_some()
+        self.shared.bearer.is_set()
     }
 
     /// Creates a pool over a connector. Every request sends `bearer`.
@@ -163,6 +165,7 @@ impl HttpPool {
         Some(ProbeResponse {
             lag: crate::load::reported_lag(millis.unwrap_or(0)),
             queues: VolumeQueue::read_all(&head.headers),
+            requires_tls: head.headers.contains_key(REQUIRES_TLS),
         })
     }
 
@@ -215,9 +218,7 @@ impl HttpPool {
     }
 
     fn add_credentials(&self, headers: &mut HeaderMap) {
-        if let Some(credential) = self.shared.bearer.header() {
-            headers.insert(header::AUTHORIZATION, credential);
-        }
+        self.shared.bearer.add_to_headers(headers);
         if let Some(trace) = self.trace.as_ref().and_then(|trace| trace.as_str().parse().ok()) {
             headers.insert(crate::trace::HEADER, trace);
         }

@@ -5,10 +5,11 @@
 //! key, which is otherwise derived from the first secret.
 
 use crate::{
-    AccessKey, CapabilityKey, Keys, SealingKey, SecretError, TokenKey,
+    AccessKey, CapabilityKey, Connect, Keys, SealingKey, SecretError, TcpConnector, TlsConnector,
+    TokenKey,
     keys::{KeyRing, read_private, write_private},
 };
-use std::{fmt, path::Path};
+use std::{fmt, path::Path, sync::Arc};
 
 /// The cluster's secret, which only daemons hold. Never printed.
 #[derive(Clone, PartialEq, Eq)]
@@ -99,7 +100,15 @@ impl Secret {
 
     /// The key that authenticates daemons to each other.
     pub fn access_key(&self) -> AccessKey {
-        AccessKey(self.derive("cairn access key v1"))
+        AccessKey {
+            current: self.derive("cairn daemon key v2"),
+            former: self.derive("cairn access key v1"),
+        }
+    }
+
+    /// The connector for a process that has this secret: TLS over TCP, to the daemons of its cluster alone.
+    pub fn connector(&self) -> Arc<dyn Connect> {
+        Arc::new(TlsConnector::new(Arc::new(TcpConnector), self.trusted_keys()))
     }
 
     /// All keys derived from the secret.

@@ -243,34 +243,24 @@ mod tests {
     #[tokio::test]
     async fn one_port_serves_tls_and_plaintext_and_only_the_pinned_key_is_trusted() {
         let secret = Secret::new([1; 32]);
-        let trusting = |secret: &Secret| {
-            Arc::new(TlsConnector::new(Arc::new(TcpConnector), secret.trusted_keys()))
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let app =
+            App::new(secret.access_key(), Default::default(), None, Arc::new(|| Ok(())), None);
+        let app = app.with_tls(&secret, crate::OlderCallers::refused()).unwrap();
+        let serving =
+            tokio::spawn(crate::serve(listener, app, std::future::pending(), Duration::ZERO));
+        let get = async |connector: Arc<dyn Connect>, path: &str| {
+            let request = http::Request::get(path).body(full_body("")).unwrap();
+            let result =
+                HttpPool::new(connector, &secret.access_key()).send(&address, request).await;
+            result.map(|response| response.status().as_u16()).map_err(|error| format!("{error:?}"))
         };
-        for required in [false, true] {
-            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let address = listener.local_addr().unwrap().to_string();
-            let app =
-                App::new(secret.access_key(), Default::default(), None, Arc::new(|| Ok(())), None);
-            let app = app.with_tls(&secret, required).unwrap();
-            let serving =
-                tokio::spawn(crate::serve(listener, app, std::future::pending(), Duration::ZERO));
-            let get = async |connector: Arc<dyn Connect>, path: &str| {
-                let request = http::Request::get(path).body(full_body("")).unwrap();
-                let result =
-                    HttpPool::new(connector, &secret.access_key()).send(&address, request).await;
-                result
-                    .map(|response| response.status().as_u16())
-                    .map_err(|error| format!("{error:?}"))
-            };
-            assert_eq!(get(trusting(&secret), "/chunk").await, Ok(404));
-            assert_eq!(
-                get(Arc::new(TcpConnector), "/chunk").await,
-                Ok(if required { 401 } else { 404 })
-            );
-            assert_eq!(get(Arc::new(TcpConnector), "/health/live").await, Ok(200));
-            let message = get(trusting(&Secret::new([2; 32])), "/health/live").await.unwrap_err();
-            assert!(message.contains("another public key"), "{message}");
-            serving.abort();
-        }
+        assert_eq!(get(secret.connector(), "/chunk").await, Ok(404));
+        assert_eq!(get(Arc::new(TcpConnector), "/chunk").await, Ok(401));
+        assert_eq!(get(Arc::new(TcpConnector), "/health/live").await, Ok(200));
+        let message = get(Secret::new([2; 32]).connector(), "/health/live").await.unwrap_err();
+        assert!(message.contains("another public key"), "{message}");
+        serving.abort();
     }
 }

@@ -21,6 +21,7 @@
 - {name: CAIRN_DATA, value: /var/lib/cairn/data}
 - {name: CAIRN_CREDENTIALS, value: /var/lib/cairn/data/credentials.toml}
 - {name: CAIRN_VOLUMES, value: {{ join "," $volumes | quote }}}
+# Keeps a cluster of release 0.5 closed to plaintext until `cairn cluster upgrade`.
 - {name: CAIRN_CLUSTER_TLS, value: required}
 - {name: CAIRN_SECRET_FILE, value: /run/cairn/secret}
 # Mounted Secrets belong to root. Only in this directory does Cairn accept a secret that the group can read.

@@ -206,7 +206,7 @@ fn shared_disk_is_counted_once_and_volumes_keep_their_reserve() {
     let exit = chunk("lost", "stranger", &[]).try_ready().unwrap_err();
     assert_eq!(exit.code, Some(4), "{}", exit.log);
     assert!(exit.log.contains("the cluster rejected all of these volumes"), "{}", exit.log);
-    assert!(exit.log.contains("access key"), "{}", exit.log);
+    assert!(exit.log.contains("another public key"), "{}", exit.log);
 }
 
 /// Runs the `object` commands in a new container with this policy.

@@ -43,8 +43,9 @@ fn gateway_waits_until_its_cluster_is_upgraded() {
     }
     assert!(!gateway.is_ready());
 
-    let key = Secret::read(secret.as_ref()).unwrap().keys().daemon;
-    let cluster = Client::builder().seed(meta).access_key(key).build().unwrap().cluster();
+    let secret = Secret::read(secret.as_ref()).unwrap();
+    let client = Client::builder().seed(meta).access_key(secret.access_key());
+    let cluster = client.connector(secret.connector()).build().unwrap().cluster();
     scene.run(cluster.raise(2)).unwrap();
     gateway.ready();
     for (address, path, status) in pages {

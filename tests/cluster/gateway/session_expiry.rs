@@ -16,7 +16,8 @@ fn a_presigned_url_ends_with_its_session_and_with_a_restore() {
     let keys = Secret::read(&scene.path("data/secret")).unwrap().keys();
     let name = IdentityName::of_user(&"front:tester".parse().unwrap());
     let (master, user) = scene.run(async {
-        let client = Client::builder().seeds([gateway.admin.clone()]);
+        let client =
+            Client::builder().seeds([gateway.admin.clone()]).connector(keys.secret.connector());
         let client = client.access_key(keys.daemon.clone()).build().unwrap();
         let master = client.access_keys().master_key(&keys.gateway.sealing_key()).await.unwrap();
         (master, client.iam().resolve(&name).await.unwrap().unwrap())

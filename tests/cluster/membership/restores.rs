@@ -201,7 +201,8 @@ fn restored_cluster_takes_over_only_after_the_original_stops() {
 
 /// Simulates late delete requests from the old metadata node, which the volumes must reject.
 fn assert_old_generation_cannot_delete(scene: &Scene, cluster: &TestCluster) {
-    let key = transport::Secret::read(&scene.path("secret")).unwrap().access_key();
+    let secret = transport::Secret::read(&scene.path("secret")).unwrap();
+    let key = secret.access_key();
     for volume in cluster.volumes(0) {
         let chunks = chunk_files(&volume)
             .iter()
@@ -210,7 +211,7 @@ fn assert_old_generation_cannot_delete(scene: &Scene, cluster: &TestCluster) {
         let request =
             proto::v1::DeleteChunksRequest { volume: read_volume_id(&volume).0, chunks, era: 0 };
         let result = scene.run(async {
-            let connector = std::sync::Arc::new(transport::TcpConnector);
+            let connector = secret.connector();
             let channel =
                 transport::channel(connector, cluster.address(DaemonId::Chunk(0)), &key, TIMEOUT)
                     .unwrap();

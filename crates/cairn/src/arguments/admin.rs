@@ -71,9 +71,9 @@ Example: cairn cluster lost")]
     /// Enable the features of a new release, after all metadata nodes run it
     #[command(after_help = "\
 Until you run this command, a new release writes only data that the previous release can read.
-Install the new release on every node and restart the nodes one at a time; you can roll back the
-same way. This command cannot be undone: afterwards, a metadata node that runs the old release
-exits. `cairn cluster status` shows when the cluster is ready to upgrade. A standalone `cairn
+Install the new release on every machine and restart the daemons one at a time; you can roll back
+the same way. This command fails until all daemons run the new release, and cannot be undone:
+afterwards, daemons of the old release and callers without TLS are refused. A standalone `cairn
 server` does not need this command.
 
 Example: cairn cluster upgrade")]

@@ -1,7 +1,7 @@
 //! The commands that back up and restore the metadata.
 
 use super::{ConnectionArgs, UserAccess};
-use crate::config::{ClusterTls, TimeSpan};
+use crate::config::{TimeSpan, TlsMode};
 use clap::{Args, Subcommand};
 use std::{ffi::OsString, path::PathBuf};
 
@@ -107,15 +107,15 @@ pub struct RestoreOptions {
     /// `meta` directory]
     #[arg(long, value_name = "FILE", env = "CAIRN_SECRET_FILE", hide_env_values = true)]
     pub secret: Option<PathBuf>,
-    /// TLS mode; `used` and `required` connect to chunk servers with TLS [default: offered]
+    /// Has no effect: TLS is always used
     #[arg(
         long,
         value_name = "MODE",
         env = "CAIRN_CLUSTER_TLS",
         hide_env_values = true,
-        hide_possible_values = true
+        hide = true
     )]
-    pub cluster_tls: Option<ClusterTls>,
+    pub cluster_tls: Option<TlsMode>,
     /// Only show which state each bucket would get
     #[arg(long)]
     pub plan: bool,

@@ -27,10 +27,16 @@ pub struct UserAccess {
     #[arg(long, global = true, help_heading = CONNECTION_HEADING, value_name = "HOST:PORT", env = "CAIRN_META",
           hide_env_values = true, list())]
     pub meta: Vec<String>,
-    /// With --secret-file: `used` and `required` connect with TLS [default: offered]
-    #[arg(long, global = true, help_heading = CONNECTION_HEADING, value_name = "MODE", env = "CAIRN_CLUSTER_TLS",
-          hide_env_values = true, hide_possible_values = true)]
-    pub cluster_tls: Option<crate::config::ClusterTls>,
+    /// Has no effect: TLS is always used
+    #[arg(
+        long,
+        global = true,
+        value_name = "MODE",
+        env = "CAIRN_CLUSTER_TLS",
+        hide_env_values = true,
+        hide = true
+    )]
+    pub cluster_tls: Option<crate::config::TlsMode>,
 }
 
 /// The commands for users.

@@ -2,8 +2,6 @@
 
 use super::section::{ArgExt, section};
 use serde::Deserialize;
-use std::sync::Arc;
-use transport::{Connect, PublicKey, Secret, TcpConnector, TlsConnector};
 
 section! {
     /// `[cluster]`
@@ -11,52 +9,34 @@ section! {
 
     /// The flags of `[cluster]`.
     pub struct ClusterFlags {
-        /// TLS between machines: `offered` accepts TLS, `used` also connects with TLS, `required`
-        /// also rejects plaintext
+        /// Not needed: daemons always use TLS. `required` rejects callers without TLS even before
+        /// `cairn cluster upgrade`
         #[arg(id = "cluster_tls", long = "cluster-tls", value_name = "MODE",
-              variable = "CAIRN_CLUSTER_TLS", hide_possible_values = true,
-              help_default = ClusterTls::default().as_str())]
-        tls: Option<ClusterTls>,
+              variable = "CAIRN_CLUSTER_TLS", hide_possible_values = true)]
+        tls: Option<TlsMode>,
     }
 }
 
-/// TLS between machines. Daemons that are one mode apart work together.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum, Deserialize)]
+/// The values of the setting with which releases up to 0.5 turned TLS on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum ClusterTls {
-    #[default]
+pub enum TlsMode {
     Offered,
     Used,
     Required,
 }
 
-impl ClusterTls {
-    /// The mode as it is written in flags and in the file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Offered => "offered",
-            Self::Used => "used",
-            Self::Required => "required",
-        }
+impl ClusterSection {
+    pub(super) fn requires_tls(&self) -> bool {
+        self.tls == Some(TlsMode::Required)
     }
 
-    /// The option that a printed command needs for this mode.
-    pub fn option(self) -> Option<String> {
-        (self != Self::Offered).then(|| format!("--cluster-tls {}", self.as_str()))
-    }
-
-    /// The public key for a credentials file, if clients must connect with TLS.
-    pub fn public_key(self, secret: &Secret) -> Option<PublicKey> {
-        (self != Self::Offered).then(|| secret.public_key())
-    }
-
-    /// The connector for a process that has the cluster secret.
-    pub fn connector(self, secret: &Secret) -> Arc<dyn Connect> {
-        match self {
-            Self::Offered => Arc::new(TcpConnector),
-            Self::Used | Self::Required => {
-                Arc::new(TlsConnector::new(Arc::new(TcpConnector), secret.trusted_keys()))
-            }
+    /// The section for a joining machine, which must not be more open than the others while an upgrade is under way.
+    pub(super) fn shared_settings(&self) -> &'static str {
+        match self.tls {
+            None | Some(TlsMode::Offered) => "",
+            Some(TlsMode::Used) => "[cluster]\ntls = \"used\"\n\n",
+            Some(TlsMode::Required) => "[cluster]\ntls = \"required\"\n\n",
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The sections `[server]`, `[meta]` and `[chunk]`, and the complete settings of each daemon.
 
 use super::{
-    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, MetricsDetail, MinioStore,
-    Peers, SettingsFile, TimeSpan, Volume, VolumeSpec, default_volumes,
+    AuditSettings, ByteSize, ListenAddress, ListenAddresses, MetricsDetail, MinioStore, Peers,
+    SettingsFile, TimeSpan, Volume, VolumeSpec, default_volumes,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     metadata_lag::MetadataLag,
@@ -90,7 +90,8 @@ section! {
 pub struct ServerSettings {
     pub audit: Option<AuditSettings>,
     pub metrics: MetricsDetail,
-    pub tls: ClusterTls,
+    /// Whether callers without TLS are rejected even before the cluster is upgraded.
+    pub requires_tls: bool,
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
     pub address: ListenAddress,
@@ -130,7 +131,7 @@ impl ServerSettings {
         let section = args.server.over(file.server);
         let peers = Peers::parse(&section.peers);
         check_peers(&peers, &section)?;
-        let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
+        let cluster = args.common.cluster.over(file.cluster);
         let limits = args.transfer.over(args.common.limits.over(file.limits));
         let metadata = args.metadata.over(file.metadata);
         let gateway = args.http.over(file.gateway);
@@ -170,7 +171,7 @@ impl ServerSettings {
         Ok(Self {
             may_move_port: section.listen.is_none() && section.advertise.is_none(),
             minio_store,
-            tls,
+            requires_tls: cluster.requires_tls(),
             shutdown_timeout: limits.shutdown_timeout(),
             data,
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
@@ -180,7 +181,7 @@ impl ServerSettings {
             secret: section.secret,
             apply: section.apply,
             chunk: chunk_config(volumes, metadata.reserve, section.disk_sleep_after)?,
-            metadata: MetadataSettings::new(metadata, policies?, policy, section.join, tls)?,
+            metadata: MetadataSettings::new(metadata, policies?, policy, section.join, cluster)?,
             metadata_lag: section.metadata_lag.unwrap_or_default().0,
             listeners: ListenAddresses {
                 is_swift_optional,
@@ -234,7 +235,6 @@ fn check_peers(peers: &Peers, section: &ServerSection) -> anyhow::Result<()> {
 pub struct GatewaySettings {
     pub audit: Option<AuditSettings>,
     pub metrics: MetricsDetail,
-    pub tls: ClusterTls,
     pub shutdown_timeout: Duration,
     pub listeners: ListenAddresses,
     pub admin: ListenAddress,
@@ -257,7 +257,6 @@ impl GatewaySettings {
             DEFAULT_SWIFT_LISTEN,
         );
         Ok(Self {
-            tls: args.common.cluster.over(file.cluster).tls.unwrap_or_default(),
             shutdown_timeout: limits.shutdown_timeout(),
             metrics: args.metrics.over(file.metrics).detail(),
             audit: args.audit.over(file.audit).settings("gateway")?,
@@ -307,7 +306,8 @@ section! {
 pub struct MetaSettings {
     pub audit: Option<AuditSettings>,
     pub metrics: MetricsDetail,
-    pub tls: ClusterTls,
+    /// Whether callers without TLS are rejected even before the cluster is upgraded.
+    pub requires_tls: bool,
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
     pub address: ListenAddress,
@@ -330,10 +330,10 @@ impl MetaSettings {
         if peers.has_sets() || is_blank {
             peers.check()?;
         }
-        let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
+        let cluster = args.common.cluster.over(file.cluster);
         let metadata = args.metadata.over(file.metadata);
         Ok(Self {
-            tls,
+            requires_tls: cluster.requires_tls(),
             shutdown_timeout: args.common.limits.over(file.limits).shutdown_timeout(),
             metrics: args.metrics.over(file.metrics).detail(),
             audit: args.audit.over(file.audit).settings("meta")?,
@@ -346,7 +346,7 @@ impl MetaSettings {
                 policies?,
                 DEFAULT_POLICY,
                 section.join,
-                tls,
+                cluster,
             )?,
         })
     }
@@ -396,7 +396,8 @@ section! {
 /// The settings of `cairn chunk`.
 #[derive(Debug, Clone)]
 pub struct ChunkSettings {
-    pub tls: ClusterTls,
+    /// Whether callers without TLS are rejected even before the cluster is upgraded.
+    pub requires_tls: bool,
     pub shutdown_timeout: Duration,
     pub memory: transport::Budget,
     pub data: PathBuf,
@@ -423,7 +424,7 @@ impl ChunkSettings {
         let mut volumes = volume::resolve(&specs, &volume::host_name())?;
         remote_volume::add(&mut volumes, section.buckets, &data)?;
         Ok(Self {
-            tls: args.common.cluster.over(file.cluster).tls.unwrap_or_default(),
+            requires_tls: args.common.cluster.over(file.cluster).requires_tls(),
             shutdown_timeout: limits.shutdown_timeout(),
             memory,
             data,

@@ -1,7 +1,9 @@
 //! The `[metadata]` section: the metadata service of `cairn server` and `cairn meta`.
 
 use super::{
-    ByteSize, ClusterTls, TimeSpan, policy,
+    ByteSize, TimeSpan,
+    cluster::ClusterSection,
+    policy,
     section::{ArgExt, section},
 };
 use crate::failure::usage;
@@ -164,7 +166,7 @@ impl MetadataSection {
     }
 
     /// The settings, as TOML, that a joining machine receives. Omits defaults and per-machine settings.
-    fn shared_settings(&self, tls: ClusterTls, partitions: u32) -> String {
+    fn shared_settings(&self, partitions: u32) -> String {
         let span = |name: &str, span: Option<TimeSpan>| match span?.0.as_millis() {
             millis if millis % 1000 == 0 => Some(format!("{name} = \"{}s\"\n", millis / 1000)),
             millis => Some(format!("{name} = \"{millis}ms\"\n")),
@@ -183,8 +185,7 @@ impl MetadataSection {
             self.small_bytes.map(|ByteSize(bytes)| format!("small_bytes = {bytes}\n")),
         ];
         format!(
-            "[cluster]\ntls = \"{}\"\n\n[metadata]\npartitions = {partitions}\n{}",
-            tls.as_str(),
+            "[metadata]\npartitions = {partitions}\n{}",
             lines.into_iter().flatten().collect::<String>()
         )
     }
@@ -197,7 +198,7 @@ pub struct MetadataSettings {
     default_policy: PolicyName,
     pub(super) policies: Vec<Policy>,
     join: Vec<String>,
-    tls: ClusterTls,
+    cluster: ClusterSection,
 }
 
 impl MetadataSettings {
@@ -207,12 +208,12 @@ impl MetadataSettings {
         policies: Vec<Policy>,
         default_policy: &str,
         join: Vec<String>,
-        tls: ClusterTls,
+        cluster: ClusterSection,
     ) -> anyhow::Result<Self> {
         let default_policy = section.default_policy.as_deref().unwrap_or(default_policy).parse()?;
         policy::check_exists(&default_policy, &policies)?;
         section.check()?;
-        Ok(Self { section, default_policy, policies, join, tls })
+        Ok(Self { section, default_policy, policies, join, cluster })
     }
 
     /// The default policy, if the operator has set one.
@@ -270,7 +271,8 @@ impl MetadataSettings {
             join: self.join.clone(),
             host: super::host_location(),
             set: self.replica_set(),
-            shared_settings: section.shared_settings(self.tls, partitions),
+            shared_settings: [self.cluster.shared_settings(), &section.shared_settings(partitions)]
+                .concat(),
             takeover_after: section.takeover_after.map_or(default.takeover_after, |s| s.0),
             partitions,
             policies: self.policies.clone(),

@@ -32,7 +32,7 @@ mod volume;
 mod volume_patterns;
 
 pub use audit::{AuditFlags, AuditSettings};
-pub use cluster::{ClusterFlags, ClusterTls};
+pub use cluster::{ClusterFlags, TlsMode};
 pub use daemons::{
     ChunkFlags, ChunkSettings, DEFAULT_DATA, DEFAULT_LISTEN, GatewaySettings, MetaFlags,
     MetaSettings, ServerFlags, ServerSettings,

@@ -17,7 +17,7 @@ use crate::{
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use std::sync::Arc;
-use transport::{App, Health, HttpPool, Warnings};
+use transport::{App, Health, HttpPool, OlderCallers, Warnings};
 
 /// Runs the chunk server until it is stopped, then shuts it down gracefully.
 pub async fn run(
@@ -33,12 +33,14 @@ pub async fn run(
     process::watch_memory(config.memory.clone());
 
     let server = volumes::open(data.path(), &address, &config.chunk, true).await?;
-    let connector = config.tls.connector(&keys.secret);
+    let connector = keys.secret.connector();
     let client =
         client::Client::builder().seeds(config.meta.clone()).access_key(keys.daemon.clone());
     let client = client.connector(connector.clone()).build()?;
     let directory = DirectoryConnection::new(connector.clone(), keys.daemon.clone(), config.meta);
-    let directory = Arc::new(directory.with_volumes(server.volumes().clone()));
+    let directory = directory.with_volumes(server.volumes().clone());
+    let older_callers = OlderCallers::new(config.requires_tls);
+    let directory = Arc::new(directory.with_older_callers(older_callers.clone()));
 
     let pool = HttpPool::new(connector, &keys.daemon);
     let routes = tonic::service::Routes::new(server.grpc_service(pool.clone()));
@@ -46,7 +48,7 @@ pub async fn run(
     let handler = Arc::new(transport::Relay { handler, pool });
     let app = App::new(keys.daemon, routes, Some(handler), health(&server), Some(metrics))
         .with_warnings(warnings(&server));
-    let app = process::with_tls(app, &keys.secret, config.tls)?;
+    let app = process::with_tls(app, &keys.secret, older_callers)?;
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(listener, app, stop.clone())?;
     let mut heartbeats =

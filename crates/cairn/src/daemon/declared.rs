@@ -147,7 +147,8 @@ impl Declared {
         let run = StartRun {
             client: client.clone(),
             options,
-            cluster_key: keys.daemon.reveal(),
+            // Stored digests depend on this key. With another, revoked secrets would count as new.
+            cluster_key: keys.daemon.reveal_former(),
             role: self.role,
             daemon: format!("{} {}", self.daemon, self.file),
         };

@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::Instant;
-use transport::{App, Health, Warnings};
+use transport::{App, Health, OlderCallers, Warnings};
 
 /// The timeout and the interval of the gateway's requests for the cluster map.
 const MAP_POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -56,7 +56,7 @@ pub async fn run(
         return Err(usage!("all APIs of the gateway are disabled: set --listen or --s3-listen"));
     }
     process::watch_memory(memory);
-    let connector = config.tls.connector(&keys.secret);
+    let connector = keys.secret.connector();
     let meta = config.meta.join(",");
     let client = Client::builder()
         .seeds(config.meta)
@@ -90,7 +90,7 @@ pub async fn run(
     let routes = tonic::service::Routes::default();
     let app =
         App::new(keys.daemon.clone(), routes, None, health, Some(metrics)).with_warnings(warnings);
-    let app = process::with_tls(app, &keys.secret, config.tls)?;
+    let app = process::with_tls(app, &keys.secret, OlderCallers::refused())?;
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(admin, app, stop.clone())?;
     let endpoints = listeners.endpoints.clone();

@@ -39,7 +39,6 @@ pub fn with_paths(
         address: server.address().to_owned(),
         meta: text(&data.join("meta")),
         secret: text(&secret.unwrap_or_else(|| data.join("secret"))),
-        uses_tls: config.tls.option().is_some(),
         ..Default::default()
     };
     let volumes = server.volumes().clone();
@@ -162,7 +161,7 @@ async fn is_any_waiting(
 ) -> bool {
     let file = config.secret.clone().unwrap_or_else(|| data.join("secret"));
     let Ok(secret) = crate::secret::read(&file) else { return false };
-    let connector = config.tls.connector(&secret);
+    let connector = secret.connector();
     let key = secret.access_key();
     let responses = join_all(addresses.iter().map(|it| identify(it, &connector, &key))).await;
     responses.into_iter().flatten().any(|it| it.cluster.is_empty() || it.cluster == cluster.0)
@@ -191,7 +190,6 @@ pub fn restore_command(config: &ServerSettings, meta: &Path, servers: &[String])
     }
     if !servers.is_empty() {
         words.extend(config.secret.iter().map(|file| format!("--secret {}", shell_quote(file))));
-        words.extend(config.tls.option());
     }
     format!("cairn restore {} --data {} --address {address}", words.join(" "), shell_quote(meta))
 }
@@ -260,5 +258,5 @@ fn client_of_members(
     let secret = config.secret.clone().unwrap_or_else(|| data.join("secret"));
     let secret = crate::secret::read(&secret).ok().filter(|_| !others.is_empty())?;
     let client = Client::builder().seeds(others).access_key(secret.access_key());
-    client.connector(config.tls.connector(&secret)).deadline(deadline).build().ok()
+    client.connector(secret.connector()).deadline(deadline).build().ok()
 }

@@ -22,7 +22,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 use tokio::{sync::mpsc::UnboundedReceiver, task::JoinHandle};
-use transport::{App, Connect, Health, Keys, Warnings};
+use transport::{App, Connect, Health, Keys, OlderCallers, Warnings};
 
 /// The interval of readiness checks at startup.
 pub const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -38,7 +38,7 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     let keys = crate::secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let peers = Box::pin(founding_peers(&mut config, &address, &keys)).await?;
-    let connector = config.tls.connector(&keys.secret);
+    let connector = keys.secret.connector();
     let client = Client::builder()
         .seeds(peers.clone())
         .seeds(config.metadata.join())
@@ -48,7 +48,9 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
 
     let settings = config.metadata.config(data.path().to_path_buf(), address.clone(), peers);
     let audit = DaemonAudit::open(config.audit)?;
-    let settings = meta::Config { audit: audit.log.clone(), ..settings };
+    let older_callers = OlderCallers::new(config.requires_tls);
+    let settings =
+        meta::Config { audit: audit.log.clone(), older_callers: older_callers.clone(), ..settings };
     let seams = seams(connector, settings.cache_bytes);
     let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
     node.check_is_single(proto::v1::Era::default(), 0).await?;
@@ -61,7 +63,7 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
         .with_call_memory(crate::config::call_memory())
         .with_warnings(warnings(&node));
     let app = exporter::with_node(app, metrics, &node, config.metrics);
-    let app = process::with_tls(app, &keys.secret, config.tls)?;
+    let app = process::with_tls(app, &keys.secret, older_callers)?;
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(listener, app, stop.clone())?;
     let workers = spawn_workers(&node, client.clone(), &stop);
@@ -128,7 +130,7 @@ async fn founding_peers(
         return validate_peers(peers.all(), address);
     };
     config.metadata.assign_set(set)?;
-    let connector = config.tls.connector(&keys.secret);
+    let connector = keys.secret.connector();
     let is_new = meta::is_new(&OsDisk, &config.data);
     let must_join = set != SetId::FIRST
         || (is_new && further_set_exists(peers, &connector, &keys.daemon).await);

@@ -14,7 +14,9 @@ use client::Client;
 use diagnosis::is_loopback;
 use futures::future::join_all;
 use meta::Node;
-use model::{Administrative, ErrorKind, Liveness, MAX_VOTERS, NodeId, SetId, Volume};
+use model::{
+    Administrative, ErrorCondition, ErrorKind, Liveness, MAX_VOTERS, NodeId, SetId, Volume,
+};
 use proto::v1::{IdentifyRequest, IdentifyResponse, peer_client::PeerClient};
 use std::{path::Path, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -71,7 +73,7 @@ pub async fn join(
     }
     let others = config.peers.join_addresses(address);
     let may_create = config.peers.first_set()[0] == address && is_new && !has_lost_metadata;
-    let connector = config.tls.connector(&keys.secret);
+    let connector = keys.secret.connector();
     if !may_create
         || cluster_exists(&others, &connector, &keys.daemon).await?
         || further_set_exists(&config.peers, &connector, &keys.daemon).await
@@ -133,14 +135,19 @@ async fn cluster_exists(
         let mut responses = others.iter().zip(responses);
         match responses.find_map(|(address, response)| Some((address, response.err()?))) {
             None => Ok(Ok(false)),
-            Some((address, error)) if error.kind == ErrorKind::Unauthenticated => Ok(Err(usage!(
+            Some((address, error)) if has_other_secret(&error) => Ok(Err(usage!(
                 "the peer {address} rejects this server: {error}; give all servers the same \
-                 --secret and --cluster-tls"
+                 --secret"
             ))),
             Some((address, error)) => Err(anyhow!("{address}: {error}")),
         }
     };
     retry("for all peers to start, each with its entry of --peers as --advertise", attempt).await
+}
+
+fn has_other_secret(error: &model::Error) -> bool {
+    error.kind == ErrorKind::Unauthenticated
+        || error.condition() == Some(ErrorCondition::OtherPublicKey)
 }
 
 /// Whether a peer outside set 0 responds, and belongs to a cluster.

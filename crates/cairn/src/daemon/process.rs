@@ -4,12 +4,12 @@ use super::{
     exporter,
     stop::{CLOSE_TIMEOUT, ShutdownSignals, StopSignal, deadline},
 };
-use crate::config::{ClusterTls, MetricsDetail};
+use crate::config::MetricsDetail;
 use metrics_exporter_prometheus::PrometheusHandle;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::{future::Future, time::Duration};
 use tokio::{net::TcpListener, task::JoinHandle};
-use transport::{App, BUFFERS, Budget, Secret};
+use transport::{App, BUFFERS, Budget, OlderCallers, Secret};
 
 /// How often the recorder moves samples into its histograms; pending samples use memory.
 const METRICS_INTERVAL: Duration = Duration::from_secs(5);
@@ -74,9 +74,9 @@ pub async fn watch_links(client: &client::Client, daemon: &str) -> anyhow::Error
 pub const SECRET_GAUGE: &str = "cairn_secret_info";
 
 /// Enables TLS for an app, and exports the fingerprints of the daemon's secrets as a metric.
-pub fn with_tls(app: App, secret: &Secret, tls: ClusterTls) -> anyhow::Result<App> {
+pub fn with_tls(app: App, secret: &Secret, older_callers: OlderCallers) -> anyhow::Result<App> {
     metrics::gauge!(SECRET_GAUGE, "fingerprints" => secret.fingerprints().join(" ")).set(1.0);
-    Ok(app.with_tls(secret, tls == ClusterTls::Required)?)
+    Ok(app.with_tls(secret, older_callers)?)
 }
 
 /// A running daemon.

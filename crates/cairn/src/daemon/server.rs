@@ -43,7 +43,7 @@ use std::{
 };
 use tokio::sync::Notify;
 use tonic::service::Routes;
-use transport::{App, Connect, Health, HttpPool, LocalConnector};
+use transport::{App, Connect, Health, HttpPool, LocalConnector, OlderCallers};
 
 /// How long startup waits for all volumes to register before it continues without the rest.
 const VOLUMES_TIMEOUT: Duration = Duration::from_secs(30);
@@ -106,11 +106,16 @@ pub async fn run(
     process::watch_memory(memory.clone());
 
     // Calls from this process to itself bypass the network, whichever of its addresses they use.
-    let connector = Arc::new(LocalConnector::new(config.tls.connector(&keys.secret)));
+    let connector = Arc::new(LocalConnector::new(keys.secret.connector()));
     let shared_connector: Arc<dyn Connect> = connector.clone();
+    let older_callers = OlderCallers::new(config.requires_tls);
     let (node, failures) = if has_node {
         let settings = config.metadata.config(meta_dir, address.clone(), vec![address.clone()]);
-        let settings = ::meta::Config { audit: audit.log.clone(), ..settings };
+        let settings = ::meta::Config {
+            audit: audit.log.clone(),
+            older_callers: older_callers.clone(),
+            ..settings
+        };
         auto_upgrade::copy_before_upgrade(&settings, &config.local_volumes()).await?;
         let seams = meta::seams(shared_connector.clone(), settings.cache_bytes);
         let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
@@ -164,7 +169,7 @@ pub async fn run(
                 .with_warnings(Arc::new(move || Vec::from_iter(log.problem())))
         }
     };
-    let app = process::with_tls(app, &keys.secret, config.tls)?;
+    let app = process::with_tls(app, &keys.secret, older_callers.clone())?;
     connector.add(address.clone(), app.clone());
     let own_node = node.map(|_| &address).into_iter();
     let addresses: Vec<_> = own_node.chain(config.metadata.join()).cloned().collect();
@@ -180,7 +185,8 @@ pub async fn run(
     let workers = node.map(|node| meta::spawn_workers(node, worker_client, &stop_roles));
     let directory =
         DirectoryConnection::new(shared_connector.clone(), key.clone(), addresses.clone());
-    let directory = Arc::new(directory.with_volumes(server.volumes().clone()));
+    let directory = directory.with_volumes(server.volumes().clone());
+    let directory = Arc::new(directory.with_older_callers(older_callers));
     let client = new_client()?;
     let endpoints = gateway_tasks.endpoints.clone();
     // Volumes register after the upgrade: a new cluster is at feature level 1, which does not record a volume's disk.
@@ -260,7 +266,7 @@ pub async fn run(
         Box::pin(volumes::default_policy::fit_at_start(node, &config)).await;
         Box::pin(reset_master_key_if_ordered(&config, &data, &keys.secret, &client)).await?;
         shares.report_start().await;
-        let public_key = config.tls.public_key(&keys.secret);
+        let public_key = keys.secret.public_key();
         let taken_over = data.path().join(copies::TAKEN_OVER);
         let storage = PasswordStorage::new(&config, &keys.secret);
         if taken_over.exists() {
@@ -390,9 +396,14 @@ async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
     if node.is_single() {
         let recorded = StartRun::before_upgrade(client).await;
         recorded.context("cannot prepare the store for its upgrade")?;
-        auto_upgrade::upgrade(client)
-            .await
-            .context("cannot upgrade the store to this release's feature level")?;
+        match auto_upgrade::upgrade(client).await {
+            Err(error @ client::Error::Conflict(_)) => tracing::warn!(
+                "the store keeps its feature level: {error}; then run `cairn cluster upgrade`"
+            ),
+            upgraded => {
+                upgraded.context("cannot upgrade the store to this release's feature level")?
+            }
+        }
     }
     node.set_delays_commits(false);
     node.set_awaits_upgrade(false);

@@ -7,7 +7,9 @@ use crate::{
 use boxed::boxed;
 use diagnosis::leaders;
 use futures::future::join_all;
-use model::{ErrorCondition, ErrorKind, NodeId, PartitionId, Subject, error_condition};
+use model::{
+    ErrorCondition, ErrorKind, NodeId, PartitionId, Subject, error_condition, level::TLS_ONLY,
+};
 use proto::v1::{self, directory_client::DirectoryClient};
 use serde::Serialize;
 
@@ -89,9 +91,15 @@ impl Cluster {
 
     /// Upgrades all partitions to the feature level `level`, which every metadata node must support. This is
     /// irreversible: older releases can no longer serve the partitions. Idempotent.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the level would lock out a chunk server or a gateway of an older release.
     #[boxed]
     pub async fn raise(&self, level: u32) -> Result<(), Error> {
         let map = self.map().await?;
+        if level >= TLS_ONLY {
+            self.request_level(PartitionId::DIRECTORY, level, true).await?;
+        }
         for partitions in map.partitions.chunks(PARTITIONS_AT_ONCE) {
             let raises: Vec<_> = partitions
                 .iter()
@@ -104,10 +112,22 @@ impl Cluster {
     }
 
     async fn raise_partition(&self, partition: PartitionId, level: u32) -> Result<(), Error> {
+        self.request_level(partition, level, false).await?;
+        tracing::debug!(%partition, level, "a partition was raised");
+        Ok(())
+    }
+
+    async fn request_level(
+        &self,
+        partition: PartitionId,
+        level: u32,
+        check_only: bool,
+    ) -> Result<(), Error> {
         let request = v1::RaiseLevelRequest {
             request_id: self.metadata.request_id(),
             partition: partition.0,
             level,
+            check_only,
         };
         let route = CallRoute::Partition(partition);
         let raise =
@@ -118,7 +138,6 @@ impl Cluster {
             }
             tracing::warn!("{}", error_condition::upgrade_continues());
         }
-        tracing::debug!(%partition, level, "a partition was raised");
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use crate::volume_disk::VolumeDisk;
 use async_trait::async_trait;
 use cairn_client::{
     AccountName, Client, Connect, ContainerName, InContainer, LocalConnector, ObjectEntry,
-    ObjectName, TcpConnector, VolumeId,
+    ObjectName, VolumeId,
 };
 use chunk::{
     ChunkServer, DirectoryApi, HeartbeatReply, RegistrationReply, VolumeConfig, VolumeHeartbeat,
@@ -156,7 +156,7 @@ impl StoreFixture {
         let key = keys.daemon.clone();
         let listener = TcpListener::from_std(socket.try_clone().unwrap()).unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let connector = Arc::new(LocalConnector::new(Arc::new(TcpConnector)));
+        let connector = Arc::new(LocalConnector::new(secret().connector()));
 
         let mut config =
             meta::Config::new(dir.path().join("meta"), address.clone(), "EC".parse().unwrap());
@@ -197,6 +197,7 @@ impl StoreFixture {
         let routes = Services::routes(node.clone()).add_service(server.grpc_service(pool));
         let handler = Arc::new(server.http_handler(keys.capabilities));
         let app = App::new(node.gate(), routes, Some(handler), Arc::new(|| Ok(())), None);
+        let app = app.with_tls(&secret(), transport::OlderCallers::refused()).unwrap();
         connector.add(address.clone(), app.clone());
         let stop = CancellationToken::new();
         let on_stop = || stop.clone().cancelled_owned();

@@ -18,8 +18,6 @@ pub struct ServerPaths {
     pub volumes: Vec<String>,
     /// The paths of those that do not.
     pub unopened: Vec<String>,
-    /// Whether it connects with TLS.
-    pub uses_tls: bool,
 }
 
 impl ServerPaths {
@@ -149,11 +147,10 @@ impl Servers<'_> {
 fn restore_command(host: &ServerPaths, sources: &[String]) -> String {
     let sources = Vec::from_iter(sources.iter().map(|source| shell_word(source)));
     format!(
-        "cairn restore {} --data {} --address {} --secret {}{}",
+        "cairn restore {} --data {} --address {} --secret {}",
         sources.join(" "),
         shell_word(&host.meta),
         shell_word(&host.address),
         shell_word(&host.secret),
-        if host.uses_tls { " --cluster-tls used" } else { "" }
     )
 }

@@ -147,7 +147,6 @@ fn for_servers(letters: &str, dead: &str) -> String {
             secret: "/the secret".to_owned(),
             volumes,
             unopened,
-            uses_tls: false,
         };
         assert!(paths.is_printable());
         reported.servers.insert(address.clone(), paths);

@@ -20,6 +20,7 @@ mod handover;
 pub(crate) mod key_checker;
 mod login_throttle;
 mod membership;
+mod older_callers;
 mod open;
 pub(crate) mod packer;
 pub(crate) mod placement_cache;

@@ -152,6 +152,7 @@ impl Node {
             }),
         };
         node.watch_for_failures();
+        node.start_deciding_on_older_callers();
         node.admission.set_peers(&node.peer_set());
         if node.is_sole_voter() {
             node.admission.set_address(node.id.0, &node.config.address);

@@ -118,8 +118,8 @@ impl Node {
                 let advice = if round.distrusted.is_empty() {
                     format!("If they stay away, {}", RestoreAdvice::default().text())
                 } else {
-                    "They run, but this server's secret differs from the cluster's, or they require \
-                     TLS: give every server the same --secret file and --cluster-tls"
+                    "They run, but this server's secret differs from the cluster's: give every \
+                     server the same --secret file"
                         .to_owned()
                 };
                 tracing::warn!(

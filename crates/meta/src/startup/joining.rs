@@ -99,10 +99,10 @@ impl Node {
             let mut peer =
                 self.peers.membership(&address).map_err(|error| rejected(error.message))?;
             // An older leader would ignore the set in `Join`, and make this node a voter of set 0.
-            let response = if self.set == SetId::FIRST {
-                peer.join(request).await
-            } else {
-                peer.join_set(request).await
+            let response = match self.learn_tls_requirement(&address).await? {
+                Err(status) => Err(status),
+                Ok(()) if self.set == SetId::FIRST => peer.join(request).await,
+                Ok(()) => peer.join_set(request).await,
             };
             let Err(status) = response else { return Ok(()) };
             let error = self.explain_join_failure(&status, sent_at);
@@ -110,7 +110,10 @@ impl Node {
                 error.kind,
                 ErrorKind::Invalid | ErrorKind::Unauthenticated | ErrorKind::Denied
             );
-            if is_final {
+            // An address from the last response may have gone to another cluster.
+            let has_other_secret = error.condition() == Some(ErrorCondition::OtherPublicKey)
+                && self.config.join.contains(&address);
+            if is_final || has_other_secret {
                 return Err(rejected(format!("{address} reports: {error}")));
             }
             leader = proto::leader_of(&status).map(str::to_owned);
@@ -133,6 +136,24 @@ impl Node {
             sleep(RETRY_DELAY).await;
         }
         Err(rejected("no other metadata node is known: specify one with --join".to_owned()))
+    }
+
+    /// Asks a node whether its cluster still admits older callers. A leader of an older release calls back before it
+    /// accepts a join. The inner error is that of the call.
+    async fn learn_tls_requirement(
+        &self,
+        address: &str,
+    ) -> Result<Result<(), tonic::Status>, Error> {
+        let response = match self.peers.get(address) {
+            Ok(mut peer) => peer.identify(v1::IdentifyRequest {}).await,
+            Err(error) => Err(proto::to_status(&error)),
+        };
+        match response.map(tonic::Response::into_inner) {
+            Ok(peer) if peer.initialized => self.follow_tls_requirement(peer.requires_tls).map(Ok),
+            // That node is new itself, and cannot accept the join.
+            Ok(_) => Ok(Ok(())),
+            Err(status) => Ok(Err(status)),
+        }
     }
 
     /// The error of a failed join request, reworded where the receiver's own would mislead.

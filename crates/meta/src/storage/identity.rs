@@ -50,6 +50,10 @@ pub struct NodeIdentity {
     /// The replica set to which the node belongs for life.
     #[serde(default = "first_set", skip_serializing_if = "is_first_set")]
     pub set: SetId,
+    /// Whether the node refuses callers without TLS, and the former key of the daemons. Releases up to 0.5 omit this
+    /// field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub requires_tls: bool,
 }
 
 /// The number of partitions of an existing data directory.
@@ -133,6 +137,7 @@ impl NodeIdentity {
             joining: false,
             has_peers: false,
             set: SetId::FIRST,
+            requires_tls: true,
         }
     }
 

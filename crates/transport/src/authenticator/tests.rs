@@ -57,7 +57,7 @@ fn headers(token: &str) -> HeaderMap {
     let mut headers = HeaderMap::new();
     let bearer = Bearer::default();
     bearer.set(token);
-    headers.insert(header::AUTHORIZATION, bearer.header().unwrap());
+    bearer.add_to_headers(&mut headers);
     headers
 }
 

@@ -236,14 +236,14 @@ async fn upgrade(
     if current < supported {
         let current = crate::output::level_number(current);
         output.note(&format!(
-            "upgrading the cluster from level {current} to {supported}: metadata nodes of older releases \
+            "upgrading the cluster from level {current} to {supported}: daemons of older releases \
              can no longer serve it"
         ));
         cluster.raise(supported).await?;
-        if current < model::level::MARKED_GATEWAYS {
+        if current < model::level::TLS_ONLY {
             output.note(
-                "note: restart any gateway that still runs 0.3 or older: it can no longer overwrite \
-                 objects in buckets with a Swift archive",
+                "note: callers without TLS are refused from now on. If others could read the cluster's \
+                 traffic before, change the passwords and secret keys, and rotate the cluster secret",
             );
         }
     }

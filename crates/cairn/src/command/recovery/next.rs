@@ -29,15 +29,13 @@ impl NextStep {
 
 /// Adds the options by which this command has reached the cluster.
 pub fn with_connection(mut command: String, connection: &UserAccess) -> String {
-    let UserAccess { access, secret_file, meta, cluster_tls } = connection;
+    let UserAccess { access, secret_file, meta, .. } = connection;
     command += &session::options(access);
     if command.starts_with("cairn recovery") {
         let secret_file = secret_file.as_ref().map(|path| path.to_string_lossy().into_owned());
         let meta = (!meta.is_empty()).then(|| meta.join(","));
-        let tls = cluster_tls.map(|tls| tls.as_str().to_owned());
         command += &session::option("--secret-file", "CAIRN_SECRET_FILE", secret_file);
         command += &session::option("--meta", "CAIRN_META", meta);
-        command += &session::option("--cluster-tls", "CAIRN_CLUSTER_TLS", tls);
     }
     command
 }

@@ -8,7 +8,6 @@ use super::{
 use crate::{
     arguments::{RescueCommand, RestoreOptions},
     command::common::readiness,
-    config::ClusterTls,
     daemon::{DataDir, restore_server_files, shell_quote},
     failure::usage,
     output::Output,
@@ -171,8 +170,7 @@ impl RestoreOrder {
         let secret = secret.or_else(|| secret::from_disks(&self.sources)).ok_or_else(|| {
             usage!("contacting chunk servers requires the cluster's secret: add --secret FILE")
         })?;
-        let tls = self.options.cluster_tls.unwrap_or_default();
-        Machine::new(&self.options.data, Some((secret, tls)))
+        Machine::new(&self.options.data, Some(secret))
     }
 
     /// The secret of the `cairn server` whose `meta` directory is restored.
@@ -237,11 +235,7 @@ impl RestoreOrder {
         let secret = options.secret.clone().or_else(|| self.secret_of_server());
         let secret = secret.filter(|_| options.without_backup)?;
         let address = shell_words(&[&options.address]);
-        let mut text = format!(" --secret-file {} --meta {address}", shell_quote(&secret));
-        if let Some(tls) = options.cluster_tls.and_then(ClusterTls::option) {
-            text += &format!(" {tls}");
-        }
-        Some(text)
+        Some(format!(" --secret-file {} --meta {address}", shell_quote(&secret)))
     }
 
     /// The command that replaces credentials whose user or password is newer than the restored metadata.
@@ -250,12 +244,7 @@ impl RestoreOrder {
         let secret = options.secret.clone().or_else(|| self.secret_of_server());
         let file = super::replacement::server_of(data)
             .map_or_else(|| "FILE".into(), |server| server.join(client::Credentials::FILE));
-        let command =
-            client::Credentials::command_to_replace(&file, secret.as_deref(), &options.address);
-        match options.cluster_tls.and_then(ClusterTls::option) {
-            Some(tls) => format!("{command} {tls}"),
-            None => command,
-        }
+        client::Credentials::command_to_replace(&file, secret.as_deref(), &options.address)
     }
 
     /// What to do if the volumes have no trace of a backup.
@@ -303,7 +292,6 @@ impl RestoreOrder {
                 None if self.secret_of_server().is_some() => {}
                 None => words.push("--secret SECRET_FILE".to_owned()),
             }
-            words.extend(options.cluster_tls.and_then(ClusterTls::option));
         }
         words.push(format!("--data {}", shell_quote(&options.data)));
         words.push(format!("--address {}", shell_words(&[&options.address])));

@@ -1,17 +1,13 @@
 //! What `cairn restore` and `cairn backup --offline` need to run the procedure of `recovery::restore` on this machine.
 
 use crate::{
-    config::ClusterTls,
     daemon::{self, shell_quote},
     failure::RefusalError,
 };
 use chunk::ChunkDependencies;
 use recovery::restore::{Environment, Error, Request, Source};
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-};
-use transport::{Connect, Secret, TcpConnector};
+use std::path::{Path, PathBuf};
+use transport::Secret;
 
 /// The cache of each node's state stores.
 const CACHE_BYTES: u64 = 32 << 20;
@@ -22,19 +18,16 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// The scratch directory is beside `target`, whose disk needs space for several backups anyway. `access` is for
+    /// The scratch directory is beside `target`, whose disk needs space for several backups anyway. `secret` is for
     /// contacting chunk servers.
-    pub fn new(target: &Path, access: Option<(Secret, ClusterTls)>) -> anyhow::Result<Self> {
-        let connector: Arc<dyn Connect> = match &access {
-            Some((secret, tls)) => tls.connector(secret),
-            None => Arc::new(TcpConnector),
-        };
-        let seams = daemon::seams(connector, CACHE_BYTES);
+    pub fn new(target: &Path, secret: Option<Secret>) -> anyhow::Result<Self> {
+        let secret = secret.unwrap_or_else(|| Secret::new(rand::random()));
+        let seams = daemon::seams(secret.connector(), CACHE_BYTES);
         let name = format!(".cairn-restore-{:016x}", rand::random::<u64>());
         let environment = Environment {
             chunk: ChunkDependencies::new(seams.disk.clone()),
             seams,
-            secret: access.map_or_else(|| Secret::new(rand::random()), |(secret, _)| secret),
+            secret,
             scratch: std::path::absolute(target)?.with_file_name(name),
             probe: None,
         };

@@ -7,7 +7,7 @@ use crate::{
 };
 use async_trait::async_trait;
 use futures::{StreamExt, future::join, stream::FuturesUnordered};
-use model::{ChunkName, ClusterId, ClusterMap, Error, VolumeId};
+use model::{ChunkName, ClusterId, ClusterMap, Error, ErrorCondition, ErrorKind, VolumeId};
 use parking_lot::Mutex;
 use proto::v1::{self, directory_client::DirectoryClient};
 use std::{
@@ -18,7 +18,7 @@ use std::{
 };
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic::{Response, Status, service::interceptor::InterceptedService};
-use transport::{AccessKey, AuthInterceptor, Channel, Connect};
+use transport::{AccessKey, AuthInterceptor, Channel, Connect, OlderCallers};
 
 type Connection = InterceptedService<Channel, AuthInterceptor>;
 
@@ -42,6 +42,7 @@ pub struct DirectoryConnection {
     configured: Vec<String>,
     volumes: Option<Arc<VolumeSet>>,
     generation: Arc<GenerationFence>,
+    older_callers: OlderCallers,
     state: Mutex<ConnectionState>,
 }
 
@@ -65,6 +66,7 @@ impl DirectoryConnection {
             configured,
             volumes: None,
             generation: Arc::default(),
+            older_callers: OlderCallers::default(),
             state: Mutex::default(),
         }
     }
@@ -72,6 +74,33 @@ impl DirectoryConnection {
     /// Attaches a server's volumes: the client uses their generation, and reports why some are not served.
     pub fn with_volumes(self, volumes: Arc<VolumeSet>) -> Self {
         Self { generation: volumes.generation.clone(), volumes: Some(volumes), ..self }
+    }
+
+    /// Makes the server's decision on older callers follow the metadata nodes. Until one responds, it follows what the
+    /// volumes of [`Self::with_volumes`] remember.
+    pub fn with_older_callers(self, older_callers: OlderCallers) -> Self {
+        let remembers = |volumes: &Arc<VolumeSet>| {
+            volumes.all().iter().any(|volume| volume.state.lock().requires_tls)
+        };
+        if self.volumes.as_ref().is_some_and(remembers) {
+            older_callers.follow(true);
+        }
+        Self { older_callers, ..self }
+    }
+
+    /// The volumes remember a refusal with their next save. A start that misses it refuses until a node responds.
+    fn follow_tls_requirement(&self, response: &v1::HeartbeatResponse) {
+        let ours = self.generation.current().cluster;
+        let theirs = response.era.as_ref().map_or(&[][..], |era| &era.cluster[..]);
+        if !ours.is_empty() && !theirs.is_empty() && ours[..] != *theirs {
+            return;
+        }
+        self.older_callers.follow(response.requires_tls);
+        if response.requires_tls {
+            for volume in self.volumes.iter().flat_map(|volumes| volumes.all()) {
+                volume.state.lock().requires_tls = true;
+            }
+        }
     }
 
     fn client(&self, address: &str) -> Result<DirectoryClient<Connection>, Error> {
@@ -224,7 +253,10 @@ impl DirectoryConnection {
                 Ok(response) => return Ok(response.into_inner()),
                 Err(status) => status,
             };
-            let error = proto::from_status(&status);
+            let mut error = proto::from_status(&status);
+            if error.condition() == Some(ErrorCondition::OtherPublicKey) {
+                error.kind = ErrorKind::Unauthenticated;
+            }
             match proto::leader_of(&status)
                 .filter(|leader| *leader != address && hops < MAX_REDIRECTS)
             {
@@ -239,7 +271,7 @@ impl DirectoryConnection {
 }
 
 fn is_transient(error: &Error) -> bool {
-    matches!(error.kind, model::ErrorKind::Unavailable | model::ErrorKind::Indeterminate)
+    matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate)
 }
 
 #[async_trait]
@@ -351,6 +383,7 @@ impl DirectoryApi for DirectoryConnection {
                 }
                 Ok(response) => {
                     deadline = deadline.min(Instant::now() + STRAGGLER_TIMEOUT);
+                    self.follow_tls_requirement(&response.1);
                     time = response.1.time.max(time);
                     wake.extend(response.1.wake.iter().copied().map(VolumeId));
                     to_remember.extend(response.1.to_remember.iter().map(entry_from_message));

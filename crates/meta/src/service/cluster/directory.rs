@@ -227,6 +227,7 @@ impl Services {
             to_remember: rollback.to_remember,
             rolled_back: rollback.is_rolled_back,
             minority: !self.node.is_in_majority(),
+            requires_tls: !self.node.config.older_callers.are_admitted(),
         })
     }
 
@@ -361,7 +362,7 @@ impl Services {
         &self,
         message: v1::RaiseLevelRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let v1::RaiseLevelRequest { request_id, partition, level } = message;
+        let v1::RaiseLevelRequest { request_id, partition, level, check_only } = message;
         if level > level::HIGHEST {
             return Err(Error::invalid(format!(
                 "metadata node {} supports feature levels up to {}, not {level}: install the \
@@ -372,6 +373,19 @@ impl Services {
             .into());
         }
         let partition = self.node.partition(PartitionId(partition))?;
+        let ends_older_callers =
+            level >= level::TLS_ONLY && self.node.config.older_callers.are_admitted();
+        if check_only {
+            if ends_older_callers {
+                partition.check_is_leader()?;
+                self.node.check_daemons_for_upgrade().await?;
+            }
+            return Ok(v1::Empty {});
+        }
+        // The command line of an older release has asked for no check.
+        if ends_older_callers {
+            self.node.check_no_older_daemon_calls()?;
+        }
         let introduces_suspensions = partition.id() == PartitionId::DIRECTORY
             && level >= level::SUSPENSIONS
             && partition.feature_level() < level::SUSPENSIONS;
@@ -398,6 +412,9 @@ impl Services {
             })?;
         }
         self.propose(partition, &request_id, Command::RaiseFeatureLevel { level }).await?;
+        if ends_older_callers && partition.id() == PartitionId::DIRECTORY {
+            self.node.wait_until_servers_require_tls().await?;
+        }
         Ok(v1::Empty {})
     }
 

@@ -188,6 +188,7 @@ impl v1::peer_server::Peer for Services {
             cluster: cluster.map(|c| c.0.to_vec()).unwrap_or_default(),
             initialized,
             boot: Some(self.node.admission.boot().into()),
+            requires_tls: !self.node.config.older_callers.are_admitted(),
         }))
     }
 

@@ -76,7 +76,7 @@ pub(super) struct AdmissionRound {
     set_voters: SetVoters,
     /// Why peers have given no verdict yet, by address.
     pub(super) silent: BTreeMap<String, String>,
-    /// The silent peers that run with another cluster secret, or require TLS.
+    /// The silent peers that run with another cluster secret.
     pub(super) distrusted: BTreeSet<String>,
 }
 

@@ -43,7 +43,10 @@ impl Changes {
                 }
                 self.add_if(m.run, "run");
             },
-            RaiseLevelRequest => self.add(format!("partition {}, level {}", m.partition, m.level)),
+            RaiseLevelRequest => {
+                self.add(format!("partition {}, level {}", m.partition, m.level));
+                self.add_if(m.check_only, "check only");
+            },
             ChangeMembersRequest => self.add(String::from(if m.replace { "replace" } else { "remove" })),
             ChangeSetsRequest => {
                 if let Some(change) = m.change {
