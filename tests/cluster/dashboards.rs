@@ -90,9 +90,9 @@ fn exercise(scene: &Scene, ready: &Value) {
     store.cli(&["object", "put", "c", "o", file.to_str().unwrap()]).ok();
     store.cli(&["object", "get", "c", "o", "-"]).ok();
 
-    for (protocol, path) in [("s3", "/"), ("swift", "/info")] {
+    for (protocol, path, status) in [("s3", "/", 403), ("swift", "/info", 200)] {
         let address = ready[protocol].as_str().unwrap().strip_prefix("http://").unwrap();
-        assert_eq!(get(address, path).0, 200, "{protocol}");
+        assert_eq!(get(address, path).0, status, "{protocol}");
     }
 
     let volumes = volumes_of(ready);

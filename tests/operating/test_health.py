@@ -22,7 +22,8 @@ def test_each_health_check_fails_when_its_condition_does(start):
     def pass_only(count):
         def check():
             statuses = [store.fetch("GET", gateway.ready["s3"] + path).status for path in PATHS]
-            assert statuses == [200] * count + [503] * (len(PATHS) - count)
+            passing = [403 if path == "/" else 200 for path in PATHS[:count]]
+            assert statuses == passing + [503] * (len(PATHS) - count)
 
         eventually(check)
 

@@ -40,9 +40,9 @@ def store(is_on: bool) -> Iterator[Store]:
     assert not store.faults()
 
 
-def test_an_unsigned_list_of_buckets_is_denied(store: Store, is_on: bool) -> None:
+def test_an_unsigned_list_of_buckets_is_denied(store: Store) -> None:
     response = store.anonymous.send("GET", "/")
-    assert (response.status, b"AccessDenied" in response.body) == ((403, True) if is_on else (200, False))
+    assert (response.status, b"AccessDenied" in response.body) == (403, True)
     assert store.anonymous.send("GET", "/health/ready").status == 200
 
 

@@ -115,8 +115,6 @@ pub struct S3Config {
     pub ignore_unknown_roles: bool,
     /// Whether the key `/a` names the object `a`.
     pub strip_leading_slashes: bool,
-    /// Whether an unsigned ListBuckets gets AccessDenied instead of an empty list.
-    pub deny_anonymous_bucket_list: bool,
     /// Whether PutBucketPolicy with no statements deletes the policy.
     pub accept_empty_policy: bool,
     /// How long a multipart upload may get no part, unless a lifecycle rule covers it.
@@ -182,7 +180,6 @@ impl Default for S3Config {
             filter_bucket_list: false,
             ignore_unknown_roles: false,
             strip_leading_slashes: false,
-            deny_anonymous_bucket_list: false,
             accept_empty_policy: false,
             abort_uploads_after: None,
             webhooks: Vec::new(),

@@ -84,9 +84,9 @@ section! {
         #[arg(long, value_name = "BOOL", variable = "CAIRN_STRIP_LEADING_SLASHES", switch(),
               help_default = S3Config::default().strip_leading_slashes)]
         strip_leading_slashes: Option<bool>,
-        /// Answer an unsigned GET / with AccessDenied, instead of an empty list of buckets
+        /// Has no effect: an unsigned GET / always gets AccessDenied
         #[arg(long, value_name = "BOOL", variable = "CAIRN_DENY_ANONYMOUS_BUCKET_LIST", switch(),
-              help_default = S3Config::default().deny_anonymous_bucket_list)]
+              hide = true)]
         deny_anonymous_bucket_list: Option<bool>,
         /// Let PutBucketPolicy with an empty list of statements delete the bucket's policy
         #[arg(long, value_name = "BOOL", variable = "CAIRN_ACCEPT_EMPTY_POLICY", switch(),
@@ -128,6 +128,11 @@ impl S3Section {
         let public_url = self.public_url.as_deref().map(base_url).transpose()?;
         let mut domains = self.domains.clone();
         domains.extend(public_url.as_deref().and_then(host_below_localhost));
+        if self.deny_anonymous_bucket_list == Some(false) {
+            tracing::warn!(
+                "deny_anonymous_bucket_list = false is ignored: point health checks at /health/ready"
+            );
+        }
         Ok(S3Config {
             public_url,
             region,
@@ -141,9 +146,6 @@ impl S3Section {
             strip_leading_slashes: self
                 .strip_leading_slashes
                 .unwrap_or(default.strip_leading_slashes),
-            deny_anonymous_bucket_list: self
-                .deny_anonymous_bucket_list
-                .unwrap_or(default.deny_anonymous_bucket_list),
             accept_empty_policy: self.accept_empty_policy.unwrap_or(default.accept_empty_policy),
             abort_uploads_after: self
                 .abort_uploads_after

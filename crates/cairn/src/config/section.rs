@@ -31,12 +31,13 @@ macro_rules! section {
         }
 
         impl $section {
-            /// The keys that have a flag, each with its flag.
+            /// The keys that have a flag, each with its flag. A hidden flag has no effect any more, and is left out.
             pub fn flags() -> Vec<(&'static str, clap::Arg)> {
                 let command = clap::Command::new("");
                 $(let command = <$flags as clap::Args>::augment_args(command);)+
                 let keys = [$($(stringify!($key),)+)+];
-                keys.into_iter().zip(command.get_arguments().cloned()).collect()
+                let flags = keys.into_iter().zip(command.get_arguments().cloned());
+                flags.filter(|(_, flag)| !flag.is_hide_set()).collect()
             }
         }
 

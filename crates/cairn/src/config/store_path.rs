@@ -73,9 +73,8 @@ impl MinioStore {
         s3.ignore_public_acls.get_or_insert(true);
         // MinIO's applications may know their objects by keys with a leading slash.
         s3.strip_leading_slashes.get_or_insert(true);
-        // An older store may have a health check at /, or uploads that pause for days.
+        // An older store may have uploads that pause for days.
         if self != Self::Release04 {
-            s3.deny_anonymous_bucket_list.get_or_insert(true);
             s3.abort_uploads_after.get_or_insert(s3.lifecycle_day.unwrap_or(MINIO_UPLOAD_LIMIT));
         }
     }

@@ -66,7 +66,7 @@ fn the_page_of_settings_is_current() {
         }
     }
     for daemon in DAEMONS {
-        for name in arguments(daemon).filter_map(variable) {
+        for name in arguments(daemon).filter(|arg| !arg.is_hide_set()).filter_map(variable) {
             let is_known = listed.contains(&(daemon, name)) || WITHOUT_KEY.contains(&name);
             assert!(is_known, "deploy/cairn.toml lacks {name} for cairn {daemon}");
         }

@@ -258,7 +258,6 @@ fn only_a_new_store_gets_one_volume_and_the_newer_defaults() {
         assert_eq!(config.data, case.data.path().join(store), "{entries}");
         assert_eq!(config.chunk.volumes.len(), volumes, "{entries} {variables}");
         let s3 = config.gateway.s3;
-        assert_eq!(s3.deny_anonymous_bucket_list, has_newer_defaults, "{entries}");
         assert_eq!(s3.abort_uploads_after.is_some(), has_newer_defaults, "{entries}");
         assert!(s3.accept_empty_policy);
     }

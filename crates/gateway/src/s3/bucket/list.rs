@@ -33,24 +33,19 @@ const UNRESERVED_BUCKETS: u32 = 100;
 /// The memory of a bucket in the list and in the response.
 const BUCKET_BYTES: u64 = 512;
 
-/// ListBuckets. By default, anonymous callers get an empty list.
+/// ListBuckets.
 pub async fn list(call: &mut S3Call) -> S3Result {
     let (page, region) = (page_size(&call.query)?, &call.gateway.config.s3.region);
     let limit = page.unwrap_or(MAX_UNPAGED);
-    let mut xml = XmlWriter::new("ListAllMyBucketsResult");
-    let mut buckets = Vec::new();
-    if let Some(account) = call.caller.account() {
-        xml.account("Owner", account);
-        buckets = entries(call, account, limit + 1).await?;
-    } else {
-        // Load balancers use this request as a health check.
+    let Some(account) = call.caller.account() else {
+        // Scripts for MinIO take the denial for a sign that the server is ready.
         health::check(&call.gateway, HealthProbe::Ready).await?;
-        // After the check, because scripts for MinIO take this error for a sign that the server is ready.
-        if call.gateway.config.s3.deny_anonymous_bucket_list {
-            let message = "Access Denied: listing the buckets requires a signed request.";
-            return Err(Code::AccessDenied.because(message).into());
-        }
-    }
+        let message = "Access Denied: listing the buckets requires a signed request. Health checks can use /health/ready.";
+        return Err(Code::AccessDenied.because(message).into());
+    };
+    let mut xml = XmlWriter::new("ListAllMyBucketsResult");
+    xml.account("Owner", account);
+    let mut buckets = entries(call, account, limit + 1).await?;
     if call.query.get("bucket-region").is_some_and(|requested| requested != region) {
         buckets.clear();
     }
