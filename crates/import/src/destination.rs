@@ -154,6 +154,7 @@ impl<'a> Target<'a> {
     }
 
     async fn create_key(&self, secret: &SecretKey) -> Result<(), client::Error> {
+        self.client.create_account(self.account).await?;
         match self
             .client
             .users()
@@ -163,7 +164,6 @@ impl<'a> Target<'a> {
             Ok(()) | Err(client::Error::AlreadyExists(_)) => {}
             Err(error) => return Err(error),
         }
-        self.client.create_account(self.account).await?;
         let keys = self.client.access_keys();
         for old in keys.list(Some(&self.user)).await? {
             keys.delete(&old.id).await?;

@@ -131,3 +131,6 @@ pub use policy::{
     BLOCK_BYTES, MAX_CHUNK_BLOCKS, MAX_WIDTH, Method, Policy, PolicyName, SmallObjects,
 };
 pub use trace::TraceId;
+
+/// The account of the buckets of operators and resellers, and of commands that name none. It always exists.
+pub const DEFAULT_ACCOUNT: &str = "default";

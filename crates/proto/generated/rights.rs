@@ -888,7 +888,7 @@ static TABLE: &[(&str, &[Rpc])] = &[
             },
             Rpc {
                 name: "ShowClaim",
-                right: Right::Cluster,
+                right: Right::Accounts,
                 action: Action::CairnShowClaim,
                 effect: Effect::Read,
                 decode: decode::<crate::v1::ShowClaimRequest>,

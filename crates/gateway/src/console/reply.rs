@@ -6,7 +6,6 @@ use crate::{
         failure::{ConsoleError, Result},
         markup::{self, Markup},
         navigation::{self, Section, Tab},
-        request::DEFAULT_ACCOUNT,
         sign::sign,
     },
     http::headers,
@@ -81,7 +80,7 @@ impl PageContent {
         // The key in `CAIRN_S3_ACCESS_KEY` is such an admin. Admins of other accounts do not run the server.
         let is_default_admin = user.is_some_and(|(name, role)| {
             role == Role::Admin
-                && name.account().is_some_and(|account| account.as_str() == DEFAULT_ACCOUNT)
+                && name.account().is_some_and(|account| account.as_str() == model::DEFAULT_ACCOUNT)
         });
         let layout = PageLayout {
             page: &self,

@@ -16,7 +16,7 @@ use crate::{
 use audit::{Event, Outcome};
 use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, ObjectName, UserName};
 use http::{HeaderMap, Uri};
-use model::{Action, ClusterFeatures, Right};
+use model::{Action, ClusterFeatures, DEFAULT_ACCOUNT, Right};
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
     settings::{BucketSettings, PublicAccess, S3BucketConfig},
@@ -26,9 +26,6 @@ use transport::{AccountTag, Cache, Claims, Delegation};
 
 /// The lifetime of a per-request token. A transfer may last that long.
 const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
-
-/// The account of users who have no account of their own, as on the command line.
-pub const DEFAULT_ACCOUNT: &str = "default";
 
 /// During a metadata outage, an operator can see the nodes' status for this long after the last confirmed request.
 const OUTAGE_GRACE: Duration = Duration::from_secs(15 * 60);
@@ -265,6 +262,15 @@ impl UserRequest {
         }
     }
 
+    /// Rejects an account that does not exist. Only users who reach all accounts learn that; others are denied later.
+    pub async fn require_account(&self, account: &AccountName) -> Result<()> {
+        if self.may(Right::Accounts) && self.gateway.account_uncached(account).await?.is_none() {
+            let text = format!("there is no account {account}");
+            return Err(ConsoleError::new(ErrorKind::NotFound, &text).at("account"));
+        }
+        Ok(())
+    }
+
     /// Creates a folder's container.
     pub async fn create_container(&self, folder: &Folder) -> Result<()> {
         let Folder { account, container, .. } = folder;
@@ -272,6 +278,7 @@ impl UserRequest {
             AccessRequest::new(self.context(), Action::CreateBucket, account, Some(container));
         self.gateway.decide(&creation, &BucketSettings::default())?;
         self.wait_for_rate_limit(account, None).await?;
+        self.require_account(account).await?;
         let is_new = self.client().create_container(account, container).await?;
         if is_new && self.gateway.config.s3.ignore_public_acls {
             // A user who may create buckets need not have the right to configure them.

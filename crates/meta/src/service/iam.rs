@@ -111,8 +111,13 @@ impl Services {
             let key = UserKey::generate(seams.random_bytes());
             new_user = Some(self.node.key_checker.hash(&user, &key, seams.random_bytes()).await?);
         }
-        let command =
-            Command::PutIdentity(Box::new(PutIdentity { identity, new_user, reserved: None }));
+        let put = Box::new(PutIdentity { identity, new_user, reserved: None });
+        if put.creates()
+            && let Some(account) = &put.identity.name.account
+        {
+            Box::pin(self.require_account(account)).await?;
+        }
+        let command = Command::PutIdentity(put);
         match self.propose(self.node.directory(), &message.request_id, command).await? {
             CommandResponse::Written { id, revision, created } => {
                 Ok(v1::Identity { id, revision, created, ..sent })
@@ -164,6 +169,9 @@ impl Services {
         let sent = message.key.unwrap_or_default();
         let key = KmsKey::try_from(sent.clone())?;
         key.check()?;
+        if key.revision == 0 {
+            Box::pin(self.require_account(&key.account)).await?;
+        }
         let command = Command::PutKmsKey(Box::new(key), None);
         match self.propose(self.node.directory(), &message.request_id, command).await? {
             CommandResponse::Written { id, revision, created } => {

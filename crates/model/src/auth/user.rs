@@ -188,7 +188,7 @@ impl UserName {
         match (&self.account, role.is_of_account()) {
             (Some(_), true) | (None, false) => Ok(()),
             (None, true) => Err(user_error(format!(
-                "users with the role {role} belong to an account: name the user account:{}",
+                "users with the role {role} belong to an account: name the user default:{0}, or ACCOUNT:{0} for a tenant",
                 self.user
             ))),
             (Some(account), false) => Err(user_error(format!(

@@ -119,6 +119,7 @@ impl<'a> EncryptedSalvage<'a> {
                 let mut key = KmsKey::new(account.clone(), &name);
                 key.enabled = false;
                 key.versions.push(Sealed(Vec::new()));
+                self.client.create_account(account).await?;
                 iam.put_kms_key(&key).await?
             }
         };

@@ -17,7 +17,7 @@ pub struct PutIdentity {
 
 impl PutIdentity {
     /// Whether the identity is new. That of an existing user has revision 0 too, until its first change.
-    pub(crate) fn creates(&self) -> bool {
+    pub fn creates(&self) -> bool {
         let Identity { name, revision, .. } = &self.identity;
         self.new_user.is_some() || (*revision == 0 && name.kind != IdentityKind::User)
     }

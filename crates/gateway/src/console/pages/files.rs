@@ -69,6 +69,7 @@ struct SafetyPanel {
 /// Renders a page of containers.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let (account, after) = (request.account()?, request.text("after"));
+    request.require_account(&account).await?;
     let listing = AccessRequest::new(request.context(), Action::ListAllMyBuckets, &account, None);
     // A policy may allow single buckets without the list of all.
     let is_unlisted =

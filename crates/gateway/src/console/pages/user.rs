@@ -61,7 +61,16 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
                 "you would lock yourself out: ask another operator to do this",
             ));
         }
-        "create" => users.create(&user, request.required("role")?, &key).await,
+        "create" => {
+            let role = request.required("role")?;
+            user.check_role(role).at("user")?;
+            if request.text("new_account") == "on"
+                && let Some(account) = user.account()
+            {
+                request.client().create_account(account).await.at("user")?;
+            }
+            users.create(&user, role, &key).await
+        }
         "key" => users.change(&user, None, Some(&key)).await,
         "role" => users.change(&user, Some(request.required("role")?), None).await,
         "delete" => users.delete(&user).await,

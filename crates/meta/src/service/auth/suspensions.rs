@@ -5,7 +5,6 @@
 use super::rights::is_daemon;
 use crate::{
     consensus::partition::RequestError,
-    node::foreign::PartitionRead,
     service::{Services, compat::predates},
 };
 use model::{AccountName, AccountNumber, Error, ErrorKind, Subject, level};
@@ -39,8 +38,7 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    /// Rejects a misspelt name. Before its first container, an account may be known only to the directory, through its
-    /// users. So the directory is asked first, and then the account's own partition.
+    /// Rejects a misspelt name. The name of a deleted account passes, because the grants to it can be suspended.
     async fn check_account_is_known(&self, account: &AccountName) -> Result<(), RequestError> {
         let number = AccountNumber::of(account);
         let name_in_directory =
@@ -48,10 +46,7 @@ impl Services {
         if name_in_directory.as_ref() == Some(account) || self.is_suspended(account)? {
             return Ok(());
         }
-        let reads = [PartitionRead::Account(account.clone())];
-        let partition = self.read_slot(account.slot(), &reads).await?;
-        read::show_account(&*partition.view, account)?;
-        Ok(())
+        self.require_account(account).await
     }
 
     pub(crate) async fn list_suspended_accounts(

@@ -144,6 +144,9 @@ impl Services {
         }
         if message.create {
             name.check_new()?;
+            if let Some(account) = name.account() {
+                Box::pin(self.require_account(account)).await?;
+            }
         }
         let key = match &message.key {
             Some(key) => {

@@ -19,11 +19,8 @@ impl Services {
         message: v1::GetAccountUsageRequest,
     ) -> Result<v1::UsageReport, RequestError> {
         let account: AccountName = message.account.parse()?;
-        let partition = self.node.partition_for_account(&account)?;
-        partition.check_is_leader()?;
+        self.existing_account(&account).await?;
         self.node.confirm_all_partitions().await?;
-        // The report would call a missing account an internal error.
-        state::read::show_account(&*partition.local_view(), &account)?;
         Ok(self.node.usage_report(Some(&account), message.limit).await?.into())
     }
 

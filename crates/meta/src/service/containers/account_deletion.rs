@@ -13,10 +13,7 @@ use crate::{
     node::foreign::{Freshness, PartitionRead},
     service::Services,
 };
-use model::{
-    AccountName, AccountNumber, Error, ErrorKind, IdentityKind, IdentityName, Subject, UserName,
-    level,
-};
+use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, UserName, level};
 use proto::v1;
 use state::{Command, SetSuspended, SuspensionTarget, read};
 
@@ -26,30 +23,6 @@ const BLOCKING_KINDS: [IdentityKind; 4] =
     [IdentityKind::User, IdentityKind::Role, IdentityKind::Group, IdentityKind::Policy];
 
 impl Services {
-    /// Whether an account that has no record exists all the same, through its identities. Only a bucket or an explicit
-    /// creation writes the record. Such an account counts as deleted if the grants to its name are suspended, which is
-    /// the last step of `prepare_account_deletion`.
-    pub(super) async fn exists_without_record(
-        &self,
-        account: &AccountName,
-    ) -> Result<bool, RequestError> {
-        let directory = self.node.directory();
-        if directory.feature_level() < level::SUSPENSIONS {
-            return Ok(false);
-        }
-        self.catch_up(directory).await?;
-        let view = directory.local_view();
-        let numbered = read::account_of(&*view, AccountNumber::of(account))?;
-        let was_deleted = read::are_grants_suspended(&*view, account)?;
-        // The directory numbers an account when it gets its first identity or KMS key.
-        let has_had_identities = numbered.as_ref() == Some(account);
-        // After a deletion, an active user or an IAM role shows that the name is in use again: a deletion leaves
-        // neither.
-        Ok((has_had_identities && !was_deleted)
-            || !self.active_users(account)?.is_empty()
-            || self.first_identity(account, IdentityKind::Role)?.is_some())
-    }
-
     /// Checks that an account may be deleted, and suspends its users and the grants to its name. An account without
     /// other identities also loses its OIDC providers, which were added implicitly with roles.
     pub(super) async fn prepare_account_deletion(
@@ -158,7 +131,7 @@ impl Services {
         Ok(())
     }
 
-    fn first_identity(
+    pub(super) fn first_identity(
         &self,
         account: &AccountName,
         kind: IdentityKind,
@@ -170,7 +143,10 @@ impl Services {
     }
 
     /// The users who are not suspended yet. A retry after a timeout thus continues where the last call ended.
-    fn active_users(&self, account: &AccountName) -> Result<Vec<UserName>, RequestError> {
+    pub(super) fn active_users(
+        &self,
+        account: &AccountName,
+    ) -> Result<Vec<UserName>, RequestError> {
         let view = self.node.directory().local_view();
         let mut active = Vec::new();
         let mut after = IdentityName::new(Some(account.clone()), IdentityKind::User, "");
@@ -252,7 +228,7 @@ fn remedy(name: &IdentityName) -> String {
     format!("the {} {name}: first delete that with `{command} {name}`", name.kind)
 }
 
-fn conflict(account: &AccountName, obstacle: &str) -> RequestError {
+pub(super) fn conflict(account: &AccountName, obstacle: &str) -> RequestError {
     Error::new(ErrorKind::Conflict, Subject::Account, format!("account {account} {obstacle}"))
         .into()
 }

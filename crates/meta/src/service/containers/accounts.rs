@@ -1,5 +1,6 @@
 //! Handlers that create, show, update, delete and list accounts, and list their containers.
 
+use super::account_deletion::conflict;
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::{
@@ -9,8 +10,8 @@ use crate::{
     },
 };
 use model::{
-    AccountName, ContainerId, Error, ErrorKind, ListQuery, Listing, PartitionId, Properties, Quota,
-    Right, level,
+    AccountName, ContainerId, DEFAULT_ACCOUNT, Error, ErrorKind, ListQuery, PartitionId,
+    Properties, Quota, Right, level,
 };
 use proto::{convert::properties_from, v1};
 use state::{Command, CommandResponse};
@@ -26,6 +27,7 @@ impl Services {
         let account: AccountName = message.account.parse()?;
         let properties = properties_from(message.properties)?;
         let partition = self.node.partition_for_account(&account)?;
+        self.write_missing_record(partition, &account).await?;
         let sets_quota = has_quota(&properties);
         let command = Command::CreateAccount { account: account.clone(), properties };
         match self
@@ -44,10 +46,8 @@ impl Services {
         ignores_suspensions: bool,
     ) -> Result<v1::Account, RequestError> {
         let account = message.account.parse()?;
-        let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
-        let mut record = state::read::show_account(&*view, &account)?;
+        let mut record = self.existing_account(&account).await?;
         properties::hide_private(&mut record.properties, highest_right);
-        drop(view);
         // The caller is a gateway of a release without suspensions. It would serve the account unless this call fails.
         if ignores_suspensions {
             self.reject_suspended(&account)?;
@@ -79,6 +79,7 @@ impl Services {
             PropertyOwner::Account.narrow(&mut properties, present, highest_right);
         }
         self.check_copy_properties(&account, &properties)?;
+        self.write_missing_record(partition, &account).await?;
         let sets_quota = has_quota(&properties.set);
         let command = Command::UpdateAccount { account: account.clone(), properties };
         self.change_account(partition, &account, &message.request_id, command, sets_quota).await?;
@@ -89,7 +90,10 @@ impl Services {
         &self,
         message: v1::DeleteAccountRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let account = message.account.parse()?;
+        let account: AccountName = message.account.parse()?;
+        if account.as_str() == DEFAULT_ACCOUNT {
+            return Err(conflict(&account, "always exists, and cannot be deleted"));
+        }
         let partition = self.node.partition_for_account(&account)?;
         let record = state::read::show_account(&*partition.linearizable_view().await?, &account);
         match record {
@@ -151,7 +155,19 @@ impl Services {
     ) -> Result<v1::ListAccountsResponse, RequestError> {
         let view = self.node.partition(PartitionId(message.partition))?.linearizable_view().await?;
         let limit = if message.limit == 0 { MAX_PAGE } else { message.limit.min(MAX_PAGE) };
-        let (accounts, truncated) = state::read::list_accounts(&*view, &message.marker, limit)?;
+        let (mut accounts, mut truncated) =
+            state::read::list_accounts(&*view, &message.marker, limit)?;
+        let default: AccountName = DEFAULT_ACCOUNT.parse()?;
+        let holds_default =
+            self.node.partition_id(default.slot())? == PartitionId(message.partition);
+        if holds_default
+            && message.marker.as_str() < DEFAULT_ACCOUNT
+            && let Err(position) = accounts.binary_search(&default)
+        {
+            accounts.insert(position, default);
+            truncated |= accounts.len() > limit as usize;
+            accounts.truncate(limit as usize);
+        }
         let accounts = accounts.into_iter().map(|a| a.to_string()).collect();
         Ok(v1::ListAccountsResponse { accounts, truncated })
     }
@@ -162,9 +178,19 @@ impl Services {
     ) -> Result<v1::ListContainersResponse, RequestError> {
         let account = message.account.parse()?;
         let query = ListQuery::try_from(message.query.unwrap_or_default())?;
-        let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
-        let listing: Listing<_> = state::read::list_containers(&*view, &account, &query)?;
-        Ok(listing.into())
+        let partition = self.node.partition_for_account(&account)?;
+        let listing =
+            state::read::list_containers(&*partition.linearizable_view().await?, &account, &query);
+        match listing.map_err(RequestError::from) {
+            Ok(listing) => Ok(listing.into()),
+            Err(RequestError::Failed(error))
+                if error.kind == ErrorKind::NotFound
+                    && self.exists_without_record(&account).await? =>
+            {
+                Ok(v1::ListContainersResponse::default())
+            }
+            Err(error) => Err(error),
+        }
     }
 
     pub(crate) async fn find_containers(

@@ -141,6 +141,7 @@ impl Services {
     ) -> Result<v1::StepResponse, RequestError> {
         let account = message.account.parse()?;
         let partition = self.node.partition_for_account(&account)?;
+        self.write_missing_record(partition, &account).await?;
         let command = Command::RefreshAccount { account };
         match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::AccountRefreshed { complete } => Ok(v1::StepResponse { complete }),
@@ -155,6 +156,7 @@ impl Services {
         let account = message.account.parse()?;
         let partition = self.node.partition_for_account(&account)?;
         self.check_may_flush(&account).await?;
+        self.write_missing_record(partition, &account).await?;
         let command = Command::FlushAccount { account };
         match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::AccountFlushed { complete } => Ok(v1::StepResponse { complete }),

@@ -7,6 +7,7 @@
 //! yet to learn.
 
 mod account_deletion;
+mod account_existence;
 pub(crate) mod accounts;
 mod bucket_names;
 pub(crate) mod buckets;

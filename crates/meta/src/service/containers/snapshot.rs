@@ -32,6 +32,9 @@ impl Services {
         let partition = self.node.partition_for_container(&id)?;
         let source = message.source.ok_or_else(|| Error::invalid("the source is missing"))?;
         let mut source = Container::try_from(source)?;
+        if source.account != account {
+            Box::pin(self.require_account(&account)).await?;
+        }
         archive::record_setter(&mut source.properties, setter.as_ref());
         let command = Command::CreateSnapshot(CreateSnapshot {
             account,

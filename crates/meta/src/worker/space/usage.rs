@@ -87,9 +87,13 @@ async fn listed_buckets(
     let requests = vec![PartitionRead::Listed(account.clone(), query.clone())];
     let name = account.clone();
     let scan = node.scan_partition(partition, requests, move |view| {
-        read::list_containers(view, &name, &query)
+        // An account may exist without a record.
+        match read::list_containers(view, &name, &query) {
+            Err(state::Failure::Rejected(_)) => Ok(None),
+            listing => listing.map(Some),
+        }
     });
-    let listing = scan.await?;
+    let Some(listing) = scan.await? else { return Ok((Vec::new(), None)) };
     let mut ids = Vec::new();
     for entry in listing.items.into_iter().filter_map(ListedName::entry) {
         ids.push(ContainerId::of(account, &entry.name));

@@ -9,7 +9,7 @@ use crate::console::{
     markup::{Markup, name, prose},
     navigation::Section,
     reply::{self, HandlerResult},
-    request::{DEFAULT_ACCOUNT, UserRequest},
+    request::UserRequest,
 };
 use askama::Template;
 use client::{AccessKeyId, ContainerName, SecretKey, UserName};
@@ -95,7 +95,7 @@ pub async fn create(request: &UserRequest) -> HandlerResult {
         _ => return Err(ConsoleError::invalid("choose the rights of the key").at("rights")),
     };
     let folder = Folder {
-        account: user.account().cloned().map_or_else(|| DEFAULT_ACCOUNT.parse(), Ok)?,
+        account: user.account().cloned().map_or_else(|| model::DEFAULT_ACCOUNT.parse(), Ok)?,
         container: request.text("container").trim().parse::<ContainerName>().at("container")?,
         prefix: String::new(),
     };

@@ -29,6 +29,7 @@ struct ListPage<'a> {
 pub async fn list(request: &UserRequest) -> HandlerResult {
     request.gateway.check_iam_level().await?;
     let account = request.account()?;
+    request.require_account(&account).await?;
     let access = IamAccess::new(&request.gateway, request.context(), &account);
     let mut lists = Vec::new();
     for (kind, plural) in KINDS {

@@ -15,9 +15,6 @@ use s3::{
 };
 use transport::{Claims, denied_to_access_key};
 
-/// The account in which S3 looks for the buckets of operators and resellers.
-const DEFAULT_ACCOUNT: &str = "default";
-
 fn refusal(reason: &str) -> Error {
     Error::new(
         ErrorKind::Denied,
@@ -36,7 +33,7 @@ pub(super) fn check_names(
     if claims.access_key.is_none() {
         return Ok(());
     }
-    let own_account = claims.user.account().map_or(DEFAULT_ACCOUNT, AccountName::as_str);
+    let own_account = claims.user.account().map_or(model::DEFAULT_ACCOUNT, AccountName::as_str);
     if account != Some(own_account) {
         return Err(refusal(&format!(
             "this key reaches only the account {own_account}: use the key of a user in the other account"
