@@ -12,8 +12,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [account, container, path] = arguments.as_slice() else {
         return Err("usage: files ACCOUNT CONTAINER FILE".into());
     };
-    // Without `autocreate(false)`, a misspelt container would be created.
-    let builder = Client::builder().credentials(&Credentials::from_env()?).autocreate(false);
+    let builder = Client::builder().credentials(&Credentials::from_env()?);
     let container = builder.build()?.container(&account.parse()?, &container.parse()?);
 
     let file = Source::file(path).await?;

@@ -18,10 +18,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let container = Client::from_env()?.container(&account.parse()?, &container.parse()?);
     let name = "squares.txt".parse()?;
 
-    let mut writer = container
-        .write_object(&name)
-        .options(|put| put.mime_type("text/plain").autocreate(false))
-        .await?;
+    let mut writer =
+        container.write_object(&name).options(|put| put.mime_type("text/plain")).await?;
     for number in 0..100_000_u64 {
         writer.write_all(format!("{:15}\n", number * number).as_bytes()).await?;
     }

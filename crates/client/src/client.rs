@@ -46,7 +46,7 @@ impl Client {
             memory: None,
             hashers: None,
             md5: false,
-            autocreate: None,
+            autocreate: false,
         }
     }
 
@@ -177,7 +177,7 @@ impl Client {
     pub async fn default_account(&self) -> Result<AccountName, Error> {
         match self.inner.metadata.own_account().await? {
             Some(account) => Ok(account),
-            None => Ok("default".parse()?),
+            None => Ok(model::DEFAULT_ACCOUNT.parse()?),
         }
     }
 
@@ -236,7 +236,7 @@ pub struct ClientBuilder {
     memory: Option<u64>,
     hashers: Option<Hashers>,
     md5: bool,
-    autocreate: Option<bool>,
+    autocreate: bool,
 }
 
 impl ClientBuilder {
@@ -330,10 +330,10 @@ impl ClientBuilder {
         self
     }
 
-    /// Whether uploads and links create a missing container, even a misspelt one. By default they do, except with an
-    /// access key: S3 creates none either. Their own `autocreate` overrides this.
+    /// Whether uploads and links create a missing container and its account, even misspelt ones. By default they fail
+    /// with [`Error::NoSuchContainer`]. Their own `autocreate` overrides this.
     pub fn autocreate(mut self, autocreate: bool) -> Self {
-        self.autocreate = Some(autocreate);
+        self.autocreate = autocreate;
         self
     }
 
@@ -355,7 +355,6 @@ impl ClientBuilder {
             .ok_or_else(|| missing_setting_error("a user and its password, or an access key"))??;
         let counters = Arc::new(Counters::default());
         let session = AuthSession::new(identity).in_account(self.account);
-        let autocreate = self.autocreate.unwrap_or(!session.has_access_key());
         let pool = HttpPool::new(self.connector.clone(), session.chunk_server_bearer());
         let servers = Arc::new(ChunkClient::new(pool));
         let metadata = MetadataRpc::new(
@@ -369,7 +368,8 @@ impl ClientBuilder {
         let memory = self.memory.map_or_else(TransferMemory::process_wide, TransferMemory::new);
         let metadata = Arc::new(metadata);
         let names = Arc::default();
-        let (hashers, defaults) = (self.hashers, UploadDefaults { md5: self.md5, autocreate });
+        let hashers = self.hashers;
+        let defaults = UploadDefaults { md5: self.md5, autocreate: self.autocreate };
         let inner = ClientContext {
             metadata,
             chunk_servers: servers,

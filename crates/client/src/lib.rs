@@ -12,7 +12,7 @@
 //! use futures::TryStreamExt;
 //!
 //! # async fn example() -> Result<(), Error> {
-//! let client = Client::builder().credentials(&Credentials::from_env()?).autocreate(false).build()?;
+//! let client = Client::builder().credentials(&Credentials::from_env()?).build()?;
 //! let photos = client.container(&"acme".parse()?, &"photos".parse()?);
 //!
 //! let name = "2026/cat.jpg".parse()?;
@@ -32,9 +32,8 @@
 //! # }
 //! ```
 //!
-//! After a login with a password, an upload creates a missing container, even a misspelt one. To get
-//! [`Error::NoSuchContainer`] instead, as with an access key, add [`autocreate(false)`](PutObject::autocreate) to the
-//! upload or to the [client's builder](ClientBuilder::autocreate).
+//! An upload to a missing container fails with [`Error::NoSuchContainer`]. To create the container instead, add
+//! [`autocreate(true)`](PutObject::autocreate) to the upload or to the [client's builder](ClientBuilder::autocreate).
 //!
 //! A download returns the exact bytes or an error. A failed upload leaves no object, except after
 //! [`Error::Indeterminate`], when the caller must check. The variants of [`Error`] describe what a caller

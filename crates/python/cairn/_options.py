@@ -27,7 +27,7 @@ class PutOptions(TypedDict, total=False):
     size: int | None  # the number of bytes that a file object or an iterable must supply
     content_id: str | None
     append: bool
-    autocreate: bool  # create a missing container; the default, except with an access key
+    autocreate: bool  # create a missing container and its account; off by default
     if_absent: bool
     if_version: int | None
     write_timeout: float | None  # seconds for the cluster to accept each MiB, and to finish after the last

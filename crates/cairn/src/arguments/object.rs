@@ -445,8 +445,11 @@ pub struct LinkArgs {
     /// Fail if an object with this name already exists
     #[arg(long)]
     pub if_absent: bool,
-    /// Fail if the destination bucket does not exist, instead of creating it
+    /// Create the destination bucket if it does not exist, as `cairn bucket create BUCKET` does
     #[arg(long)]
+    pub create_bucket: bool,
+    /// Fail if the bucket does not exist (the default)
+    #[arg(long, hide = true, conflicts_with = "create_bucket")]
     pub no_autocreate: bool,
     /// Abort without creating the object if the operation takes longer than this
     #[arg(long, value_name = "TIME")]

@@ -85,8 +85,11 @@ pub struct PutArgs {
     /// Encrypt the data under this KMS key of the account
     #[arg(long, value_name = "NAME", conflicts_with = "append")]
     pub kms_key: Option<String>,
-    /// Fail if the bucket does not exist, instead of creating it
+    /// Create the bucket if it does not exist, as `cairn bucket create BUCKET` does
     #[arg(long)]
+    pub create_bucket: bool,
+    /// Fail if the bucket does not exist (the default)
+    #[arg(long, hide = true, conflicts_with = "create_bucket")]
     pub no_autocreate: bool,
     /// Abort without creating the object if the upload takes longer than this
     #[arg(long, value_name = "TIME", conflicts_with = "recursive")]

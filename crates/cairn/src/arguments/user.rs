@@ -50,7 +50,8 @@ policies and ACLs grant. The role service is like member, but its Swift token al
 service accounts.
 
 Examples:
-  cairn user create acme:alice --role writer
+  cairn user create default:alice --role writer
+  cairn user create acme:alice --role admin --create-account
   cairn user create acme:alice --role writer --out alice.toml
   cairn user create --account acme --user bob --role reader --password-file bob.txt
   pass show bob | cairn user create acme:bob --role reader --password-file -
@@ -72,6 +73,9 @@ To create a cluster's first operator, run this on a daemon's machine (adds an S3
         /// Succeed without a change if the file of --out already has this user's credentials
         #[arg(long, requires = "out")]
         if_missing: bool,
+        /// Create the user's account if it does not exist
+        #[arg(long)]
+        create_account: bool,
     },
     /// List all users, or those of one account
     #[command(after_help = "Example: cairn user list --account acme")]

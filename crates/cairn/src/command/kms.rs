@@ -2,7 +2,7 @@
 
 use crate::{
     arguments::{KmsAction, KmsCommand, KmsKeySelector},
-    command::common::{session, unused_account},
+    command::common::{missing, session},
     failure::usage,
     output::{Output, Table, printable, time},
 };
@@ -75,6 +75,7 @@ pub async fn run(command: KmsCommand, output: Output) -> anyhow::Result<()> {
     let (verb, key) = match command.action {
         KmsAction::List { owner } => {
             let keys = iam.kms_keys(owner.as_ref()).await?;
+            missing::check_account(client, owner.as_ref().filter(|_| keys.is_empty())).await?;
             return Ok(output.list(&Vec::from_iter(keys.iter().map(KmsKeyView::of)), table)?);
         }
         KmsAction::Create { key, vault } => {
@@ -83,7 +84,6 @@ pub async fn run(command: KmsCommand, output: Output) -> anyhow::Result<()> {
             key.vault = vault;
             add_version(&mut key);
             let stored = iam.put_kms_key(&key).await?;
-            unused_account::warn(client, Some(&key.account), output).await;
             if key.vault.is_some() {
                 output.note(VAULT_NOTE);
             }
@@ -110,7 +110,7 @@ pub async fn run(command: KmsCommand, output: Output) -> anyhow::Result<()> {
 
 fn parse_name(selector: &KmsKeySelector) -> anyhow::Result<(AccountName, &str)> {
     let no_account = || {
-        let (account, name) = (session::DEFAULT_ACCOUNT, printable(&selector.name));
+        let (account, name) = (model::DEFAULT_ACCOUNT, printable(&selector.name));
         usage!(
             "name the KMS key as ACCOUNT:NAME: in the account {account}, that is {account}:{name}"
         )

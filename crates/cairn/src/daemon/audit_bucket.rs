@@ -45,7 +45,8 @@ impl AuditBucket<'_> {
         let name = format!("{name}.jsonl").parse()?;
         let put = self.client.put_object(self.account, self.bucket, &name, lines);
         let put = if self.encrypts { put.encrypt() } else { put };
-        put.mime_type("application/x-ndjson").await?;
+        // The setting asks for this bucket.
+        put.autocreate(true).mime_type("application/x-ndjson").await?;
         Ok(())
     }
 

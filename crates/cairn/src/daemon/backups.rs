@@ -106,7 +106,7 @@ impl BackupWorker {
             &name,
             Source::stream(self.node.backup()?),
         );
-        let stored = put.policy(policy).as_chunks().await?;
+        let stored = put.autocreate(true).policy(policy).as_chunks().await?;
         tracing::info!(%name, bytes = stored.size, "stored a backup of the metadata");
         Ok(())
     }

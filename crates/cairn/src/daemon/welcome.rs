@@ -152,7 +152,8 @@ impl ReadyReport {
                 text.push_str(&format!("  export CAIRN_CREDENTIALS={credentials}\n"));
             }
             text.push_str(
-                "  cairn object put s3://photos/cat.jpg ./cat.jpg\n  \
+                "  cairn bucket create photos\n  \
+                 cairn object put s3://photos/cat.jpg ./cat.jpg\n  \
                  cairn object list s3://photos\n  \
                  cairn status\n",
             );

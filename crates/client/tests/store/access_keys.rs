@@ -9,7 +9,9 @@ fn key_pair(byte: u8) -> (AccessKeyId, SecretKey) {
 
 /// Creates an admin of an account, and a client that logs in as that user.
 async fn create_admin(daemon: &Client, name: &str) -> (UserName, Client) {
-    let (name, key) = (name.parse().unwrap(), UserKey::generate([1; 32]));
+    let name: UserName = name.parse().unwrap();
+    let key = UserKey::generate([1; 32]);
+    daemon.create_account(name.account().unwrap()).await.unwrap();
     daemon.users().create(&name, Role::Admin, &key).await.unwrap();
     let address = daemon.cluster().map().await.unwrap().nodes[0].address.clone();
     (name.clone(), Client::builder().seed(address).user(name, key).connect().await.unwrap())

@@ -110,8 +110,17 @@ impl StoreFixture {
         let name =
             UserName::new(role.is_of_account().then(|| account(account_name)), name).unwrap();
         let key = UserKey::generate([1; 32]);
+        if let Some(account) = name.account() {
+            self.client.create_account(account).await.unwrap();
+        }
         self.client.users().create(&name, role, &key).await.unwrap();
-        Client::builder().seed(&self.address).user(name, key).connect().await.unwrap()
+        Client::builder()
+            .autocreate(true)
+            .seed(&self.address)
+            .user(name, key)
+            .connect()
+            .await
+            .unwrap()
     }
 
     /// Raises the feature level to the highest.
@@ -226,7 +235,11 @@ impl StoreFixture {
         let heartbeats = server.run_heartbeats(directory, on_stop());
         work.push(tokio::spawn(async move { drop(heartbeats.await) }));
         let daemon = || {
-            Client::builder().seed(&address).access_key(key.clone()).connector(connector.clone())
+            Client::builder()
+                .autocreate(true)
+                .seed(&address)
+                .access_key(key.clone())
+                .connector(connector.clone())
         };
         let packer = packing.map(|config| {
             let packer = packer::Packer::attach(&node, daemon().build().unwrap(), config);

@@ -17,6 +17,7 @@ use std::{
 /// Creates an admin of the account `acme`.
 async fn application(cluster: &StoreFixture) -> ClientBuilder {
     let (user, key) = ("acme:app".parse().unwrap(), UserKey::generate([1; 32]));
+    cluster.client.create_account(&account("acme")).await.unwrap();
     cluster.client.users().create(&user, Role::Admin, &key).await.unwrap();
     Client::builder().user(user, key)
 }
@@ -24,7 +25,7 @@ async fn application(cluster: &StoreFixture) -> ClientBuilder {
 #[tokio::test]
 async fn every_call_names_a_missing_container() {
     let cluster = StoreFixture::start().await;
-    let builder = application(&cluster).await.seed(&cluster.address).autocreate(false);
+    let builder = application(&cluster).await.seed(&cluster.address);
     let client = builder.build().unwrap().traced("t".parse().unwrap());
     let (misspelt, name) = (client.container(&account("acme"), &container("stnoes")), object("o"));
     let errors = [

@@ -116,6 +116,7 @@ async fn a_condition_key_that_older_gateways_cannot_parse_needs_the_upgrade() {
     assert!(error.to_string().contains("need feature level 13"), "{error}");
 
     let cluster = cluster.upgrade().await;
+    cluster.client.create_account(&account("acme")).await.unwrap();
     cluster.client.iam().put(&policy).await.unwrap();
     cluster.stop().await;
 }
@@ -132,6 +133,7 @@ async fn every_field_is_stored() {
     (role.max_session_seconds, role.description) = (Some(7200), "d".into());
     let mut provider = new(Provider, "acme:sso.example:8443/realm");
     (provider.audiences, provider.thumbprints) = (vec!["a".into()], vec!["t".into()]);
+    cluster.client.create_account(&account("acme")).await.unwrap();
     let mut user = iam.create_user(&new(User, "acme:u")).await.unwrap();
     (user.groups, user.policies) = (["g".into()].into(), ["p".into()].into());
     (user.path, user.login_profile) = ("/team/".into(), Some(4));
@@ -160,6 +162,7 @@ async fn listings_span_pages_and_stay_in_their_account() {
     let mut names = Vec::from_iter((0..40).map(|n| format!("{}{n}", ["a", "B"][n % 2])));
     names.sort();
     let create = async |owner: &str, name: &str| {
+        cluster.client.create_account(&account(owner)).await?;
         iam.create_user(&new(User, &format!("{owner}:{name}"))).await?;
         iam.put(&new(Group, &format!("{owner}:{name}"))).await?;
         let mut key = KmsKey::new(account(owner), name);
@@ -191,6 +194,7 @@ async fn listings_span_pages_and_stay_in_their_account() {
 #[tokio::test]
 async fn a_gateway_that_acts_for_a_user_lifts_no_restriction_of_an_operator() {
     let cluster = StoreFixture::start().await;
+    cluster.client.create_account(&account("acme")).await.unwrap();
     cluster.client.iam().create_user(&new(User, "acme:u")).await.unwrap();
     let (keys, id) = (cluster.client.access_keys(), "KEY".parse().unwrap());
     let [user, other] = ["acme:u", "acme:v"].map(|name| name.parse().unwrap());

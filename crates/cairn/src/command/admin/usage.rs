@@ -53,8 +53,7 @@ pub async fn run(command: UsageCommand, output: Output) -> anyhow::Result<()> {
     let (client, account) = session::open_with_account(&scope, output).await?;
     let is_for_cluster = measure || (scope.account.is_none() && session::is_operator(&client));
     if !is_for_cluster {
-        let usage = client.account_usage(&account, limit).await;
-        let usage = usage.map_err(|error| session::advise_account_option(error, &account))?;
+        let usage = client.account_usage(&account, limit).await?;
         return Ok(output.show(&UsageView::new(&client, usage, None).await, UsageView::text)?);
     }
     let cluster = client.cluster();

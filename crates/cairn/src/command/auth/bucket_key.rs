@@ -3,14 +3,12 @@
 use super::user;
 use crate::{
     arguments::NewKey,
-    command::common::{input, session},
+    command::common::{input, missing},
     failure::usage,
     output::printable,
 };
 use client::{AccessQuestion, Client, Error, UserName};
-use model::{
-    AccountName, Action, ContainerName, Identity, IdentityName, Right, Subject, text::shell_word,
-};
+use model::{AccountName, Action, ContainerName, Identity, IdentityName, Right, Subject};
 use s3::access::{BucketAccess, bucket_key_policy};
 use serde_json::Value;
 
@@ -101,12 +99,14 @@ impl BucketKey {
     async fn check_buckets(&self, client: &Client) -> anyhow::Result<()> {
         let account = match self.user.account() {
             Some(account) => account.clone(),
-            None => session::DEFAULT_ACCOUNT.parse()?,
+            None => model::DEFAULT_ACCOUNT.parse()?,
         };
         for bucket in &self.buckets {
             match client.show_container(&account, bucket).await {
                 Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) => {
-                    return Err(missing_bucket(&account, bucket));
+                    let advice = missing::advice(client, &account, bucket).await;
+                    let message = format!("no such bucket: {bucket} in account {account}{advice}");
+                    return Err(model::Error::not_found(Subject::Container, message).into());
                 }
                 // A user who may only upload cannot look at the bucket.
                 Ok(_) | Err(Error::Denied(_)) => {}
@@ -179,13 +179,4 @@ fn application_user(account: AccountName, buckets: &[ContainerName]) -> anyhow::
     // S3's bucket names are ASCII.
     name.truncate(UserName::MAX_USER_BYTES);
     Ok(UserName::new(Some(account), &name)?)
-}
-
-fn missing_bucket(account: &AccountName, bucket: &ContainerName) -> anyhow::Error {
-    let message = format!(
-        "no such bucket: {bucket} in account {account}; create it with `cairn bucket create \
-         {bucket} -a {}`, or name the bucket's account with --account",
-        shell_word(account.as_str())
-    );
-    model::Error::not_found(Subject::Container, message).into()
 }

@@ -85,6 +85,12 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
         }
         KeyAction::List { user } => {
             let keys = client.access_keys().list_details(user.as_ref()).await?;
+            if keys.is_empty()
+                && let Some(user) = &user
+                && let Err(error @ client::Error::NotFound(_)) = client.users().show(user).await
+            {
+                return Err(error.into());
+            }
             let now = now_seconds(&client).await?;
             let views: Vec<_> = keys.iter().map(|key| AccessKeyView::of(key, now)).collect();
             output.list(&views, table)?;

@@ -4,23 +4,20 @@ use super::input;
 use crate::{
     arguments::{AccountArgs, ConnectionArgs, UserAccess},
     config::ClusterTls,
-    failure::{says_bucket, usage},
-    output::{Output, printable},
+    failure::usage,
+    output::Output,
     secret::password,
 };
 use client::{Client, Credentials};
-use model::{AccountName, ContainerId, Subject};
+use model::{AccountName, ContainerId};
 use std::{
-    ffi::{OsStr, OsString},
+    ffi::OsString,
     io,
     path::Path,
     time::{Duration, UNIX_EPOCH},
 };
 use tokio::{net::TcpStream, time::Instant};
 use transport::{PublicKey, Secret};
-
-/// The account of commands that specify none.
-pub const DEFAULT_ACCOUNT: &str = "default";
 
 const CREDENTIALS_VARIABLE: &str = "CAIRN_CREDENTIALS";
 
@@ -33,9 +30,6 @@ const SLOW_RESPONSE_NOTICE: Duration = Duration::from_secs(1);
 /// How long all addresses may refuse connections before a command gives up, unless the user set a timeout. A restarting
 /// server comes back within this time.
 const REFUSED_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How long an error waits for a look-up that only improves it. The account may be on an absent replica set.
-const HINT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The interval between connection probes.
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
@@ -136,7 +130,7 @@ pub fn usual_account(access: &ConnectionArgs) -> anyhow::Result<AccountName> {
     }
     match credentials(access).ok().and_then(|credentials| credentials.account().cloned()) {
         Some(account) => Ok(account),
-        None => Ok(DEFAULT_ACCOUNT.parse()?),
+        None => Ok(model::DEFAULT_ACCOUNT.parse()?),
     }
 }
 
@@ -249,39 +243,6 @@ async fn wait_until_all_refuse(addresses: &[String]) {
             return;
         }
     }
-}
-
-/// Words a `NoSuchContainer` error as the command line's scripts expect it, with the container's and the account's name.
-/// If the account is missing too, returns that error instead.
-pub async fn name_missing_container(
-    error: anyhow::Error,
-    client: &Client,
-    account: &AccountName,
-    container: &OsStr,
-) -> anyhow::Error {
-    let Some(client::Error::NoSuchContainer(_)) = error.downcast_ref() else { return error };
-    let lookup = client.until(Instant::now() + HINT_TIMEOUT).show_account(account).await;
-    if let Err(account_error @ client::Error::NoSuchAccount(_)) = lookup {
-        return advise_account_option(account_error, account).into();
-    }
-    let name = printable(&container.to_string_lossy());
-    let account = printable(account.as_str());
-    let mut message = format!("no such bucket: {name} in account {account}");
-    if !says_bucket() {
-        // Scripts written for earlier releases match these words.
-        message += " (in Swift's words, no container)";
-    }
-    anyhow::Error::new(model::Error::not_found(Subject::Container, message))
-}
-
-/// Adds a hint to the error for a missing default account, which the user has probably not chosen.
-pub fn advise_account_option(mut error: client::Error, account: &AccountName) -> client::Error {
-    if let client::Error::NoSuchAccount(missing) = &mut error
-        && account.as_str() == DEFAULT_ACCOUNT
-    {
-        missing.message += "; choose one with --account (`cairn account list` shows them)";
-    }
-    error
 }
 
 /// A client, with the addresses and the public key for new credentials of its cluster.

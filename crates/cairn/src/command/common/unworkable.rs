@@ -33,7 +33,7 @@ pub fn warn_of_name(container: &ContainerName, output: Output) {
     }
 }
 
-/// A bucket that a command may create on its way. The name may be mistyped, or one that S3 does not allow.
+/// A bucket that `--create-bucket` may create. The name may be one that S3 does not allow.
 pub struct NewBucket(AccountName, ContainerName);
 
 impl NewBucket {

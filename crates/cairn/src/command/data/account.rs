@@ -6,7 +6,7 @@ use crate::{
     arguments::{AccountAction, AccountCommand},
     command::common::{
         batch::{BatchResults, merge_output_error},
-        input, session, swift_properties, unworkable,
+        input, missing, session, swift_properties, unworkable,
     },
     config::ByteSize,
     failure::{Exit, usage},
@@ -155,6 +155,9 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                 ));
             }
             let account = input::account(&account)?;
+            missing::check_account(&client, Some(&account))
+                .await
+                .map_err(|error| advise_creation(error, &account))?;
             if let Some(suspended) = suspended {
                 let before = LocalChanges::read(&client).await;
                 client.set_account_suspended(&account, suspended).await?;
@@ -162,12 +165,6 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
             }
             if inherit_grants {
                 client.inherit_grants(&account).await?;
-            }
-            if suspended.is_some() || inherit_grants {
-                // An account that only has users would not be listed or shown.
-                if let Err(client::Error::NoSuchAccount(_)) = client.show_account(&account).await {
-                    client.create_account(&account).await?;
-                }
             }
             let sets_quota = has_quota(&properties);
             if has_properties {
@@ -221,12 +218,11 @@ async fn set_properties(
 ) -> Result<(), client::Error> {
     let mut update = client.update_account(account);
     if replace {
-        let current =
-            client.show_account(account).await.map_err(|error| advise_creation(error, account))?;
+        let current = client.show_account(account).await?;
         let keys = swift_properties::user_keys(&current.properties);
         update = keys.fold(update, |update, key| update.remove(key));
     }
-    update.set_all(properties).await.map_err(|error| advise_creation(error, account))
+    update.set_all(properties).await
 }
 
 /// Creates an account, and returns whether it is new.
@@ -279,12 +275,12 @@ fn with_quota(pairs: &[OsString], quota: Option<ByteSize>) -> anyhow::Result<Pro
     Ok(properties)
 }
 
-/// Adds a hint to the error for a missing account: users expect that creating a user creates its account.
+/// Adds the remedy to the error for a missing account.
 fn advise_creation(error: client::Error, account: &AccountName) -> client::Error {
     match error {
         client::Error::NoSuchAccount(mut error) => {
             error.message.push_str(&format!(
-                "; create it with `cairn account create {}` (creating a user does not create its account)",
+                "; create it with `cairn account create {}`",
                 model::text::shell_word(account.as_str())
             ));
             client::Error::NoSuchAccount(error)

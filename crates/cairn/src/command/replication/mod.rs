@@ -11,7 +11,7 @@ mod status;
 mod verify;
 mod view;
 
-use super::common::{input, session};
+use super::common::{input, missing, session};
 use crate::{
     arguments::{ReplicationAction, ReplicationCommand},
     failure::{Exit, usage},
@@ -47,8 +47,7 @@ pub async fn run(command: ReplicationCommand, output: Output) -> anyhow::Result<
     };
     match dispatch(&bucket, action).await {
         Err(error) => {
-            Err(session::name_missing_container(error, &bucket.client, &bucket.account, &argument)
-                .await)
+            Err(missing::name_container(error, &bucket.client, &bucket.account, &argument).await)
         }
         exit => exit,
     }

@@ -216,7 +216,7 @@ impl ObjectRewind<'_> {
         let (Container { account, name: container, .. }, entry) = (self.container, &earlier.entry);
         let link = self.client.link_object(account, container, &entry.name).version(entry.version);
         let link = link.to(account, container, &entry.name).protection(protection(&earlier));
-        let link = link.delete_at(entry.delete_at).autocreate(false).keep_versions();
+        let link = link.delete_at(entry.delete_at).keep_versions();
         match link.condition(condition.clone()).await {
             Err(error) if needs_encryption(&error) => self.encrypt(earlier, condition).await,
             Err(Error::Denied(mut error)) if earlier.grants.is_some() || entry.owner.is_some() => {
@@ -242,7 +242,7 @@ impl ObjectRewind<'_> {
         if let Some(seconds) = entry.delete_at {
             put = put.delete_at(seconds);
         }
-        put.autocreate(false).as_version().condition(condition).await.map(drop)
+        put.as_version().condition(condition).await.map(drop)
     }
 }
 

@@ -131,7 +131,10 @@ async fn interrupted<C: IntoFuture>(
     call: impl FnOnce(InContainer) -> C,
 ) -> C::Output {
     let gate = ChunkGate::default();
-    let builder = Client::builder().seed(&cluster.address).access_key(secret().keys().daemon);
+    let builder = Client::builder()
+        .autocreate(true)
+        .seed(&cluster.address)
+        .access_key(secret().keys().daemon);
     let client = builder.connector(Arc::new(gate.clone())).connect().await.unwrap();
     let conversion = async {
         gate.reached.cancelled().await;

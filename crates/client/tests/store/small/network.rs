@@ -31,7 +31,10 @@ type HeldRequest = (Vec<u8>, BoxIo);
 
 impl LossyNetwork {
     pub async fn client(&self, cluster: &StoreFixture) -> Client {
-        let builder = Client::builder().seed(&cluster.address).access_key(secret().keys().daemon);
+        let builder = Client::builder()
+            .autocreate(true)
+            .seed(&cluster.address)
+            .access_key(secret().keys().daemon);
         builder.connector(Arc::new(self.clone())).connect().await.unwrap()
     }
 

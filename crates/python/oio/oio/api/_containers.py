@@ -1,6 +1,7 @@
 """The methods for containers."""
 
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
 import cairn
@@ -111,6 +112,9 @@ class Containers(Calls):
         """Creates a frozen container with the same objects."""
         with self._container(account, container, kwargs) as bucket:
             self._warn_of_others({"batch": None if batch == 100 else batch}, ())
+            # As in OpenIO, the snapshot creates its account.
+            with suppress(cairn.Denied):
+                self._client.account(dst_account).create()
             bucket.snapshot(container_handle(self._client, dst_account, dst_container))
 
     def resolve_cid(self, cid: str, **kwargs: Any) -> tuple[str, str]:

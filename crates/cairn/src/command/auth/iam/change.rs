@@ -3,7 +3,7 @@
 use super::{lookup, view};
 use crate::{
     arguments::{AttachmentArgs, LimitArgs, RoleArgs},
-    command::{auth::key::read_policy_file, common::unused_account},
+    command::auth::key::read_policy_file,
     failure::usage,
     identity::register_provider,
     output::Output,
@@ -21,7 +21,6 @@ pub async fn group(
 ) -> Result<()> {
     let group = with_attachments(client, IdentityKind::Group, &args, is_new).await?;
     let stored = client.iam().put(&group).await?;
-    unused_account::warn(client, stored.name.account.as_ref(), output).await;
     view::written(&stored, is_new, output)
 }
 
@@ -76,7 +75,6 @@ pub async fn role(client: &Client, args: RoleArgs, is_new: bool, output: Output)
             output.note("note: without --claim, everybody who gets a token for this audience can assume the role");
         }
     }
-    unused_account::warn(client, stored.name.account.as_ref(), output).await;
     view::written(&stored, is_new, output)
 }
 

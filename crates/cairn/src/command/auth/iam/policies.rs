@@ -2,11 +2,8 @@
 
 use super::view;
 use crate::{
-    arguments::IdentityArg,
-    command::{auth::key::read_policy_file, common::unused_account},
-    failure::usage,
-    identity::now_micros,
-    output::Output,
+    arguments::IdentityArg, command::auth::key::read_policy_file, failure::usage,
+    identity::now_micros, output::Output,
 };
 use anyhow::Result;
 use client::Client;
@@ -25,7 +22,6 @@ pub async fn put(
     let document = read_policy_file(file).await?;
     Policy::check_identity(&document).map_err(|error| usage!("{}", error.message))?;
     let (stored, is_new) = store(client, name, &document).await?;
-    unused_account::warn(client, stored.name.account.as_ref(), output).await;
     view::written(&stored, is_new, output)
 }
 
@@ -76,7 +72,6 @@ pub async fn import(
         "attach {rules} to every user who gets these policies; without it, `s3:*` and `s3:Put*` also allow \
          public ACLs, websites and CORS: cairn iam user set {account}:USER --attach {rules}"
     ));
-    unused_account::warn(client, Some(&account), output).await;
     let json = serde_json::json!({"imported": imported, "skipped": skipped, "notes": notes});
     Ok(output.show(&json, |_| {
         let imported = imported.iter().map(|name| format!("imported policy {account}:{name}\n"));

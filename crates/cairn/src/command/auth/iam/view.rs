@@ -3,6 +3,7 @@
 use super::lookup;
 use crate::{
     arguments::{AccountFilter, IdentityArg},
+    command::common::missing,
     identity::limits_text,
     output::{Output, Table},
 };
@@ -21,7 +22,8 @@ pub async fn list(
     filter: AccountFilter,
     output: Output,
 ) -> Result<()> {
-    let (iam, mut accounts) = (client.iam(), vec![filter.account]);
+    let iam = client.iam();
+    let mut accounts = vec![filter.account.clone()];
     if accounts == [None] {
         // The first call logs in.
         client.cluster().cached_map().await?;
@@ -37,6 +39,7 @@ pub async fn list(
             views.push(to_json(&identity));
         }
     }
+    missing::check_account(client, filter.account.as_ref().filter(|_| views.is_empty())).await?;
     output.list(&views, |_| table.render())?;
     if kind == IdentityKind::Policy {
         output.note(&format!("built in: {}", BUILT_IN_POLICIES.map(|(name, _)| name).join(", ")));

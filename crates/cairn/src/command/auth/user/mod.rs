@@ -5,7 +5,7 @@ pub mod key;
 use crate::command::common::local_changes::LocalChanges;
 use crate::{
     arguments::{ConnectionArgs, UserAction, UserCommand, UserSelector},
-    command::common::{input, session},
+    command::common::{input, missing, session},
     credentials,
     failure::{chain, usage},
     output::{Output, Table, printable, time},
@@ -83,7 +83,7 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
     let before =
         if is_change { LocalChanges::read(&client).await } else { LocalChanges::default() };
     match command.action {
-        UserAction::Create { selector, role, key, out, if_missing } => {
+        UserAction::Create { selector, role, key, out, if_missing, create_account } => {
             let name = parse_user_name(&selector)?;
             name.check_role(role)?;
             let has_user = |file| Credentials::read(file).is_ok_and(|read| *read.user() == name);
@@ -94,6 +94,9 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
                 check_is_new(file)?;
             }
             let supplied = key::read(key, &name, output).await?;
+            if create_account && let Some(account) = name.account() {
+                client.create_account(account).await?;
+            }
             let key = supplied.clone().unwrap_or_else(|| UserKey::generate(rand::random()));
             if let Some(file) = &out {
                 let addresses = with_members(&client, addresses).await?;
@@ -119,6 +122,7 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
         UserAction::List { account } => {
             let account = account.as_deref().map(input::account).transpose()?;
             let users = users.list_details(account.as_ref()).await?;
+            missing::check_account(&client, account.as_ref().filter(|_| users.is_empty())).await?;
             let views: Vec<_> = users.iter().map(UserView::of).collect();
             output.list(&views, table)?;
         }

@@ -2,7 +2,9 @@
 
 use crate::{
     arguments::{ContainerAction, SnapshotArgs},
-    command::common::{batch::BatchResults, confirm, input, session, swift_properties, unworkable},
+    command::common::{
+        batch::BatchResults, confirm, input, missing, session, swift_properties, unworkable,
+    },
     failure::Exit,
     output::{Output, printable, words},
 };
@@ -124,7 +126,7 @@ impl MaintenanceContext<'_> {
         error: client::Error,
         argument: &OsStr,
     ) -> anyhow::Error {
-        session::name_missing_container(error.into(), self.client, self.account, argument).await
+        missing::name_container(error.into(), self.client, self.account, argument).await
     }
 
     async fn report_removed(

@@ -14,7 +14,7 @@ use crate::{
         encryption::DefaultEncryption,
         input,
         jobs::JobTotals,
-        listing, locks, session,
+        listing, locks, missing, session,
     },
     failure::{Exit, usage},
     output::{Output, printable, time, words},
@@ -92,13 +92,20 @@ pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Ex
         account =
             session::resolve_container_ids(&client, &account, action.containers_mut()).await?;
     }
+    if let ContainerAction::Create { containers, .. } = &action
+        && scope.account.is_none()
+    {
+        for name in input::parse_all(containers, input::container)? {
+            missing::check_name_is_free(&client, &account, &name).await?;
+        }
+    }
     let only_bucket = match action.containers_mut() {
         [name] => Some(name.clone()),
         _ => None,
     };
     match (Box::pin(run_action(&client, &account, action, output)).await, only_bucket) {
         (Err(error), Some(name)) => {
-            Err(session::name_missing_container(error, &client, &account, &name).await)
+            Err(missing::name_container(error, &client, &account, &name).await)
         }
         (result, _) => result,
     }
@@ -128,13 +135,9 @@ async fn run_action(
             let mut batch = BatchResults::new(output, names.len());
             for (container, argument) in names.iter().zip(&containers) {
                 batch.record(match client.delete_container(account, container).await {
-                    Err(error) => Err(session::name_missing_container(
-                        error.into(),
-                        client,
-                        account,
-                        argument,
-                    )
-                    .await),
+                    Err(error) => {
+                        Err(missing::name_container(error.into(), client, account, argument).await)
+                    }
                     Ok(()) => {
                         let (account, container) = (account.as_str(), container.as_str());
                         let view = DeletedContainerView { account, container, deleted: true };
@@ -195,7 +198,7 @@ async fn list(
         if let Some(next) = next {
             page = page.resume(next);
         }
-        let page = page.await.map_err(|error| session::advise_account_option(error, account))?;
+        let page = page.await?;
         let page = pager.advance(page);
         listing::show(
             output,

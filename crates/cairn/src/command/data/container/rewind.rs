@@ -2,7 +2,7 @@
 
 use crate::{
     arguments::RewindArgs,
-    command::common::{input, session, timestamp::parse_past},
+    command::common::{input, missing, timestamp::parse_past},
     daemon::shell_quote,
     failure::Exit,
     identity::now_micros,
@@ -66,7 +66,7 @@ pub async fn run(
         }
         Err(error) => {
             let (error, name) = (error.into(), &args.container);
-            return Err(session::name_missing_container(error, client, account, name).await);
+            return Err(missing::name_container(error, client, account, name).await);
         }
     };
     output.show(&report, |report| text(report, &command, began.is_some()))?;

@@ -3,6 +3,7 @@
 use super::show;
 use crate::{
     arguments::{ContainerChange, ContainerRemoval, ContainerSettings},
+    command::common::missing,
     command::{
         common::{batch::BatchResults, input, locks, swift_properties, unworkable},
         data::account::creation_text,
@@ -134,9 +135,13 @@ pub async fn create(
         };
         Ok(output.show(&view, |view| creation_text("bucket", view.container, view.created))?)
     };
+    let is_new_account = !output.json && missing::is_account_missing(client, account).await;
     let mut batch = BatchResults::new(output, containers.len());
     for container in &containers {
         batch.record(create_one(container).await)?;
+    }
+    if is_new_account && client.show_account(account).await.is_ok() {
+        output.note(&format!("created account {account}"));
     }
     if lock.is_some() {
         warn_if_single_clock(client, output).await;

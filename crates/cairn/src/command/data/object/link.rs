@@ -3,7 +3,7 @@
 use super::ObjectContext;
 use crate::{
     arguments::LinkArgs,
-    command::common::{input, locks, session, swift_properties},
+    command::common::{input, locks, missing, swift_properties},
     output::{printable, words},
 };
 use client::Linked;
@@ -60,7 +60,7 @@ pub async fn run(context: &ObjectContext, args: LinkArgs) -> anyhow::Result<()> 
         if let Some(version) = version {
             source = source.version(version);
         }
-        let mut link = source.to(to, &to_container, &to_object).autocreate(!args.no_autocreate);
+        let mut link = source.to(to, &to_container, &to_object).autocreate(args.create_bucket);
         if args.replace {
             link = link
                 .replace_properties(swift_properties::replace_user_properties(&object, properties));
@@ -87,13 +87,7 @@ pub async fn run(context: &ObjectContext, args: LinkArgs) -> anyhow::Result<()> 
                 Ok(_) => (&to_account, &args.to_container),
                 Err(_) => (&context.account, &args.container),
             };
-            return Err(session::name_missing_container(
-                error.into(),
-                &context.client,
-                account,
-                name,
-            )
-            .await);
+            return Err(missing::name_container(error.into(), &context.client, account, name).await);
         }
         Err(error) => return Err(error.into()),
     };

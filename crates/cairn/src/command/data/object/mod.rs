@@ -25,7 +25,7 @@ mod view;
 
 use crate::{
     arguments::{DeleteArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand},
-    command::common::{encryption, input, session, unworkable::NewBucket},
+    command::common::{encryption, input, missing, session, unworkable::NewBucket},
     failure::{Exit, usage},
     output::{Output, printable},
 };
@@ -73,7 +73,7 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
     if content && let Err(error) = context.resolve_content_id(&mut action).await {
         return Err(context.name_missing_container(error, &container).await);
     }
-    let new_bucket = context.new_bucket(&action).await;
+    let new_bucket = context.new_bucket(&action, scope.account.is_some()).await?;
     let result = match action {
         ObjectAction::Put(args) if args.tree.recursive => tree::up(&context, args).await,
         ObjectAction::Get(args) if args.tree.recursive => tree::down(&context, args).await,
@@ -138,21 +138,29 @@ impl ObjectContext {
         error: anyhow::Error,
         container: &OsStr,
     ) -> anyhow::Error {
-        session::name_missing_container(error, &self.client, &self.account, container).await
+        missing::name_container(error, &self.client, &self.account, container).await
     }
 
-    /// The bucket that the action would create. `--json` does not report it.
-    async fn new_bucket(&self, action: &ObjectAction) -> Option<NewBucket> {
-        let (account, name) = match action {
-            _ if self.output.json => return None,
-            ObjectAction::Put(args) if !args.no_autocreate => (None, &args.container),
-            ObjectAction::Link(args) if !args.no_autocreate => {
+    /// The bucket that `--create-bucket` would create. Unless its account was named, no other account may have its name.
+    async fn new_bucket(
+        &self,
+        action: &ObjectAction,
+        is_account_named: bool,
+    ) -> anyhow::Result<Option<NewBucket>> {
+        let (to_account, name) = match action {
+            ObjectAction::Put(args) if args.create_bucket => (None, &args.container),
+            ObjectAction::Link(args) if args.create_bucket => {
                 (args.to_account.as_deref(), &args.to_container)
             }
-            _ => return None,
+            _ => return Ok(None),
         };
-        let account = account.map_or(Ok(self.account.clone()), input::account).ok()?;
-        NewBucket::if_missing(&self.client, account, input::container(name).ok()?).await
+        let account = to_account.map_or(Ok(self.account.clone()), input::account)?;
+        let name = input::container(name)?;
+        let bucket = NewBucket::if_missing(&self.client, account.clone(), name.clone()).await;
+        if bucket.is_some() && !is_account_named && to_account.is_none() {
+            missing::check_name_is_free(&self.client, &account, &name).await?;
+        }
+        Ok(bucket)
     }
 
     /// Fetches the metadata of the given version of an object, or of its current version.

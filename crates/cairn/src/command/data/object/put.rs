@@ -65,7 +65,7 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         false => client.put_object(account, &container, &object, source),
     };
     let put = put.properties(properties).mime_type(mime_type);
-    let mut put = put.autocreate(!args.no_autocreate).md5(!args.no_md5);
+    let mut put = put.autocreate(args.create_bucket).md5(!args.no_md5);
     if let Some(policy) = policy {
         put = put.policy(policy);
     }

@@ -85,7 +85,7 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         encrypt: args.encrypt,
         kms_key: args.kms_key,
         kms_key_number: OnceLock::new(),
-        autocreate: !args.no_autocreate,
+        autocreate: args.create_bucket,
         checksum: args.tree.checksum,
         follow_links: args.follow_links,
     });
