@@ -4,10 +4,11 @@
 #   docker compose --file deploy/compose.yaml up --build --detach --wait
 #   docker compose --file deploy/compose.yaml run --rm cli cluster status
 #   docker compose --file deploy/compose.yaml run --rm cli console    # prints a login URL
+#   docker compose --file deploy/compose.yaml run --rm cli bucket create photos
 #   docker compose --file deploy/compose.yaml run --rm --volume "$PWD:/here:ro" cli \
 #       object put photos cat.jpg /here/cat.jpg
-#   docker compose --file deploy/compose.yaml run --rm cli user create demo:me --role admin
-#   docker compose --file deploy/compose.yaml run --rm cli key create demo:me
+#   docker compose --file deploy/compose.yaml run --rm cli user create default:me --role admin
+#   docker compose --file deploy/compose.yaml run --rm cli key create default:me
 #
 # The last two commands create a user, who can log in to Swift at http://localhost:8080/auth/v1.0,
 # and an access key for S3 at http://localhost:9000.
