@@ -77,6 +77,7 @@ def start_cairn(stack: contextlib.ExitStack, root: Path, machines: int, options:
     urls = [daemon.ready()["s3"] for daemon in daemons]
     store.cli("member", "list", "--voters", str(machines), "--wait", "2m")
     store.wait_until_healthy()
+    store.cli("account", "create", "bench")
     store.cli("user", "create", "bench:admin", "--role", "admin")
     key = store.cli("key", "create", "bench:admin")
 

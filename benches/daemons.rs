@@ -84,7 +84,7 @@ impl Cluster {
     pub async fn client(&self) -> anyhow::Result<Client> {
         let builder =
             Client::builder().seed(&self.meta_address).access_key(self.secret.access_key());
-        Ok(builder.connector(self.secret.connector()).connect().await?)
+        Ok(builder.autocreate(true).connector(self.secret.connector()).connect().await?)
     }
 
     pub fn chunk_pid(&self) -> u32 {

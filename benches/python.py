@@ -46,6 +46,7 @@ def cost(command: list[str], directory: str, environment: dict[str, str]) -> tup
 def measure(binary: str, credentials: str, directory: str, rounds: int) -> None:
     Path(directory, "in").write_bytes(os.urandom(SIZE))
     environment = os.environ | {"CAIRN_CREDENTIALS": credentials, "CAIRN_ACCOUNT": "bench"}
+    cost([binary, "bucket", "create", "box"], directory, environment)
     process, call = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
     for _ in range(rounds):
         for floor, statements in ROWS.items():

@@ -82,6 +82,7 @@ impl BenchCluster {
             servers.push((volume, Daemon::start(&mut command)?));
         }
         let client = Client::builder()
+            .autocreate(true)
             .seed(&address(&meta)?)
             .access_key(secret.access_key())
             .connector(secret.connector())

@@ -93,7 +93,16 @@ fn console_accepts(server: &mut Daemon, user: &str, key: &str) -> bool {
 }
 
 fn put_object(scene: &Scene, store: &Store, bucket: &str) {
-    store.cli(&["object", "put", bucket, "a", scene.file("a", b"hello").to_str().unwrap()]).ok();
+    store
+        .cli(&[
+            "object",
+            "put",
+            "--create-bucket",
+            bucket,
+            "a",
+            scene.file("a", b"hello").to_str().unwrap(),
+        ])
+        .ok();
 }
 
 #[test]

@@ -29,7 +29,10 @@ fn check_status(cluster: &TestCluster) -> CliOutput {
 fn put(cluster: &TestCluster, scene: &Scene, object: &str, policy: &str) -> Vec<(PathBuf, String)> {
     let file = scene.file("from", &seeded_bytes(3, 300_000));
     let file = file.to_str().unwrap();
-    cluster.store.cli(&["object", "put", "c", object, file, "--policy", policy]).ok();
+    cluster
+        .store
+        .cli(&["object", "put", "--create-bucket", "c", object, file, "--policy", policy])
+        .ok();
     let located = cluster.store.cli(&["object", "locate", "c", object, "--json"]).json();
     let volumes = cluster.all_volumes();
     let locate = |chunk: &Value| {

@@ -17,7 +17,8 @@ const PIECE_BYTES: usize = 250_000;
 
 /// Starts an `EC63` upload from a pipe, and returns once `volume` is writing its chunk.
 fn begin_upload(cluster: &TestCluster, object: &str, bytes: &[u8], volume: &Path) -> Child {
-    let arguments = ["object", "put", "c", object, "-", "--policy", "EC63", "--json"];
+    let arguments =
+        ["object", "put", "--create-bucket", "c", object, "-", "--policy", "EC63", "--json"];
     let mut put = cluster.store.spawn(&arguments);
     put.stdin.as_mut().unwrap().write_all(&bytes[..BYTES_BEFORE_FAILURE]).unwrap();
     let tmp = volume.join("tmp");
@@ -111,7 +112,16 @@ fn upload_that_loses_its_quorum_fails_and_keeps_the_old_object() {
     let scene = Scene::new();
     let mut cluster = TestCluster::without_packs(&scene, 1, &[5, 4]);
     let before = scene.file("before", b"what was there");
-    let arguments = ["object", "put", "c", "o", before.to_str().unwrap(), "--policy", "EC63"];
+    let arguments = [
+        "object",
+        "put",
+        "--create-bucket",
+        "c",
+        "o",
+        before.to_str().unwrap(),
+        "--policy",
+        "EC63",
+    ];
     cluster.store.cli(&arguments).ok();
     let bytes = seeded_bytes(6, 12_000_000);
     let volume = cluster.volumes(1).remove(0);
@@ -143,7 +153,10 @@ fn flipped_bit_is_detected_and_reads_stay_correct() {
     let bytes = seeded_bytes(7, 2_000_000);
     let file = scene.file("from", &bytes);
     let file = file.to_str().unwrap();
-    cluster.store.cli(&["object", "put", "c", "o", file, "--policy", "EC63"]).ok();
+    cluster
+        .store
+        .cli(&["object", "put", "--create-bucket", "c", "o", file, "--policy", "EC63"])
+        .ok();
     assert_eq!(cluster.store.status()["repairs_queued"], 0);
     let located = cluster.store.cli(&["object", "locate", "c", "o", "--json"]).json();
     // Corrupt a data chunk, and a parity chunk, which a healthy read does not touch.

@@ -41,7 +41,9 @@ fn hung_disk_is_reported_and_gets_no_chunks_until_it_responds() {
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
     let bytes = seeded_bytes(1, 300_000);
     let file = scene.file("from", &bytes).display().to_string();
-    let put = |object: &str| store.cli(&["object", "put", "stones", object, &file]).ok();
+    let put = |object: &str| {
+        store.cli(&["object", "put", "--create-bucket", "stones", object, &file]).ok()
+    };
     let volume = read_volume_id(&hanging).0;
     put("before");
     assert!(chunk_volumes(&store, "before").contains(&volume.into()));
@@ -144,7 +146,8 @@ fn full_cluster_is_reported_and_accepts_writes_soon_after_deletes() {
     let file = scene.file("from", &bytes).display().to_string();
     let is_intact =
         |object: &str| store.cli(&["object", "get", "stones", object, "-"]).ok().stdout == bytes;
-    let put = |object: &str| store.cli(&["object", "put", "stones", object, &file]);
+    let put =
+        |object: &str| store.cli(&["object", "put", "--create-bucket", "stones", object, &file]);
     let mut stored = Vec::new();
     let rejected = loop {
         let object = stored.len().to_string();
@@ -191,7 +194,7 @@ fn a_server_starts_reads_and_deletes_on_a_disk_without_inodes_or_bytes() {
     let store = Store { credentials: data.join("credentials.toml") };
     let bytes = seeded_bytes(1, 300_000);
     let file = scene.file("from", &bytes).display().to_string();
-    let put = || store.cli(&["object", "put", "stones", "o", &file]);
+    let put = || store.cli(&["object", "put", "--create-bucket", "stones", "o", &file]);
     let mut server = scene.daemon("server", &arguments);
     let volume = volumes_of(&server.ready()).remove(0);
     for (words, filler_bytes) in [("inodes", 0), ("its reserve is 64 MiB", 1 << 20)] {
@@ -231,7 +234,7 @@ fn another_program_that_fills_the_metadata_disk_blocks_uploads_and_loses_no_obje
     let store = Store { credentials: cluster.store.credentials.clone() };
     let objects = NumberedObject::store(&scene, &store.client(TIMEOUT), 0..6);
     let file = scene.file("from", b"more").display().to_string();
-    let put = || store.cli(&["object", "put", "stones", "o", &file]);
+    let put = || store.cli(&["object", "put", "--create-bucket", "stones", "o", &file]);
     let filler = mount.path().join("filler");
     let fill_but_for = |bytes: u64| {
         let stat = rustix::fs::statvfs(mount.path()).unwrap();

@@ -21,7 +21,7 @@ fn start_sleeping(scene: &Scene, last_volume: &Path) -> (Daemon, Store) {
     let mut server = scene.daemon("server", &arguments);
     let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
     let file = scene.file("from", &seeded_bytes(1, 300_000)).display().to_string();
-    store.cli(&["object", "put", "stones", "before", &file]).ok();
+    store.cli(&["object", "put", "--create-bucket", "stones", "before", &file]).ok();
     eventually("all volumes sleep, although health is polled", TIMEOUT, || {
         let health = store.cli(&["cluster", "health", "--json"]).json();
         let warnings = health["warnings"].as_array().unwrap();

@@ -66,7 +66,8 @@ fn objects_of_every_size_survive_the_loss_of_three_volumes() {
     let large = seeded_bytes(300, LARGE);
     let file = scene.file("large", &large);
     let file = file.to_str().unwrap();
-    let arguments = ["object", "put", "shapes", "large", file, "--policy", "EC63", "--json"];
+    let arguments =
+        ["object", "put", "--create-bucket", "shapes", "large", file, "--policy", "EC63", "--json"];
     let stored = cluster.store.cli(&arguments).json();
     assert_eq!((&stored["size"], &stored["dropped"]), (&LARGE.into(), &0.into()));
     std::fs::remove_file(file).unwrap();

@@ -46,6 +46,7 @@ fn file_upload_and_download_are_atomic() {
     let copy = out.join("copy");
     std::fs::write(&copy, "before").unwrap();
     scene.run(async {
+        photos.create_container().await.unwrap();
         let missing = Source::file(scene.path("none")).await.unwrap_err();
         let reason = std::error::Error::source(&missing).unwrap().to_string();
         assert!(reason.contains("none: "), "{reason}");
@@ -128,7 +129,8 @@ fn listings_of_any_length_are_streams() {
         for account in &accounts {
             client.create_account(account).await.unwrap();
         }
-        accounts.push(account);
+        accounts.extend([account, "default".parse().unwrap()]);
+        accounts.dedup();
         let listed: Vec<_> = client.all_accounts().try_collect().await.unwrap();
         assert_eq!(listed, accounts);
         assert_eq!(client.list_accounts().await.unwrap(), accounts);
@@ -144,7 +146,7 @@ fn errors_distinguish_a_frozen_container_from_a_non_empty_one() {
     let scene = Scene::new();
     let (_server, store, _) = start(&scene);
     let credentials = Credentials::read(&store.credentials).unwrap();
-    let builder = Client::builder().credentials(&credentials).md5(true).autocreate(false);
+    let builder = Client::builder().credentials(&credentials).md5(true);
     let client = builder.build().unwrap();
     let (account, container, object) = names("c", "o");
     let in_container = client.container(&account, &container);
@@ -200,6 +202,7 @@ fn a_request_is_found_in_the_logs_of_servers_by_its_trace_id() {
     let (account, container, object) = names("c", "o");
     let traced_client = client.traced("order-7".parse().unwrap());
     scene.run(async {
+        client.create_container(&account, &container).await.unwrap();
         let put =
             traced_client.put_object(&account, &container, &object, seeded_bytes(1, CHUNKED_BYTES));
         put.policy("TWOCOPIES".parse().unwrap()).await.unwrap();

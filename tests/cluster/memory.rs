@@ -24,7 +24,8 @@ fn client_transfers_1_gib_within_128_mib_of_memory() {
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
 
-    let put = ["object", "put", "large", "object", "-", "--policy", "EC42", "--json"];
+    let put =
+        ["object", "put", "--create-bucket", "large", "object", "-", "--policy", "EC42", "--json"];
     let mut upload = spawn_with_memory_limit(&store.credentials, &put, LIMIT_BYTES);
     let mut input = upload.stdin.take().unwrap();
     let peak = PeakMemory::of(&upload);

@@ -48,7 +48,10 @@ fn daemons_serve_health_and_metrics_and_exit_on_sigterm() {
     let mut cluster = TestCluster::start(&scene, 3, &[2, 1]);
     let bytes = scene.file("some", &[7; CHUNKED_BYTES]);
     let file_path = bytes.to_str().unwrap();
-    cluster.store.cli(&["object", "put", "c", "o", file_path, "--policy", "THREECOPIES"]).ok();
+    cluster
+        .store
+        .cli(&["object", "put", "--create-bucket", "c", "o", file_path, "--policy", "THREECOPIES"])
+        .ok();
     for daemon_id in cluster.daemon_ids() {
         let address = cluster.address(daemon_id);
         assert_eq!(get(address, "/health/live").0, 200, "{daemon_id:?}");

@@ -41,7 +41,7 @@ fn assert_binary_works(scene: &Scene, name: &str, binary: &Path) {
     };
     cli(&["cluster", "status", "--wait", "60s"]);
     let file = scene.file("text", b"some text");
-    cli(&["object", "put", "box", "text", file.to_str().unwrap()]);
+    cli(&["object", "put", "--create-bucket", "box", "text", file.to_str().unwrap()]);
     assert_eq!(cli(&["object", "get", "box", "text", "-"]).stdout, b"some text");
     assert_eq!(server.stop().code(), Some(0));
 }

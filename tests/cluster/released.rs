@@ -98,6 +98,9 @@ fn play(flags: &[&str], other_values: &[&str]) {
     let binaries = Path::new(env!("CARGO_BIN_EXE_cairn")).parent().unwrap();
     let path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
     let run = |command: &str| -> Vec<Value> {
+        // The first release created missing buckets unasked.
+        let command = command.replace("object put ", "object put --create-bucket ");
+        let command = command.replace("object link ", "object link --create-bucket ");
         let mut shell = program(Path::new("sh"));
         shell.args(["-c", &format!("exec 2>&1; {command}")]).current_dir(scene.path(""));
         shell.env("PATH", &path).env("CAIRN_CREDENTIALS", ready["credentials"].as_str().unwrap());

@@ -147,7 +147,12 @@ fn lifecycle_rules_move_objects_to_a_provider_and_back() {
     shell.run(&format!("{cold} --small-bytes 10 --small-policy EC42")).ok();
     let objects = [("large", 1_500_000), ("small", 3000), ("tiny", 4)].map(|(name, size)| {
         let bytes = seeded_bytes(1, size);
-        shell.run(&format!("object put logs {name} {}", scene.file(name, &bytes).display())).ok();
+        shell
+            .run(&format!(
+                "object put --create-bucket logs {name} {}",
+                scene.file(name, &bytes).display()
+            ))
+            .ok();
         (name, bytes, shell.json(&format!("object show logs {name}")))
     });
     let declarations =

@@ -139,7 +139,7 @@ fn put(
     let file = scene.path(format!("from-{container}-{object}"));
     std::fs::write(&file, bytes).unwrap();
     let file = file.display().to_string();
-    let put = ["object", "put", container, object, &file, "--policy", policy];
+    let put = ["object", "put", "--create-bucket", container, object, &file, "--policy", policy];
     cluster.store.cli(&put).ok();
 }
 

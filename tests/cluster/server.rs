@@ -17,13 +17,14 @@ fn server_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     assert_eq!(ready["default_policy"], "EC42");
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
     assert!(server.log().contains("from=1 to="), "{}", server.log());
-    store.cli(&["object", "list", "stones"]).assert_error(5, &["no account default", "--account"]);
-    store.cli(&["bucket", "list"]).assert_error(5, &["no account default", "--account"]);
+    store.cli(&["object", "list", "stones"]).assert_error(5, &["no such bucket: stones"]);
+    assert!(store.cli(&["bucket", "list"]).ok().stdout.is_empty());
 
     let bytes = seeded_bytes(1, 5_000_003);
     let (from, to) = (scene.file("from", &bytes), scene.path("to"));
     let (from, to) = (from.to_str().unwrap(), to.to_str().unwrap());
-    let stored = store.cli(&["object", "put", "stones", "a/b", from, "--json"]).json();
+    let stored =
+        store.cli(&["object", "put", "--create-bucket", "stones", "a/b", from, "--json"]).json();
     assert_eq!(stored["size"], bytes.len());
     assert_eq!(stored["tolerance"], 2);
     assert_eq!(stored["hash"], blake3::hash(&bytes).to_hex().as_str());

@@ -30,7 +30,8 @@ impl Store {
     fn with_user(&self, scene: &Scene, name: &str, role: &str) -> Store {
         let credentials = scene.path(format!("{}.toml", name.replace(':', "-")));
         let out_path = credentials.to_str().unwrap();
-        self.cli(&["user", "create", name, "--role", role, "--out", out_path]).ok();
+        self.cli(&["user", "create", "--create-account", name, "--role", role, "--out", out_path])
+            .ok();
         let mode = std::fs::metadata(&credentials).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
         Store { credentials }
@@ -72,7 +73,9 @@ fn users_are_created_changed_and_deleted_and_keys_are_never_logged() {
     let mut keys = vec![store.key()];
 
     // A generated key is shown once.
-    let created = store.cli(&["user", "create", "acme:alice", "--role", "writer", "--json"]).json();
+    let created = store
+        .cli(&["user", "create", "--create-account", "acme:alice", "--role", "writer", "--json"])
+        .json();
     assert_eq!(
         (created["user"].as_str(), created["account"].as_str()),
         (Some("acme:alice"), Some("acme"))
@@ -140,7 +143,7 @@ fn users_are_created_changed_and_deleted_and_keys_are_never_logged() {
         store.cli(&line.split_whitespace().collect::<Vec<_>>()).assert_error(code, expected);
     };
     assert_rejected("user create acme:alice --role writer", 6, &["already exists", "user set"]);
-    assert_rejected("user create carol --role writer", 2, &["account:carol"]);
+    assert_rejected("user create carol --role writer", 2, &["default:carol"]);
     assert_rejected("user create acme:carol --role operator", 2, &["no account", "carol"]);
     assert_rejected("user create acme:a:b --role reader", 2, &["colons"]);
     assert_rejected("user show acme:carol", 5, &["acme:carol"]);
@@ -193,7 +196,9 @@ fn users_are_confined_to_their_account_and_learn_nothing_about_others() {
     let file = scene.file("file", &seeded_bytes(3, 300_000));
     let file_path = file.to_str().unwrap();
     for account in ["ours", "theirs"] {
-        store.cli(&["object", "put", "c", "o", file_path, "--account", account]).ok();
+        store
+            .cli(&["object", "put", "--create-bucket", "c", "o", file_path, "--account", account])
+            .ok();
     }
     for role in ["writer", "admin", "reader"] {
         let user = store.with_user(&scene, &format!("ours:{role}"), role);
@@ -251,7 +256,7 @@ fn users_are_confined_to_their_account_and_learn_nothing_about_others() {
         };
         assert_allowed(&["account", "set", "ours", "--property", "k=v"], role == "admin");
         let writes = role != "reader";
-        assert_allowed(&["object", "put", "d", "o", file_path], writes);
+        assert_allowed(&["object", "put", "--create-bucket", "d", "o", file_path], writes);
         assert_allowed(&["object", "set", "c", "o", "--property", "k=v"], writes);
         assert_allowed(&["container", "create", role], writes);
         assert_allowed(&["container", "delete", role], writes);
@@ -274,7 +279,7 @@ fn users_are_confined_to_their_account_and_learn_nothing_about_others() {
     }
     let reseller = store.with_user(&scene, "shop", "reseller");
     reseller.cli(&["account", "create", "another"]).ok();
-    assert_eq!(reseller.cli(&["account", "list", "--json"]).lines().len(), 3);
+    assert_eq!(reseller.cli(&["account", "list", "--json"]).lines().len(), 4);
     reseller.cli(&["object", "put", "c", "new", file_path, "-a", "theirs"]).ok();
     for words in [&["user", "list"][..], &["volume", "lock", "1"], &["cluster", "status"]] {
         reseller.cli(words).assert_error(4, &["may not do this"]);
@@ -320,7 +325,16 @@ fn chunk_server_requires_a_valid_capability() {
     let mut cluster = TestCluster::start(&scene, 1, &[3]);
     let file = scene.file("file", &seeded_bytes(5, CHUNKED_BYTES));
     let alice = cluster.store.with_user(&scene, "acme:alice", "writer");
-    let put = ["object", "put", "c", "o", file.to_str().unwrap(), "--policy", "TWOCOPIES"];
+    let put = [
+        "object",
+        "put",
+        "--create-bucket",
+        "c",
+        "o",
+        file.to_str().unwrap(),
+        "--policy",
+        "TWOCOPIES",
+    ];
     alice.cli(&put).ok();
     let volume = cluster.all_volumes().into_iter().find(|v| !chunk_files(v).is_empty()).unwrap();
     let id = read_volume_id(&volume);
@@ -361,7 +375,8 @@ fn long_transfers_renew_their_capabilities() {
     let alice = store.with_user(&scene, "acme:alice", "writer");
     store.cli(&["policy", "set", "SMALL", "ec/algo=rs_vand,k=4,m=2", "--chunk-blocks", "4"]).ok();
     let bytes = seeded_bytes(8, 16 << 20);
-    let mut child = alice.spawn(&["object", "put", "c", "o", "-", "--policy", "SMALL"]);
+    let mut child =
+        alice.spawn(&["object", "put", "--create-bucket", "c", "o", "-", "--policy", "SMALL"]);
     let mut input = child.stdin.take().unwrap();
     for piece in bytes.chunks(2 << 20) {
         input.write_all(piece).unwrap();
@@ -404,7 +419,16 @@ fn login_works_on_any_metadata_node_and_survives_the_loss_of_one() {
         Store { credentials: path }.cli(&["container", "create", &created]).ok();
     }
     let file = scene.file("file", &seeded_bytes(5, 200_000));
-    let put = ["object", "put", "c", "o", file.to_str().unwrap(), "--policy", "TWOCOPIES"];
+    let put = [
+        "object",
+        "put",
+        "--create-bucket",
+        "c",
+        "o",
+        file.to_str().unwrap(),
+        "--policy",
+        "TWOCOPIES",
+    ];
     alice.cli(&put).ok();
     // A daemon may verify any user's key, and so may a user who knows their own key.
     let secret = Secret::read(&scene.path("secret")).unwrap();

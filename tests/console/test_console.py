@@ -19,7 +19,7 @@ from support.temporary import TemporaryServer
 def server():
     with TemporaryServer(binary()) as daemon:
         for user, role in (("a:admin", "admin"), ("a:writer", "writer"), ("a:reader", "reader"), ("b:admin", "admin")):
-            daemon.cairn("user", "create", user, "--role", role, "--key", "a key")
+            daemon.cairn("user", "create", "--create-account", user, "--role", role, "--key", "a key")
         yield daemon
     assert not daemon.faults()
 
@@ -27,7 +27,7 @@ def server():
 @pytest.fixture
 def container(server):
     name = unique("console")
-    server.cairn("object", "put", "-a", "a", name, "o", "-", input=b"0123456789")
+    server.cairn("object", "put", "--create-bucket", "-a", "a", name, "o", "-", input=b"0123456789")
     return name
 
 

@@ -27,7 +27,7 @@ def member(store, bucket, *statements):
     text = json.dumps({"Version": "2012-10-17", "Statement": [
         {"Effect": "Allow", "Action": [f"s3:{action}" for action in actions.split()],
          "Resource": f"arn:aws:s3:::{bucket}{end}"} | dict(*more) for actions, end, *more in statements]})
-    store.cairn("user", "create", name, "--role", "member", "--key", "a key")
+    store.cairn("user", "create", "--create-account", name, "--role", "member", "--key", "a key")
     store.cairn("iam", "policy", "put", name, "-", input=text.encode())
     store.cairn("iam", "user", "set", name, "--attach", name[2:])
     return ConsoleSession(store, name, bucket)

@@ -57,6 +57,7 @@ FORMS = {
     "access.html": [
         "needs a single sign-on, and has no input",
         [Refusal("access", "Create the user", {"user": ODD, "role": "reader"}, "user"),
+         Refusal("access", "Create the user", {"user": "misspelt:ann"}, "user", 404),
          Refusal("access", "Create the user", {"user": "default:ann"}, "user", 409)],
     ],
     "access/bucket_key.html": [[

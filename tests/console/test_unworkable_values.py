@@ -139,6 +139,7 @@ def test_a_key_gets_no_rights_that_its_user_lacks(store, reader, bucket):
 
 
 def test_a_role_needs_a_known_issuer(store):
+    store.cairn("account", "create", "a")
     operator = ConsoleSession(store, None, "none")
     role = {"do": "create", "kind": "role", "name": "r",
             "issuer": "https://127.0.0.1:1", "audience": "a", "claim": "g=1"}

@@ -49,7 +49,7 @@ def store(provider, tmp_path_factory):
             label = "Acme"
             roles = ["acme:analyst", "ops"]""") as store:
         trust = "--issuer", provider, "--audience", "cairn", "--claim"
-        store.cairn("object", "put", "-a", "acme", "reports", "a", "-", input=b"figures")
+        store.cairn("object", "put", "--create-bucket", "-a", "acme", "reports", "a", "-", input=b"figures")
         store.cairn("iam", "role", "create", "acme:analyst", *trust, "groups=data", "--attach", "AmazonS3FullAccess")
         store.cairn("iam", "role", "create", "ops", *trust, "groups=ops", "--base-role", "operator")
         yield store

@@ -36,7 +36,7 @@ def restart(store, error=None):
 def put(store, bucket, key, body, *options, **more):
     """Writes with the command line, which follows the server's clock. A server that has just started may be slow."""
     options = ("-a", "main", "--timeout", "50s", *options)
-    return store.cairn("object", "put", bucket, key, "-", *options, input=body, **more)
+    return store.cairn("object", "put", "--create-bucket", bucket, key, "-", *options, input=body, **more)
 
 
 def create_buckets(s3):

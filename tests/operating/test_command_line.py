@@ -99,7 +99,7 @@ def test_an_older_file_gets_a_key_and_a_deleted_key_stays_deleted():
         file.write_text(file.read_text().partition("#")[0])
         store.start()
         operator = saved(store, file)
-        store.cairn("object", "put", "photos", "cat", "-", input=b"cat")
+        store.cairn("object", "put", "--create-bucket", "photos", "cat", "-", input=b"cat")
         assert operator.read("photos", "cat") == b"cat"
         store.cairn("key", "delete", operator.access_key)
         store.stop()

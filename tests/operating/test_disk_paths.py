@@ -45,7 +45,7 @@ def wait_for_volumes(store, expected):
 
 
 def put(store):
-    store.cairn("object", "put", "bucket", "object", "-", input=os.urandom(300_000))
+    store.cairn("object", "put", "--create-bucket", "bucket", "object", "-", input=os.urandom(300_000))
 
 
 @pytest.mark.needs("mounts")

@@ -123,7 +123,7 @@ def test_status_advises_no_weaker_code_while_locks_keep_the_trial_volumes(tmp_pa
     with new_store([]) as store:
         store.cairn("bucket", "create", "books", "--lock", "--retention-mode", "compliance", "--retention-days", "30")
         (tmp_path / "book").write_bytes(os.urandom(300_000))
-        store.cairn("object", "put", "books", "book", str(tmp_path / "book"))
+        store.cairn("object", "put", "--create-bucket", "books", "book", str(tmp_path / "book"))
         reload(store, [tmp_path / "disk1", tmp_path / "disk2"])
         wait_until("status names the locks", lambda: "until the locks end" in next_step(store))
 
@@ -207,7 +207,7 @@ def test_a_rollback_shows_also_if_no_chunk_was_written(tmp_path, kind):
         snapshot = shutil.copytree(store.data, f"{store.directory}/snapshot", ignore=shutil.ignore_patterns("ballast"))
         store.process.send_signal(signal.SIGCONT)
         if kind == "user":
-            await_remembered(store, disks, lambda: store.cairn("user", "create", "main:later", "--role", "reader"))
+            await_remembered(store, disks, lambda: store.cairn("user", "create", "default:later", "--role", "reader"))
         else:
             await_remembered(store, disks, lambda: put_objects(store, bucket, ["later"], size=10))
         assert not chunk_files(disks)
@@ -319,7 +319,7 @@ def test_a_server_exits_when_another_directory_takes_the_place_of_its_data_direc
 
 def put_film(store, name):
     """Stores an object, and returns its policy."""
-    store.cairn("object", "put", "films", name, "-", input=os.urandom(300_000))
+    store.cairn("object", "put", "--create-bucket", "films", name, "-", input=os.urandom(300_000))
     return store.json("object", "show", "films", name)["policy"]
 
 

@@ -80,7 +80,6 @@ def test_put_counts_volumes_and_make_current_leads_to_the_versions(store):
 
 
 def test_a_missing_account_is_spelled_out(store):
-    store.cairn("user", "create", "newco:alice", "--role", "admin")
     set_quota = ("account", "set", "newco", "--quota", "1GiB")
     run(store, *advised(run(store, *set_quota, code=5)))
     run(store, *set_quota)

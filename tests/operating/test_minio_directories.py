@@ -176,14 +176,14 @@ def test_the_half_without_the_metadata_takes_no_change_and_leaves_no_trace(home:
         fill(server)
     with half_away(home, 3, 4), serve(home, DISKS, KEY) as server:
         server.ready()
-        assert operator(home, 1, "user create main:first --role admin").returncode == 0
+        assert operator(home, 1, "user create default:first --role admin").returncode == 0
     for _ in range(2):
         with half_away(home, 1, 2), serve(home, DISKS, KEY) as server:
             check(server)
             s3 = client(server, config=Config(retries={"total_max_attempts": 1}))
             with raises_s3_error(503):
                 s3.delete_object(Bucket="files", Key="plain")
-            assert "read-only" in operator(home, 3, "user create main:second --role admin --timeout 2s").stderr
+            assert "read-only" in operator(home, 3, "user create default:second --role admin --timeout 2s").stderr
     with serve(home, DISKS, KEY) as server:
         check(server)
         users = operator(home, 1, "user list").stdout

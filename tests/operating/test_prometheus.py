@@ -57,7 +57,7 @@ def store(start):
         s3.put_object(Bucket="films", Key=str(number), Body=bytes(OBJECT_BYTES))
     store.cairn("bucket", "set", "films", "--account", "main", "--quota", UPLOADS * OBJECT_BYTES)
     store.cairn("account", "set", "main", "--quota", "1GiB")
-    store.cairn("object", "put", "--account", "main", ODD_NAME, "object", "-", input=b"old")
+    store.cairn("object", "put", "--create-bucket", "--account", "main", ODD_NAME, "object", "-", input=b"old")
     assert store.stop() == 0
     store.start()
     return store

@@ -55,7 +55,7 @@ class ThreeServers:
         self.root.wait_until_healthy()
 
     def put(self, name, seed):
-        self.root.cli("object", "put", "files", name, "-", data=content(seed, LARGE))
+        self.root.cli("object", "put", "--create-bucket", "files", name, "-", data=content(seed, LARGE))
 
     def lose_metadata(self, *numbers):
         for daemon in self.daemons:
@@ -229,7 +229,8 @@ def test_drop_lost_drops_by_version_and_keeps_what_is_locked_frozen_or_replicate
 
 def test_a_pack_of_known_objects_is_not_unclaimed_and_finish_names_what_it_gives_up():
     with at_one_address("--pack-after", "5m") as store:
-        store.cairn("object", "put", "files", "small", "-", input=b"inline at the time of the backup")
+        store.cairn("object", "put", "--create-bucket", "files", "small", "-",
+                    input=b"inline at the time of the backup")
         store.cairn("backup", backup := f"{store.directory}/backup")
         store.stop()
         store.options[-1] = "200ms"
@@ -240,7 +241,7 @@ def test_a_pack_of_known_objects_is_not_unclaimed_and_finish_names_what_it_gives
         report = store.json("recovery", "show", "--wait", "1m")
         assert (report["unclaimed"], report["next"]["command"]) == (0, "cairn recovery finish")
 
-        store.cairn("object", "put", "files", "later", "-", input=content(1, LARGE))
+        store.cairn("object", "put", "--create-bucket", "files", "later", "-", input=content(1, LARGE))
         restore(store, backup)
         shown = store.cairn("recovery", "show", "--wait", "1m", "--timeout", "41s")
         assert shown.endswith(b" cairn recovery put-back --timeout 41s\n")

@@ -85,7 +85,8 @@ class Life:
     def put(self, size):
         """Returns whether the store took the object."""
         name, body = next(self.names), self.random.randbytes(size)
-        done = subprocess.run([self.store.binary, "object", "put", "bucket", name, "-", "--timeout", "50s"], input=body,
+        done = subprocess.run([self.store.binary, "object", "put", "--create-bucket", "bucket", name, "-",
+                               "--timeout", "50s"], input=body,
                               env=self.store.environment | {"CAIRN_CREDENTIALS": self.store.ready["credentials"]},
                               capture_output=True, timeout=TIMEOUT_SECONDS)
         if done.returncode:

@@ -115,16 +115,17 @@ def test_a_missing_bucket_gets_no_row_in_top(store):
 def test_an_upload_says_that_it_created_the_bucket(store, tmp_path):
     (tmp_path / "file").write_bytes(b"data")
     name = unique("bucket")
-    assert notes(store, "object", "put", f"s3://{name}/o", tmp_path / "file") == f"created bucket {name}\n"
-    assert notes(store, "object", "put", f"s3://{name}/o", tmp_path / "file") == ""
-    assert notes(store, "object", "put", f"s3://{name}-2/o", tmp_path / "file", "--json") == ""
+    put = "object", "put", "--create-bucket", f"s3://{name}/o", tmp_path / "file"
+    assert notes(store, *put) == f"created bucket {name}\n"
+    assert notes(store, *put) == ""
+    assert notes(store, "object", "put", "--create-bucket", f"s3://{name}-2/o", tmp_path / "file", "--json") == ""
 
 
 def test_a_key_for_a_bucket_needs_the_bucket_and_a_user_with_the_rights(store, tmp_path):
     account, missing = unique("account"), unique("bucket")
     error = store.cairn("key", "create", "--bucket", missing, "-a", account, code=5).decode()
     assert f"`cairn bucket create {missing} -a {account}`" in error
-    assert store.rows("user", "list", "--account", account) == []
+    store.cairn("user", "list", "--account", account, code=5)
     assert b"S3, which cannot reach" in store.cairn("key", "create", "--bucket", "a*", code=2)
 
     store.cairn("bucket", "create", missing, "-a", account)
@@ -153,8 +154,9 @@ def test_urls_name_buckets_objects_and_prefixes(store, tmp_path):
     assert len(store.rows("object", "list", url)) == 3
 
 
-@pytest.mark.parametrize("line", ["bucket create {new}", "object put {new} o {file}", "object put -r {new} {directory}",
-                                  "object link {old} old {new} o"])
+@pytest.mark.parametrize("line", ["bucket create {new}", "object put --create-bucket {new} o {file}",
+                                  "object put --create-bucket -r {new} {directory}",
+                                  "object link --create-bucket {old} old {new} o"])
 def test_a_new_bucket_that_s3_cannot_reach_gets_one_warning(store, tmp_path, line):
     (tmp_path / "file").write_bytes(b"data")
     names = {"old": new_bucket(store), "file": tmp_path / "file", "directory": tmp_path}

@@ -174,7 +174,7 @@ def test_the_sizes_of_folders(store, s3, bucket):
 
 def test_an_admin_sees_the_space_of_one_account(store, tmp_path):
     def credentials(role):
-        store.cairn("user", "create", f"sized:{role}", "--role", role, "--out", tmp_path / role)
+        store.cairn("user", "create", "--create-account", f"sized:{role}", "--role", role, "--out", tmp_path / role)
         return "--credentials", tmp_path / role
 
     admin = credentials("admin")
@@ -238,9 +238,9 @@ def test_the_space_of_three_servers_of_which_one_stops(tmp_path):
         operator = Store(binary(), announcements[0]["credentials"], None)
         operator.wait_until_healthy()
         admin = Store(binary(), str(tmp_path / "admin"), None)
-        operator.cli("user", "create", "acme:admin", "--role", "admin", "--out", admin.credentials)
+        operator.cli("user", "create", "--create-account", "acme:admin", "--role", "admin", "--out", admin.credentials)
         for number in range(8):
-            admin.cli("object", "put", f"bucket{number}", "object", "-", data=os.urandom(4 * MIB))
+            admin.cli("object", "put", "--create-bucket", f"bucket{number}", "object", "-", data=os.urandom(4 * MIB))
         assert admin.cli("usage")["usage"]["total"]["current_bytes"] == 32 * MIB
 
         def agrees_with(measured):

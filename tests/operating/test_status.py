@@ -40,7 +40,7 @@ def expect_healthy(store, *phrases):
 def test_a_trial_is_healthy_but_survives_no_lost_disk(tmp_path):
     with Store() as store:
         expect_healthy(store, "0 objects in 0 buckets", "all are on one disk")
-        store.cairn("object", "put", "photos", "cat", "-", input=os.urandom(1 << 20))
+        store.cairn("object", "put", "--create-bucket", "photos", "cat", "-", input=os.urandom(1 << 20))
         store.cairn("worker", "run", "backup")
         expect_healthy(store, "1.00 MiB: 1 object in 1 bucket", "all are on one disk", "on 1 disk", store.url,
                        "the metadata was backed up", f"keep a copy of {store.data}/secret")
@@ -65,7 +65,7 @@ def test_running_repairs_are_named_and_paused_ones_are_not():
         # At this rate the repairs outlast the test.
         store.cairn("worker", "set", "repair", "--rate", "1KiB")
         for number in range(8):
-            store.cairn("object", "put", "films", str(number), "-", input=os.urandom(1 << 20))
+            store.cairn("object", "put", "--create-bucket", "films", str(number), "-", input=os.urandom(1 << 20))
         for chunk in Path(store.data).glob("volumes/[25]/chunks/*/*"):
             chunk.unlink()
         for number in range(8):
@@ -88,7 +88,7 @@ def test_volumes_on_one_disk_count_as_one_loss(tmp_path, count, words):
             volume.mkdir()
         with Store("--volume", ",".join(map(str, volumes))) as store:
             store.cairn("policy", "set", "SIX", "ec/algo=rs_vand,k=4,m=2", "--default")
-            store.cairn("object", "put", "photos", "cat", "-", input=os.urandom(1 << 20))
+            store.cairn("object", "put", "--create-bucket", "photos", "cat", "-", input=os.urandom(1 << 20))
             expect_healthy(store, words, f"on {count} disks")
 
 
@@ -96,7 +96,7 @@ def test_volumes_on_one_disk_count_as_one_loss(tmp_path, count, words):
 def test_lost_disks_are_named_with_the_remedy(tmp_path):
     with MountedDisks(tmp_path, 6) as disks, Store("--volume", ",".join(map(str, disks.paths))) as store:
         store.cairn("policy", "set", "SIX", "ec/algo=rs_vand,k=4,m=2", "--default")
-        store.cairn("object", "put", "photos", "cat", "-", input=os.urandom(1 << 20))
+        store.cairn("object", "put", "--create-bucket", "photos", "cat", "-", input=os.urandom(1 << 20))
         expect_healthy(store, "any 2 disks", "losing the system disk would cost")
         disks.unmount(disks.paths[0])
         expect(store, 1, "DEGRADED", str(disks.paths[0]), "`cairn volume rebuild ", "`cairn cluster status`")

@@ -9,6 +9,7 @@ import cairn
 WORKERS, OBJECTS = 8, 100
 
 box = cairn.Client(account="forks").container("box")
+box.create()
 large = os.urandom(24 << 20)
 box.put("large", large, md5=True)
 reader, writer = box.open("large"), box.open("written", "wb")

@@ -46,7 +46,7 @@ def test_a_key_is_a_storage_option(make_key, box):
 def test_the_policy_of_a_key_denies(make_key, client, box):
     key = make_key("--bucket", "box", "--read-only")
     box.put("a", b"old")
-    client.container("other").put("a", b"1")
+    client.container("other").put("a", b"1", autocreate=True)
     limited, fs = cairn.Client(**key), fsspec.filesystem("cairn", **key)
     calls = [lambda: limited.container("box").put("a", b"new"), lambda: limited.container("box").delete("a"),
              lambda: limited.container("other").read("a"), lambda: fs.pipe("box/a", b"new"), lambda: fs.ls("other")]

@@ -73,7 +73,7 @@ def test_account_lifecycle(client):
     account = client.account()
     assert account.create(properties={"a": "1", "b": "2"}) and not account.create()
     account.configure(properties={"c": "3"}, remove=["a"])
-    client.container("one").put("x", b"12345")
+    client.container("one").put("x", b"12345", autocreate=True)
     account.refresh()
     info = account.show()
     assert (info.containers, info.objects, info.size, info.properties) == (1, 1, 5, {"b": "2", "c": "3"})

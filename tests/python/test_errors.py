@@ -83,8 +83,8 @@ def test_a_misspelt_bucket_is_reported_and_not_created(fs, options, client):
 def test_a_missing_container_is_named_by_the_module(client, box):
     misspelt = client.container("bxo")
     box.put("a", b"1")
-    calls = [misspelt.show, misspelt.page, lambda: misspelt.read("a"), lambda: misspelt.put("a", b"", autocreate=False),
-             lambda: box.link("a", "b", to=misspelt, autocreate=False)]
+    calls = [misspelt.show, misspelt.page, lambda: misspelt.read("a"), lambda: misspelt.put("a", b""),
+             lambda: box.link("a", "b", to=misspelt)]
     for call in calls:
         with pytest.raises(cairn.NoSuchContainer, match=f"`cairn bucket create bxo -a {box.account}`") as raised:
             call()

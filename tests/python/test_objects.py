@@ -78,7 +78,7 @@ def test_link_truncate_and_drain(client, box):
     assert [[chunk.state for chunk in chunks] for chunks in box.locate("a", ask_servers=True).metachunks] == [
         ["present"] * 6] * 4
     other = client.container("other")
-    box.link("a", "b", to=other)
+    box.link("a", "b", to=other, autocreate=True)
     other.truncate("b", MIB + 1)
     box.drain("a")
     assert other.read("b") == DATA[: MIB + 1] and other.exists("b", trust="complete")

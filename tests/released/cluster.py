@@ -74,6 +74,7 @@ class MixedCluster(Cluster):
         for setting in ("--keep-newest 3", "--versioning paused", "--lock"):
             self.expect_refusal(f"container create early {setting} -a {ACCOUNT}", "cluster upgrade")
         self.expect_refusal(f"container show early -a {ACCOUNT}", "no container")
+        self.new.cli("container", "create", "small", "-a", ACCOUNT)
         stored = self.new.cli("object", "put", "small", "o", "-", "-a", ACCOUNT, data=b"small")
         expect(not stored["waiting"], "a cluster that is not raised takes small contents")
 

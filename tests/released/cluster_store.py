@@ -133,6 +133,7 @@ def expect_to_work(cluster: Daemons, old_level: int) -> None:
     change(cluster, "new")
     body = cluster.run("object", "get", "copies", "again", "-", *ALPHA).stdout
     expect(body == content("new", 200_000), "a new object has other bytes")
+    cluster.cli("account", "create", "gone")
     cluster.cli("user", "create", "gone:admin", "--role", "admin", "--key", "key of gone:admin")
     for user, status in (("beta:admin", 204), ("gone:admin", 403)):
         reply = cluster.swift.ask("GET", "/v1/AUTH_alpha/granted", cluster.swift.login(user, f"key of {user}"))

@@ -16,6 +16,7 @@ MANY_OBJECTS = 1100
 def create_admin(server: Server, account: str) -> str:
     user = f"{account}:admin"
     access_key, secret_key = key_pair(user)
+    server.cli("account", "create", account)
     server.cli("user", "create", user, "--role", "admin", "--key", f"key of {user}")
     server.cli("key", "create", user, "--access-key", access_key, "--secret-key", secret_key)
     return user
@@ -25,7 +26,9 @@ def fill(server: Server, objects_before_grant: int) -> None:
     s3 = client(server, create_admin(server, "grantor"))
     for account in [*DELETED, EMPTIED]:
         server.cli("account", "create", account)
-    server.cli("user", "create", "stays:first", "--role", "reader")
+    # Up to 0.5, an account could have users and no record.
+    if server.run("user", "create", "stays:first", "--role", "reader").returncode:
+        server.cli("user", "create", "stays:first", "--role", "reader", "--create-account")
     s3.create_bucket(Bucket="shared", GrantRead=f"id=bybucket, id={EMPTIED}, id=stays")
     listing = policy(Action="s3:ListBucket", Principal={"AWS": "bypolicy"}, Resource="arn:aws:s3:::shared")
     s3.put_bucket_policy(Bucket="shared", Policy=listing)

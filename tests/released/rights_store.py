@@ -35,6 +35,7 @@ CIPHERS: dict[str, dict[str, str]] = {
 
 
 def create_identities(server: Server) -> None:
+    server.cli("account", "create", *sorted({user.partition(":")[0] for user in USERS if ":" in user}))
     for user, role in USERS.items():
         server.cli("user", "create", user, "--role", role, "--key", f"key of {user}")
         access_key, secret_key = key_pair(user)

@@ -77,6 +77,7 @@ def upload_parts(s3: Any, bucket: str, key: str, sizes: Sequence[int], complete:
 
 def fill(server: Server, encrypted_parts: Sequence[int]) -> None:
     narrow = policy(Action="s3:GetObject", Resource="arn:aws:s3:::plain/small/*").encode()
+    server.cli("account", "create", *sorted({user.partition(":")[0] for user in USERS if ":" in user}))
     for user, role in USERS.items():
         server.cli("user", "create", user, "--role", role, "--key", f"key of {user}")
         access_key, secret_key = key_pair(user)

@@ -65,11 +65,11 @@ def fill(server: Server) -> None:
     server.cli("member", "move", "--pause", "--rate", "100MiB")
     s3_store.fill(server, (2000,))
     # The other records that came with replica sets, at feature level 13.
+    server.cli("account", "create", "closed")
     for user in ("acme:suspended", "acme:expiring", "closed:admin"):
         access_key, secret_key = key_pair(user)
         server.cli("user", "create", user, "--role", "admin")
         server.cli("key", "create", user, "--access-key", access_key, "--secret-key", secret_key)
-    server.cli("account", "create", "closed")
     server.cli("account", "set", "closed", "--disable")
     server.cli("user", "set", "acme:suspended", "--disable")
     server.cli("key", "set", key_pair("acme:expiring")[0], "--expires", "2100-01-01T00:00:00Z")

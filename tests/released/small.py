@@ -61,7 +61,7 @@ def old_clients(old: str, new: str, scratch: str) -> None:
     for container, wait in (("waiting", "5m"), ("packed", "100ms")):
         with Server(new, data, "--pack-after", wait) as store:
             for name in USES:
-                store.cli("object", "put", container, name, "-", "-a", "alpha", data=body(name))
+                store.cli("object", "put", "--create-bucket", container, name, "-", "-a", "alpha", data=body(name))
             if container == "packed":
                 wait_until("all are packed", lambda: not store.cli("cluster", "status")["waiting"]["contents"])
             listen = ["--listen", ANY_PORT, "--admin-listen", ANY_PORT, "--cdn-listen", "none"]

@@ -70,7 +70,7 @@ def logged(store, field, **wanted):
 
 def test_the_target_says_what_changed(audited):
     for command, target in {
-        "user create a:bob --role reader": "a:bob: create, role reader",
+        "user create --create-account a:bob --role reader": "a:bob: create, role reader",
         "user set a:bob --role writer": "a:bob: role writer",
         "user set a:bob --new-key": "a:bob: new password",
         "iam group create a:staff": "group a:staff: create",
@@ -120,7 +120,7 @@ def test_every_api_and_expiry_spell_a_version_as_s3_does(audited):
 
 def test_a_full_disk_fails_no_request_and_is_reported():
     with Store("--audit-file", "/dev/full") as store:
-        store.cairn("object", "put", "bucket", "key", "-", input=b"data")
+        store.cairn("object", "put", "--create-bucket", "bucket", "key", "-", input=b"data")
         metrics = requests.get(f"http://{store.ready['address']}/metrics", timeout=120).text
         assert "\ncairn_audit_lost_lines_total " in metrics and "\ncairn_audit_lost_lines_total 0" not in metrics
         health = subprocess.run([store.binary, "cluster", "health", "--credentials", store.ready["credentials"]],

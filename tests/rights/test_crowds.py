@@ -135,7 +135,7 @@ def test_a_crowd_of_sessions_and_wrong_logins_leaves_another_account_working(ser
 
 
 def test_strangers_do_not_lock_out_a_user_and_guesses_stay_throttled(server):
-    server.cairn("user", "create", "acme:bob", "--role", "writer", "--key", "a chosen password")
+    server.cairn("user", "create", "--create-account", "acme:bob", "--role", "writer", "--key", "a chosen password")
     assert server.log_in("acme:bob", "a chosen password", "192.0.2.1") == 200
     statuses = (server.log_in(f"beta:name{number}", "a wrong password", "192.0.2.1") for number in range(100))
     assert 429 in statuses

@@ -35,7 +35,7 @@ def log_in(store, name, password, address):
 
 def test_password_checks_return_their_memory():
     with Store() as store:
-        store.cairn("user", "create", "acme:bob", "--role", "writer", "--key", "a chosen password")
+        store.cairn("user", "create", "--create-account", "acme:bob", "--role", "writer", "--key", "a chosen password")
         before = allocated_mib(store)
         assert {log_in(store, f"name{number}", "a wrong password", "192.0.2.1") for number in range(60)} == {401}
 

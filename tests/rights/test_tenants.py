@@ -270,7 +270,7 @@ def test_a_session_has_the_denies_and_limits_of_its_user(store):
 CREATIONS = {
     "command": lambda user, name: run_as(user, "bucket", "create", name),
     "locked": lambda user, name: run_as(user, "bucket", "create", name, "--lock"),
-    "first put": lambda user, name: run_as(user, "object", "put", name, "o", "-"),
+    "first put": lambda user, name: run_as(user, "object", "put", "--create-bucket", name, "o", "-"),
     "snapshot": lambda user, name: run_as(user, "bucket", "snapshot", user.bucket(), name),
     "swift": lambda user, name: user.swift.put_container(name),
     "console": lambda user, name: ConsoleSession(user.store, user.name, name, user.password).post(
@@ -327,7 +327,7 @@ def test_a_user_keeps_no_key_id_from_the_operator(store):
 def test_an_account_is_deleted_after_its_identities(store, issuer):
     user = new_user(store, "writer")
     account = user.account
-    store.cairn("account", "create", account, "--quota", "1KiB")
+    store.cairn("account", "set", account, "--quota", "1KiB")
     store.cairn("iam", "role", "create", f"{account}:web", "--issuer", issuer.url, "--claim", "sub=ann",
                 "--audience", "cairn")
     store.cairn("iam", "group", "create", f"{account}:staff")
@@ -406,7 +406,7 @@ def test_the_successor_of_a_deleted_account_inherits_its_grants_only_on_request(
     eventually(has_inherited)
 
 
-def test_an_account_that_had_only_users_can_be_deleted_with_its_grants(store):
+def test_an_account_that_has_only_users_can_be_deleted_with_its_grants(store):
     owner, first = new_user(store), new_user(store)
     bucket = owner.bucket()
     owner.s3.put_object(Bucket=bucket, Key="o", GrantRead=f"id={first.account}")
@@ -441,6 +441,6 @@ def test_a_new_ttl_does_not_publish_a_container_that_is_made_private_meanwhile(s
 
 def test_a_remaining_user_keeps_the_quota_of_its_account(store):
     writer = new_user(store, "writer")
-    store.cairn("account", "create", writer.account, "--quota", "1KiB")
+    store.cairn("account", "set", writer.account, "--quota", "1KiB")
     assert writer.name.encode() in store.cairn("account", "delete", writer.account, code=CONFLICT)
     assert writer.send("PUT", f"/{writer.bucket()}/large", bytes(1_000_000)).status >= 400

@@ -16,13 +16,14 @@ def test_encrypted_objects_in_another_account(store, tmp_path):
 
     heir, credentials = store.user("heir:admin"), tmp_path / "credentials.toml"
     cairn("user create heir:native --role admin --out", credentials)
+    cairn("account create giver")
     cairn("kms create giver:k")
-    cairn("object put given kms - --kms-key k -a giver")
-    for command in ("bucket snapshot given unfinished", "object link given kms inherited kms"):
+    cairn("object put --create-bucket given kms - --kms-key k -a giver")
+    for command in ("bucket snapshot given unfinished", "object link --create-bucket given kms inherited kms"):
         assert b"upload it again" in cairn(f"{command} -a giver --to-account heir", code=2)
 
     cairn("object put given a - --encrypt -a giver")
-    cairn("object link given a inherited a -a giver --to-account heir")
+    cairn("object link --create-bucket given a inherited a -a giver --to-account heir")
     link = "object link inherited a inherited b -a heir --credentials"
     assert b"onto itself" in cairn(link, credentials, code=4)
     heir.s3.copy_object(Bucket="inherited", Key="a", CopySource="inherited/a", ServerSideEncryption="AES256")

@@ -22,7 +22,7 @@ LINKS = {"s3 link", "swift link"}
 
 
 @pytest.fixture
-def kms_key(store):
+def kms_key(store, main):
     return store.json("kms", "create", f"main:{unique('key')}")["name"]
 
 

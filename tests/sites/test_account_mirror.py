@@ -153,7 +153,7 @@ def test_settings_and_identities_follow_but_the_replica_keeps_its_own(mirrored, 
     admin.s3.create_bucket(Bucket="future")
     admin.s3.put_bucket_lifecycle_configuration(Bucket="future", LifecycleConfiguration={"Rules": rules})
     a.cairn("bucket", "create", "Swift's name?", "-a", ACCOUNT, "--quota", "1GiB")
-    a.cairn("object", "put", "Swift's name?", "x", "-", "-a", ACCOUNT, input=b"x")
+    a.cairn("object", "put", "--create-bucket", "Swift's name?", "x", "-", "-a", ACCOUNT, input=b"x")
     catch_up(a)
     assert at(b, member).read("data", "first") == b"1"
     assert at(b, admin).s3.get_bucket_lifecycle_configuration(Bucket="future")["Rules"] == rules

@@ -56,7 +56,7 @@ class Store(TemporaryServer):
     def user(self, name: str = "main:admin", role: str = "admin") -> "User":
         """Returns the user `account:name` with an access key, and creates it on first use."""
         if name not in self.users:
-            password = self.json("user", "create", name, "--role", role)["key"]
+            password = self.json("user", "create", "--create-account", name, "--role", role)["key"]
             self.users[name] = User(self, name, password).with_new_key()
         return self.users[name]
 

@@ -35,8 +35,8 @@ class Server:
         listed = USERS[account, user]
         if self.daemon and (account, user) not in self.created:
             of_account = ["--account", account] if account else []
-            self.daemon.cairn("user", "create", *of_account, "--user", user, "--role", listed["role"],
-                              "--key", listed["key"])
+            self.daemon.cairn("user", "create", "--create-account", *of_account, "--user", user,
+                              "--role", listed["role"], "--key", listed["key"])
             self.created.add((account, user))
         return listed["key"]
 

@@ -23,7 +23,7 @@ fn delete_continues_after_one_name_fails() {
     let (_server, store) = start_server(&scene);
     let file = scene.file("file", b"some bytes");
     let put = |object: &str| {
-        store.cli(&["object", "put", "c", object, file.to_str().unwrap()]).ok();
+        store.cli(&["object", "put", "--create-bucket", "c", object, file.to_str().unwrap()]).ok();
     };
     put("a");
     put("b");
@@ -78,7 +78,7 @@ fn messages_identify_the_error_and_report_the_tolerance() {
     let (_server, store) = start_server(&scene);
     let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
     let file_path = file.to_str().unwrap();
-    store.cli(&["object", "put", "c", "o", file_path]).ok();
+    store.cli(&["object", "put", "--create-bucket", "c", "o", file_path]).ok();
     for line in
         [&["object", "list", "c"][..], &["container", "show", "c"], &["object", "show", "c", "o"]]
     {
@@ -190,7 +190,16 @@ fn shared_disk_is_counted_once_and_volumes_keep_their_reserve() {
     let mut full = chunk("full", "secret", &["--reserve", "1PiB"]);
     full.ready();
     let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
-    let put = ["object", "put", "c", "o", file.to_str().unwrap(), "--policy", "THREECOPIES"];
+    let put = [
+        "object",
+        "put",
+        "--create-bucket",
+        "c",
+        "o",
+        file.to_str().unwrap(),
+        "--policy",
+        "THREECOPIES",
+    ];
     eventually("the volume is known to be full", TIMEOUT, || {
         let problems = cluster.store.status()["problems"].to_string();
         problems.contains("is full").then_some(())
@@ -241,8 +250,8 @@ fn run_object_commands(store: &Store, scene: &Scene, container: &str, policy: &s
     assert!(get("o") == all_bytes[..800_000]);
 
     // A link is independent of its source.
-    ok("object link @ o @-linked l");
-    ok("object link @ o @ r --replace -p c=d --to-account friends");
+    ok("object link --create-bucket @ o @-linked l");
+    ok("object link --create-bucket @ o @ r --replace -p c=d --to-account friends");
     let linked = ok("object show @ r -a friends --json").json();
     assert_eq!(linked["properties"], serde_json::json!({"c": "d"}));
     store.cli(&["object", "link", container, "none", container, "x"]).assert_error(5, &["none"]);
@@ -355,8 +364,12 @@ fn containers_can_be_purged_snapshotted_frozen_and_emptied() {
     // `account refresh` rebuilds the counters that `account flush` cleared.
     assert!(ok("account flush default").stderr.contains("data remains"));
     assert!(ok("container list").stdout.is_empty());
-    assert!(ok("account delete default").stderr.contains("remains"));
+    store.cli(&["account", "delete", "default"]).assert_error(6, &["always exists"]);
+    ok("container create kept -a work");
+    ok("account flush work");
+    assert!(ok("account delete work").stderr.contains("remains"));
     ok("account refresh --all");
+    assert_eq!(json("account show work")["containers"], 1);
     assert_eq!(json("account show default")["objects"], 4);
     let refreshed = json("container refresh c");
     assert_eq!(refreshed["exists"], false);

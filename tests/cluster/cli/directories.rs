@@ -103,8 +103,20 @@ fn round_trip(scene: &Scene, store: &Store, container: &str, policy: &str) {
     let file_count = read_files(&tree).len() as u64;
 
     let upload = |more: &[&str]| {
-        let line =
-            [&["object", "put", "-r", container, tree_path, "--json", "--policy", policy], more];
+        let line = [
+            &[
+                "object",
+                "put",
+                "--create-bucket",
+                "-r",
+                container,
+                tree_path,
+                "--json",
+                "--policy",
+                policy,
+            ],
+            more,
+        ];
         summary_and_lines(&store.cli(&line.concat()).ok())
     };
     let (summary, lines) = upload(&["-p", "colour=blue"]);
@@ -225,7 +237,8 @@ fn interrupted_transfers_resume() {
         Err(error) => panic!("{error}"),
     };
 
-    let upload = ["object", "put", "-r", "c", tree_path, "--jobs", "2", "--json"];
+    let upload =
+        ["object", "put", "--create-bucket", "-r", "c", tree_path, "--jobs", "2", "--json"];
     for (stop_signal, at_least) in [(Signal::KILL, 20), (Signal::INT, 60), (Signal::HUP, 90)] {
         let child = spawn_with_default_sighup(&store, &upload);
         // A file that this run has stored proves that the command has installed its signal handlers.
@@ -297,7 +310,7 @@ fn files_that_cannot_be_uploaded_are_reported() {
     let mode = rustix::fs::Mode::RWXU;
     rustix::fs::mknodat(rustix::fs::CWD, tree.join("pipe"), pipe, mode, 0).unwrap();
 
-    let output = store.cli(&["object", "put", "-r", "c", tree_path]);
+    let output = store.cli(&["object", "put", "--create-bucket", "-r", "c", tree_path]);
     output.assert_error_with_notes(1, &["2 of 5 files not stored", "UTF-8", "1254", "1024"]);
     for expected in ["link: a symbolic link", "pipe: neither"] {
         assert!(output.stderr.contains(expected), "{expected:?} is not in {}", output.stderr);
@@ -355,9 +368,10 @@ fn changing_file_is_stored_consistently_or_rejected() {
     let (tree, bytes) = (scene.path("tree"), seeded_bytes(5, 8_000_000));
     let log = tree.join("log");
     let (tree_path, log_path) = (tree.to_str().unwrap(), log.to_str().unwrap());
-    for line in
-        [&["object", "put", "-r", "c", tree_path][..], &["object", "put", "c", "log", log_path]]
-    {
+    for line in [
+        &["object", "put", "--create-bucket", "-r", "c", tree_path][..],
+        &["object", "put", "--create-bucket", "c", "log", log_path],
+    ] {
         write(&log, &bytes, 0);
         let append_line = |file: &File, number| {
             file.write_all_at(b"a line\n", bytes.len() as u64 + 7 * number).unwrap();
@@ -401,7 +415,7 @@ fn download_never_writes_outside_the_target_directory() {
     ];
     let safe_names = ["good", "deep/er/good", "clash", "clash-", "...", "a/..b"];
     for name in unsafe_names.iter().chain(&safe_names) {
-        store.cli(&["object", "put", "c", name, file.to_str().unwrap()]).ok();
+        store.cli(&["object", "put", "--create-bucket", "c", name, file.to_str().unwrap()]).ok();
     }
     let root = scene.path("root");
     let download_dir = root.join("a/b");

@@ -25,7 +25,7 @@ fn start(scene: &Scene, name: &str) -> (crate::harness::Daemon, Store, serde_jso
 #[track_caller]
 fn assert_still_works(store: &Store, file: &Path) {
     let file = file.to_str().unwrap();
-    store.cli(&["object", "put", "good", "object", file]).ok();
+    store.cli(&["object", "put", "--create-bucket", "good", "object", file]).ok();
     let downloaded = store.cli(&["object", "get", "good", "object", "-"]).ok().stdout;
     assert!(downloaded == std::fs::read(file).unwrap());
 }
@@ -98,7 +98,7 @@ fn invalid_requests_are_rejected_and_change_nothing() {
     };
     put_with("--policy", "NOSUCH").assert_error(2, &["NOSUCH", "EC42"]);
     store
-        .cli(&["object", "put", "new", "x", file_path, "--policy", "NOSUCH"])
+        .cli(&["object", "put", "--create-bucket", "new", "x", file_path, "--policy", "NOSUCH"])
         .assert_error(2, &["NOSUCH"]);
     store.cli(&["container", "show", "new"]).assert_error(5, &["new"]);
     put_with("--policy", "EC63").assert_error(2, &["EC63", "9", "6"]);

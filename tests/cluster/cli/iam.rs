@@ -127,10 +127,7 @@ fn commands_and_declarations_make_the_same_identities() {
     shell.assert_prints(&format!("iam policy import acme {export}"), "added arn:aws:s3:::logs to");
     assert_decision(&shell, "acme:loki s3:ListBucket logs", "allowed by statement 1");
 
-    for (account, is_unused) in [("acme", false), ("acmee", true)] {
-        let notes = shell.run(&format!("iam policy put {account}:p {policy}")).ok().stderr;
-        assert_eq!(notes.contains("has no users or buckets"), is_unused, "{notes}");
-    }
+    shell.run(&format!("iam policy put acmee:p {policy}")).assert_error(5, &["no account acmee"]);
 }
 
 #[test]
@@ -180,7 +177,10 @@ fn commands_consider_kms_keys() {
         (&writer, "old", 2),
         (&writer, "old", 1),
     ] {
-        user.text(&format!("object put -r logs {} --jobs 1 --kms-key {key}", tree.display()));
+        user.text(&format!(
+            "object put --create-bucket -r logs {} --jobs 1 --kms-key {key}",
+            tree.display()
+        ));
         let after = shell.versions("logs");
         assert_eq!(after.iter().filter(|&version| !before.contains(version)).count(), uploads);
         before = after;

@@ -43,7 +43,10 @@ fn password_identity(user: &str, key: &str) -> Value {
 
 #[track_caller]
 fn create_user(gateway: &TestGateway, user: &str, role: &str) {
-    gateway.store.cli(&["user", "create", user, "--role", role, "--key", "testing"]).ok();
+    gateway
+        .store
+        .cli(&["user", "create", "--create-account", user, "--role", role, "--key", "testing"])
+        .ok();
 }
 
 fn common_variants_of_auth_urls_work(gateway: &TestGateway) {

@@ -118,7 +118,7 @@ fn metadata_changes_and_links_keep_the_data() {
         .command("container snapshot c copy --to-account other")
         .assert_error(6, &["account other"]);
     gateway.store.cli(&["account", "show", "other"]).assert_error(5, &["other"]);
-    gateway.command("object link v ends c copy --to-account other").ok();
+    gateway.command("object link --create-bucket v ends c copy --to-account other").ok();
     gateway.command("container snapshot v copied --to-account other").ok();
     for (container, object) in [("c", "copy"), ("copied", "ends")] {
         let get = ["object", "get", container, object, "-", "--account", "other"];

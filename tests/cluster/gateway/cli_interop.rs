@@ -45,7 +45,7 @@ fn every_file_keeps_its_mtime(scene: &Scene, gateway: &TestGateway) {
         set_mtime(&tree.join(name), time);
     }
     let (upload, download) = (
-        format!("object put -r times {} --json", tree.display()),
+        format!("object put --create-bucket -r times {} --json", tree.display()),
         format!("object save -r times {} --json", download_dir.display()),
     );
     cli(gateway, &upload).ok();
@@ -73,7 +73,7 @@ fn sparse_files_stay_sparse(scene: &Scene, gateway: &TestGateway) {
     image.write_all_at(b"in the middle", SIZE / 2 + 5).unwrap();
     image.set_len(SIZE).unwrap();
     let single = scene.path("single");
-    cli(gateway, &format!("object put -r images {}", tree.display())).ok();
+    cli(gateway, &format!("object put --create-bucket -r images {}", tree.display())).ok();
     cli(gateway, &format!("object save -r images {}", download_dir.display())).ok();
     cli(gateway, &format!("object get images image {}", single.display())).ok();
     let bytes = fs::read(tree.join("image")).unwrap();
@@ -99,7 +99,8 @@ fn directory_markers_become_directories(scene: &Scene, gateway: &TestGateway) {
     assert_eq!(cli(gateway, &download).json()["unchanged"], 5);
 
     // An empty directory is uploaded as a directory marker, as Swift clients expect.
-    let upload = format!("object put -r marked-too {} --json", download_dir.display());
+    let upload =
+        format!("object put --create-bucket -r marked-too {} --json", download_dir.display());
     assert_eq!(cli(gateway, &upload).ok().lines().last().unwrap()["transferred"], 3);
     assert_eq!(cli(gateway, &upload).json()["unchanged"], 3);
     let listed = gateway.send("GET", "marked-too?format=json&delimiter=/", "", b"").body;
@@ -180,7 +181,16 @@ fn command_line_follows_manifests_and_symlinks() {
 
     // If a user may not read the target of a link, the error names the target.
     let file = scene.file("secret", b"secret");
-    let secret = ["object", "put", "vault", "secret", file.to_str().unwrap(), "--account", "other"];
+    let secret = [
+        "object",
+        "put",
+        "--create-bucket",
+        "vault",
+        "secret",
+        file.to_str().unwrap(),
+        "--account",
+        "other",
+    ];
     gateway.store.cli(&secret).ok();
     let symlink_headers =
         "x-symlink-target: vault/secret\r\nx-symlink-target-account: AUTH_other\r\n";

@@ -33,7 +33,19 @@ fn send_as_other(
 }
 
 fn create_other_account(gateway: &TestGateway) -> String {
-    gateway.store.cli(&["user", "create", "other:bob", "--key", "testing", "--role", "admin"]).ok();
+    gateway
+        .store
+        .cli(&[
+            "user",
+            "create",
+            "--create-account",
+            "other:bob",
+            "--key",
+            "testing",
+            "--role",
+            "admin",
+        ])
+        .ok();
     let mut connection = RawConnection::connect(&gateway.address);
     connection.send("GET /auth/v1.0 HTTP/1.1\r\nhost: x\r\nx-auth-user: other:bob\r\nx-auth-key: testing\r\n\r\n");
     let token = connection.read_response().header("x-auth-token").unwrap().to_owned();

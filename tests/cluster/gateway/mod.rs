@@ -51,7 +51,8 @@ impl TestGateway {
     fn start(scene: &Scene, flags: &[&str]) -> Self {
         let mut server = Self::daemon(scene, flags);
         let ready = server.ready();
-        let user = "user create --account front --user tester --key testing --role admin";
+        let user =
+            "user create --create-account --account front --user tester --key testing --role admin";
         let store = Self::store(&ready);
         store.cli(&user.split(' ').collect::<Vec<_>>()).ok();
         let gateway = Self::connect(server, &ready);

@@ -122,7 +122,8 @@ fn tls_listener_serves_only_tls_clients() {
     let ready = server.ready();
     let address = ready["swift"].as_str().unwrap().strip_prefix("https://").unwrap().to_owned();
     let store = TestGateway::store(&ready);
-    let user = "user create --account front --user tester --key testing --role admin";
+    let user =
+        "user create --create-account --account front --user tester --key testing --role admin";
     store.cli(&user.split(' ').collect::<Vec<_>>()).ok();
 
     let mut roots = RootCertStore::empty();

@@ -50,10 +50,15 @@ impl Store {
         spawn(&self.credentials, arguments)
     }
 
-    /// A client of the library.
+    /// A client of the library, whose uploads create their buckets.
     pub fn client(&self, deadline: Duration) -> Client {
         let credentials = Credentials::read(&self.credentials).unwrap();
-        Client::builder().credentials(&credentials).deadline(deadline).build().unwrap()
+        Client::builder()
+            .autocreate(true)
+            .credentials(&credentials)
+            .deadline(deadline)
+            .build()
+            .unwrap()
     }
 
     /// `cairn cluster status`.

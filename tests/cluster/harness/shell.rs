@@ -66,11 +66,13 @@ impl<'a> TestShell<'a> {
         self.run(&format!("{line} --json")).json()
     }
 
-    /// Runs `cairn object put <line>` with this data, and returns the version.
+    /// Runs `cairn object put <line>` with this data, and returns the version. Creates a missing bucket.
     #[track_caller]
     pub fn put(&self, line: &str, data: &str) -> u64 {
         let file = self.scene.file("content", data.as_bytes());
-        self.json(&format!("object put {line} {}", file.display()))["version"].as_u64().unwrap()
+        self.json(&format!("object put --create-bucket {line} {}", file.display()))["version"]
+            .as_u64()
+            .unwrap()
     }
 
     /// The version numbers in a container, without delete markers: sorted by object name, then newest first.

@@ -30,7 +30,7 @@ fn drain_survives_crashes_of_leader_source_and_target() {
         eventually("chunks move", TIMEOUT, || {
             chunks_left().filter(|count| *count < before || *count == 0)
         });
-        run(&cluster.store, &format!("object link c {number} links {number}")).ok();
+        run(&cluster.store, &format!("object link --create-bucket c {number} links {number}")).ok();
         cluster.kill(victim);
         cluster.restart(&[victim]);
         cluster.store.wait_until_healthy();
@@ -180,8 +180,10 @@ fn upload_to_a_volume_that_is_removed_meanwhile_is_repaired() {
     let cluster = start_cluster(&scene, "", 1, &[7]);
     let (store, mut volumes) = (&cluster.store, cluster.all_volumes());
     run(store, "policy set SMALL ec/algo=rs_vand,k=4,m=2 --chunk-blocks 2 --default").ok();
-    let (bytes, mut writer) =
-        (seeded_bytes(1, 8 << 20), store.spawn(&["object", "put", "c", "late", "-"]));
+    let (bytes, mut writer) = (
+        seeded_bytes(1, 8 << 20),
+        store.spawn(&["object", "put", "--create-bucket", "c", "late", "-"]),
+    );
     writer.stdin.as_mut().unwrap().write_all(&bytes).unwrap();
     let drained_index = eventually("the upload has chunks", TIMEOUT, || {
         volumes.iter().position(|volume| !chunk_files(volume).is_empty())

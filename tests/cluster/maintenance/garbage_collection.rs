@@ -28,7 +28,7 @@ fn orphans_of_killed_clients_and_gateways_are_collected_under_load() {
         body.write_all(&seeded_bytes(1, 8 << 20)).unwrap();
         eventually("the upload has chunks", TIMEOUT, || (file_count() >= before + 6).then_some(()));
     };
-    let mut writer = store.spawn(&["object", "put", "c", "half", "-"]);
+    let mut writer = store.spawn(&["object", "put", "--create-bucket", "c", "half", "-"]);
     start_upload(writer.stdin.as_mut().unwrap());
     writer.kill().unwrap();
     writer.wait().unwrap();

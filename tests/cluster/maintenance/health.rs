@@ -15,7 +15,7 @@ fn objects_are_not_readable_without_a_majority_of_the_metadata() {
     let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
     store.wait_until_healthy();
     let file = scene.file("object", &seeded_bytes(1, 500_000));
-    store.cli(&["object", "put", "c", "o", file.to_str().unwrap()]).ok();
+    store.cli(&["object", "put", "--create-bucket", "c", "o", file.to_str().unwrap()]).ok();
     wait_for_verdict(&store, "whole");
 
     // Five chunks would remain, but the only metadata node stops with the server of host0.

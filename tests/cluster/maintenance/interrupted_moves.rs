@@ -12,7 +12,11 @@ fn all_daemons_crash_while_the_target_writes() {
     let (bytes, volumes) = (seeded_bytes(1, 30 << 20), cluster.all_volumes());
     let (source, target) = (read_volume_id(&volumes[0]), read_volume_id(&volumes[1]));
     run(&cluster.store, &format!("volume lock {target}")).ok();
-    run(&cluster.store, &format!("object put c o {}", scene.file("o", &bytes).display())).ok();
+    run(
+        &cluster.store,
+        &format!("object put --create-bucket c o {}", scene.file("o", &bytes).display()),
+    )
+    .ok();
     assert_eq!(chunk_files(&volumes[0]).len(), 1);
     run(&cluster.store, &format!("volume unlock {target}")).ok();
     run(&cluster.store, "worker set deletions --pause 1h").ok();

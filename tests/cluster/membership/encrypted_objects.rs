@@ -21,7 +21,7 @@ fn lost_metadata_is_reported_and_recovery_salvages_what_a_key_opens() {
     let clear = seeded_bytes(3, CHUNKED_BYTES);
     std::fs::write(scene.path("chunks"), &clear).unwrap();
     std::fs::write(scene.path("packed"), &clear[..20]).unwrap();
-    run(format!("object put c before {} --encrypt", path("chunks"))).ok();
+    run(format!("object put --create-bucket c before {} --encrypt", path("chunks"))).ok();
     operator.run("cairn backup /backups/cairn.backup").ok();
 
     let client = store.client(super::TIMEOUT);

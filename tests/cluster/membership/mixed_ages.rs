@@ -48,7 +48,7 @@ fn newer_objects_keep_their_disks_policy_and_key_under_an_older_directory() {
     let (mut cluster, mut operator) = start_cluster(&scene, 1, &[3]);
     let data = seeded_bytes(1, CHUNKED_BYTES);
     operator.substitute("FILE", scene.file("data", &data).display());
-    operator.run("cairn object put early o FILE --encrypt").ok();
+    operator.run("cairn object put --create-bucket early o FILE --encrypt").ok();
     operator.run("cairn backup /backups/older").ok();
 
     let arguments = cluster.arguments(DaemonId::Chunk(0)).iter();
@@ -95,21 +95,21 @@ fn newer_objects_keep_their_disks_policy_and_key_under_an_older_directory() {
     assert!(read().stderr.contains("is disabled"));
     operator.run(&format!("cairn kms enable {stand_in}")).ok();
     assert!(read().ok().stdout == data);
-    operator.run("cairn object put photos new FILE").ok();
+    operator.run("cairn object put --create-bucket photos new FILE").ok();
 }
 
 #[test]
 fn a_later_tenant_does_not_get_a_bucket_that_has_returned() {
     let scene = Scene::new();
     let (mut cluster, mut operator) = start_cluster(&scene, 1, &[3]);
-    operator.run("cairn user create acme:first --role admin --out /etc/cairn/first.toml").ok();
+    operator.run("cairn user create --create-account acme:first --role admin --out /etc/cairn/first.toml").ok();
     operator.run("cairn bucket create photos -a acme").ok();
     operator.run("cairn backup /backups/older").ok();
     operator.run("cairn bucket delete photos -a acme").ok();
     eventually("the account is deleted", TIMEOUT, || {
         (operator.run("cairn account delete acme").code == Some(0)).then_some(())
     });
-    operator.run("cairn user create acme:second --role admin --out /etc/cairn/second.toml").ok();
+    operator.run("cairn user create --create-account acme:second --role admin --out /etc/cairn/second.toml").ok();
     operator.run("cairn backup /backups/newer").ok();
 
     let restored = restore_mixed(&scene, &mut operator, &mut cluster, "newer", "older");

@@ -122,7 +122,7 @@ fn three_servers_without_metadata_are_restored_by_the_printed_command() {
     daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
     let store = servers.store(0);
     let file = scene.file("content", b"saved");
-    store.cli(&["object", "put", "c", "o", file.to_str().unwrap()]).ok();
+    store.cli(&["object", "put", "--create-bucket", "c", "o", file.to_str().unwrap()]).ok();
     store.cli(&["worker", "run", "backup", "--wait", "2m"]).ok();
     daemons.iter_mut().for_each(Daemon::kill);
     (0..3).for_each(|n| std::fs::remove_dir_all(scene.path(format!("{n}/meta"))).unwrap());

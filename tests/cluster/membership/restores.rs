@@ -226,8 +226,10 @@ fn last_copy_is_kept_although_the_backup_has_it_queued_for_deletion() {
     let scene = Scene::new();
     let (mut cluster, mut operator) = start_cluster(&scene, 1, &[4]);
     let (volumes, address) = (cluster.volumes(0), cluster.address(DaemonId::Meta(0)).to_owned());
-    let (bytes, put) =
-        (NumberedObject(1).bytes(), "cairn object put c o /backups/content --policy SINGLE");
+    let (bytes, put) = (
+        NumberedObject(1).bytes(),
+        "cairn object put --create-bucket c o /backups/content --policy SINGLE",
+    );
     scene.file("content", &bytes);
     operator.run(put).ok();
     let source = volumes.iter().find(|volume| !chunk_files(volume).is_empty()).unwrap();

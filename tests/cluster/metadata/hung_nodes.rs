@@ -32,7 +32,7 @@ fn assert_commands_work(cluster: &TestCluster, file: &str, round: &str) {
     for n in 0..6 {
         let object = format!("{round}{n}");
         for command in [
-            &["object", "put", "c", &object, file, "--policy", "THREECOPIES"][..],
+            &["object", "put", "--create-bucket", "c", &object, file, "--policy", "THREECOPIES"][..],
             &["object", "show", "c", &object],
             &["container", "create", &object],
             &["volume", "list"],
@@ -122,7 +122,17 @@ fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
         let file = file.to_str().unwrap();
         cluster
             .store
-            .cli(&["object", "put", "c", object, file, "--policy", "THREECOPIES", "--timeout=20s"])
+            .cli(&[
+                "object",
+                "put",
+                "--create-bucket",
+                "c",
+                object,
+                file,
+                "--policy",
+                "THREECOPIES",
+                "--timeout=20s",
+            ])
             .ok();
     };
     put("before");

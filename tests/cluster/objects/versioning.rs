@@ -60,7 +60,7 @@ fn commands_use_the_current_version_even_if_it_is_not_the_newest() {
     assert_eq!(shell.json("object list c")["version"], older);
     assert_eq!(shell.json("container show c")["live_bytes"], 5);
 
-    shell.text("object link c o other link");
+    shell.text("object link --create-bucket c o other link");
     shell.text("container snapshot c snapshot");
     for names in ["c o", "other link", "snapshot o"] {
         assert_eq!(shell.text(&format!("object get {names} -")), "older", "{names}");

@@ -84,7 +84,7 @@ async fn accounts_and_containers(client: &Client) -> Result<(), Error> {
     client.update_account(account).set("c", "d").set_all(properties()).remove("a").await?;
     client.update_account(account).clear().await?;
     assert_eq!(client.show_account(account).await?.name, *account);
-    assert_eq!(client.list_accounts().await?, std::slice::from_ref(account));
+    assert_eq!(client.list_accounts().await?, [account.clone(), "default".parse()?]);
 
     let policy: PolicyName = "TWOCOPIES".parse().unwrap();
     let first = container("first");
@@ -242,6 +242,8 @@ async fn versions_and_links(client: &Client) -> Result<(), Error> {
 /// Versions that stay in a container that keeps none.
 async fn older_versions(client: &Client) -> Result<(), Error> {
     let (account, kept, name) = (&account(), &container("kept"), &object("o"));
+    // The first release created the container with the upload.
+    client.create_container(account, kept).await?;
     let parts = ["a ", "stream"].map(|part| Ok::<_, io::Error>(Bytes::from(part)));
     let put = client.put_object(account, kept, name, Source::stream(futures::stream::iter(parts)));
     let first = put.await?;

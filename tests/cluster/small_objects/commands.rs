@@ -21,7 +21,8 @@ fn small_object_is_inline_then_packed_then_unpacked() {
     let ready = server.ready();
     let volumes = volumes_of(&ready);
     let chunks = || volumes.iter().map(|volume| chunk_files(volume).len()).sum::<usize>();
-    let put = format!("object put c o {}", scene.file("file", b"some bytes").display());
+    let put =
+        format!("object put --create-bucket c o {}", scene.file("file", b"some bytes").display());
     shell.assert_prints(&put, "until it moves to the volumes, it is only as safe as the metadata");
     for stored in [shell.json(&put), shell.json("object link c o c link")] {
         assert_eq!(json!([stored["waiting"], stored["tolerance"]]), json!([true, 0]));

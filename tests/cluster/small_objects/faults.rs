@@ -8,7 +8,16 @@ use crate::harness::{
 
 fn put_another(scene: &Scene, store: &Store) -> CliOutput {
     let file = scene.file("file", b"another");
-    store.cli(&["object", "put", "c", "another", file.to_str().unwrap(), "--timeout", "5s"])
+    store.cli(&[
+        "object",
+        "put",
+        "--create-bucket",
+        "c",
+        "another",
+        file.to_str().unwrap(),
+        "--timeout",
+        "5s",
+    ])
 }
 
 #[track_caller]
@@ -64,7 +73,14 @@ fn packing_works_in_a_frozen_container_and_with_a_full_metadata_disk() {
     crash_and_restart(&scene, &mut cluster, &format!("{PACK_SOON}\nreserve = '1PiB'"));
     let store = &cluster.store;
     wait_for_problem(store, "node_disk_low");
-    let put = ["object", "put", "other", "o", &scene.path("file").display().to_string()];
+    let put = [
+        "object",
+        "put",
+        "--create-bucket",
+        "other",
+        "o",
+        &scene.path("file").display().to_string(),
+    ];
     store.cli(&put).assert_error_with_notes(1, &["accepts only deletes"]);
     store.wait_until_packed();
     assert_eq!(locate(store, "0")["small"]["state"], "packed");

@@ -29,8 +29,11 @@ fn next_leader_finishes_packing_after_a_leader_crash() {
     // This object brings the inline data to 1 MiB, which starts a pack. The pack cannot reach its write quorum.
     cluster.daemon(DaemonId::Chunk(1)).freeze();
     let file = scene.file("last", &[7; 16_000]);
-    let stdout =
-        cluster.store.cli(&["object", "put", "c", "last", file.to_str().unwrap()]).ok().stdout;
+    let stdout = cluster
+        .store
+        .cli(&["object", "put", "--create-bucket", "c", "last", file.to_str().unwrap()])
+        .ok()
+        .stdout;
     assert!(String::from_utf8_lossy(&stdout).contains("survives the loss of 1 metadata node"));
     let volume = cluster.volumes(0).remove(0);
     eventually("the pack is begun", TIMEOUT, || {

@@ -23,7 +23,7 @@ class Console(Server):
         return name
 
     def put(self, container, name, data=b"bytes", *options):
-        self.cli("object", "put", container, name, "-", *options, data=data)
+        self.cli("object", "put", "--create-bucket", container, name, "-", *options, data=data)
 
     def get(self, container, name):
         done = self.run("object", "get", container, name, "-")

@@ -35,7 +35,7 @@ def test_policy_reaches_a_user_through_a_group(tab, server):
         assert done.stdout.startswith((b"allowed", b"denied")), done.stderr
         return not done.returncode
 
-    server.cli("user", "create", "team:bob", "--role", "member")
+    server.cli("user", "create", "--create-account", "team:bob", "--role", "member")
     bucket = server.container("--account", "team")
     tab.press("Access", "Policies, groups and roles")
     submit(tab, "Show", {"Account": "team"})

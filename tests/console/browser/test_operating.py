@@ -147,7 +147,7 @@ def test_hosts_workers_and_policies(new_tab, tmp_path):
         tab.page.get_by_label("Default for new").select_option("OURS")
         tab.press("Set the default")
         expect(tab.page.locator("tr", has_text="OURS")).to_contain_text("default")
-        assert server.cli("object", "put", "c", "o", "-", data=bytes(100_000))["policy"] == "OURS"
+        assert server.cli("object", "put", "--create-bucket", "c", "o", "-", data=bytes(100_000))["policy"] == "OURS"
 
         tab.press("Health")
         tab.says("The scrub worker is paused")

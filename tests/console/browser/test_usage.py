@@ -18,7 +18,7 @@ def test_activity_and_space_show_names_as_text(new_tab, tmp_path):
     with Console(tmp_path / "data") as server:
         server.cli("user", "create", "default:boss", "--role", "admin", "--key", "a key")
         server.cli("container", "create", MARKUP, "--versioning", "unlimited")
-        server.cli("object", "put", "-a", "other", "foreign", "o", "-", data=bytes(500_000))
+        server.cli("object", "put", "--create-bucket", "-a", "other", "foreign", "o", "-", data=bytes(500_000))
         operator, admin = new_tab(server.url), new_tab(server.url)
         operator.enter(server.link())
         admin.log_in("default:boss", "a key")

@@ -47,7 +47,7 @@ def binary() -> str:
 def put_objects(server: TemporaryServer, bucket: str, count: int) -> dict[str, bytes]:
     objects = {str(number): os.urandom(OBJECT_BYTES) for number in range(count)}
     for name, data in objects.items():
-        server.cairn("object", "put", bucket, name, "-", input=data)
+        server.cairn("object", "put", "--create-bucket", bucket, name, "-", input=data)
     return objects
 
 
@@ -176,7 +176,7 @@ def mebibytes(server: StartedServer, field: str) -> int:
 def create_account(server: StartedServer, account: str) -> Headers:
     """Creates an account with the container `c`, and returns the token of its admin."""
     user, key = f"{account}:admin", f"the key of {account}"
-    server.cli("user", "create", user, "--role", "admin", "--key", key)
+    server.cli("user", "create", "--create-account", user, "--role", "admin", "--key", key)
     token = server.swift.login(user, key)
     server.swift.ok("PUT", f"/v1/AUTH_{account}/c", token)
     return token

@@ -42,7 +42,7 @@ class Client:
         self.slow_downs = 0
         # Until this time, no response is read.
         self.reads_from = 0.0
-        store.cairn("user", "create", name, "--role", role, "--key", PASSWORD)
+        store.cairn("user", "create", "--create-account", name, "--role", role, "--key", PASSWORD)
         self.user = User(store, name, PASSWORD).with_new_key()
         cookies = ConsoleSession(store, name, "", PASSWORD).cookies
         self.cookie = "; ".join(f"{key}={value}" for key, value in cookies.items())

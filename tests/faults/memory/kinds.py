@@ -296,7 +296,7 @@ def logins(data: Fixtures) -> Action:
         return f"a{number % users % ACCOUNTS}:{prefix}-{number % users}"
 
     for number in range(users):
-        data.store.cairn("user", "create", name(number), "--role", "reader", "--key", PASSWORD)
+        data.store.cairn("user", "create", "--create-account", name(number), "--role", "reader", "--key", PASSWORD)
 
     def log_in(number: int) -> None:
         if number % 2:

@@ -21,7 +21,7 @@ def fill(cluster: SetCluster) -> None:
     """Properties stay in the metadata, whereas inline data would be packed."""
     def put(number: int) -> None:
         value = content(number, PROPERTY_BYTES // 2).hex()
-        cluster.root.cli("object", "put", "heavy", str(number), "-", "--property", f"filler={value}")
+        cluster.root.cli("object", "put", "--create-bucket", "heavy", str(number), "-", "--property", f"filler={value}")
 
     cluster.root.cli("bucket", "create", "heavy")
     with ThreadPoolExecutor(4) as pool:

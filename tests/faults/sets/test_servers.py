@@ -41,7 +41,7 @@ def test_servers_are_restored_without_waiting_for_a_takeover(binary: str, tmp_pa
                     server.ready()
         wait_for_both_sets()
         for bucket, body in objects.items():
-            root.cli("object", "put", bucket, "o", "-", data=body)
+            root.cli("object", "put", "--create-bucket", bucket, "o", "-", data=body)
         root.cli("backup", backup)
 
         for server in servers:

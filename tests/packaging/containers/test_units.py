@@ -67,7 +67,7 @@ def trace_download(root: Path, role: str) -> str:
     """Stores and downloads an object, and returns the daemon's calls of `openat2`."""
     data = os.urandom(1 << 20)
     (root / "sent").write_bytes(data)
-    shell("cairn cluster status --wait 30s || cat /var/log/units; cairn object put bucket object /sent")
+    shell("cairn cluster status --wait 30s || cat /var/log/units; cairn object put --create-bucket bucket object /sent")
     (process,) = re.findall(rf"(\d+)\s+/usr/local/bin/cairn {role}", podman("top", NAME, "hpid", "args"))
     command = ["strace", "--follow-forks", "--trace=openat2", f"--attach={process}", f"--output={root}/calls"]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:

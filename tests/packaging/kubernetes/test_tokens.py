@@ -44,6 +44,7 @@ def test_a_service_account_assumes_a_role(
     with Server(os.environ["CAIRN_TEST_STATIC_BIN"], f"{tmp_path}/data", "--config", f"{tmp_path}/settings") as store:
         claims = "--claim=sub=system:serviceaccount:default:loki", "--claim=kubernetes.io.namespace=default"
         trust = "--issuer", SERVER, "--audience=s3", *claims
+        store.cli("account", "create", "acme")
         store.cli("iam", "role", "create", "acme:loki", "--attach=readwrite", *trust)
         monkeypatch.setenv("AWS_ENDPOINT_URL", store.daemon.ready()["s3"])
         monkeypatch.setenv("AWS_DEFAULT_REGION", "us-east-1")

@@ -317,6 +317,7 @@ pub fn connect(context: &ClusterContext, rng: &Rng, role: ClientRole) -> Result<
         _ => DEADLINE,
     };
     let client = Client::builder()
+        .autocreate(true)
         .seeds(context.metas.iter().chain(&context.join).cloned())
         .connector(Arc::new(SimConnect::flaky(context.flakiness.clone(), rng.fork("breaks"))))
         .random(Arc::new(move |buffer| random.lock().fill(buffer)))

@@ -92,7 +92,12 @@ impl Admin {
     async fn create_user(&self, user: &UserName, with_access_key: bool) -> Result<(), Error> {
         let users = self.client.users();
         let key = user_key();
-        let create = users.create(user, Role::Writer, &key);
+        let create = async {
+            if let Some(account) = user.account() {
+                self.client.create_account(account).await?;
+            }
+            users.create(user, Role::Writer, &key).await
+        };
         self.recorder.create(Resource::User(user.clone()), create).await?;
         if with_access_key {
             let keys = self.client.access_keys();

@@ -195,6 +195,7 @@ impl Operator {
         let (cluster, user) = (client.cluster(), OWNER.parse()?);
         retry("the upgrade", || cluster.raise(level::HIGHEST)).await?;
         if let Some(versioning) = versioning {
+            client.create_account(&ACCOUNT.parse()?).await?;
             client.users().create(&user, Role::Admin, &user_key()).await?;
             client.access_keys().create(&user, &ACCOUNT.parse()?, &SECRET.parse()?, None).await?;
             retry("creating the bucket", || bucket.create_container().versioning(versioning))

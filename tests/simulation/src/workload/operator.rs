@@ -56,7 +56,11 @@ impl WorkloadClient {
     pub async fn prepare(&self, volumes: usize) -> Result<(), Error> {
         self.await_volumes(volumes).await;
         for (user, role) in [(USER, Role::Writer), (OWNER, Role::Admin)] {
-            let (users, user) = (self.client.users(), user.parse()?);
+            let users = self.client.users();
+            let user: model::UserName = user.parse()?;
+            if let Some(account) = user.account() {
+                create(async || self.client.create_account(account).await).await;
+            }
             create(async || users.create(&user, role, &user_key()).await).await;
         }
         let container = async |(name, policy, versioning): (&str, &str, Versioning)| {
@@ -99,6 +103,8 @@ impl WorkloadClient {
         let create_for = async |account: &str| {
             let (user, id, secret) =
                 (format!("{account}:signer").parse()?, account.parse()?, SECRET.parse()?);
+            let account = account.parse()?;
+            create(async || self.client.create_account(&account).await).await;
             create(async || users.create(&user, Role::Admin, &user_key()).await).await;
             create(async || keys.create(&user, &id, &secret, None).await).await;
             Ok::<_, Error>(())
