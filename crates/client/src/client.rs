@@ -18,9 +18,7 @@ use model::{AccountName, ContainerName, Rules, TraceId, UserKey, UserName};
 use multimd5::Hashers;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
-use transport::{
-    AccessKey, Connect, HttpPool, PublicKey, TcpConnector, TlsConnector, activity::RequestProgress,
-};
+use transport::{AccessKey, Connect, HttpPool, PublicKey, TcpConnector, activity::RequestProgress};
 
 /// Default timeout of a metadata operation, including retries.
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(30);
@@ -181,6 +179,15 @@ impl Client {
         }
     }
 
+    /// Returns the public key that the cluster presents, for a credentials file.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn public_key(&self) -> Result<PublicKey, Error> {
+        let metadata = &self.inner.metadata;
+        metadata.map().await?;
+        metadata.session().presented_key(metadata).await
+    }
+
     pub(crate) fn handle(
         &self,
         account: &AccountName,
@@ -253,12 +260,16 @@ impl ClientBuilder {
     }
 
     /// Sets the user and its key. The client logs in on first use, and again before its token expires.
+    ///
+    /// Without a [public key](Self::public_key), the connections are encrypted, but a false server could obtain the
+    /// password.
     pub fn user(mut self, user: UserName, key: UserKey) -> Self {
         self.identity = Some(Ok(ClientIdentity::User(Login::Password(user, key))));
         self
     }
 
     /// Logs in with an S3 access key instead of a user and its password. The secret key never leaves this process.
+    /// The client needs no [public key](Self::public_key): it trusts only a cluster that proves to have the secret key.
     ///
     /// The client then has at most the rights that the key has through S3, and only in its
     /// [default account](Client::default_account). It cannot administer users or the cluster. Temporary keys, which
@@ -282,13 +293,13 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets how connections are opened. Defaults to TCP.
+    /// Sets how connections are opened. Defaults to TCP. The client adds TLS to them.
     pub fn connector(mut self, connector: Arc<dyn Connect>) -> Self {
         self.connector = connector;
         self
     }
 
-    /// Enables TLS and trusts daemons that present this key. Call it repeatedly to trust several keys.
+    /// Trusts only daemons that present this key. Call it repeatedly to trust several keys.
     pub fn public_key(mut self, key: PublicKey) -> Self {
         self.public_keys.push(key);
         self
@@ -341,10 +352,7 @@ impl ClientBuilder {
     ///
     /// # Errors
     /// [`Error::Invalid`] if no seed address or no user is set, or the access key is malformed.
-    pub fn build(mut self) -> Result<Client, Error> {
-        if !self.public_keys.is_empty() {
-            self.connector = Arc::new(TlsConnector::new(self.connector, self.public_keys));
-        }
+    pub fn build(self) -> Result<Client, Error> {
         let missing_setting_error =
             |setting| Error::Invalid(model::Error::invalid(format!("a client needs {setting}")));
         if self.seeds.is_empty() {
@@ -354,11 +362,12 @@ impl ClientBuilder {
             .identity
             .ok_or_else(|| missing_setting_error("a user and its password, or an access key"))??;
         let counters = Arc::new(Counters::default());
-        let session = AuthSession::new(identity).in_account(self.account);
-        let pool = HttpPool::new(self.connector.clone(), session.chunk_server_bearer());
+        let mut session = AuthSession::new(identity).in_account(self.account);
+        let connector = session.secure(self.connector, self.public_keys);
+        let pool = HttpPool::new(connector.clone(), session.chunk_server_bearer());
         let servers = Arc::new(ChunkClient::new(pool));
         let metadata = MetadataRpc::new(
-            self.connector,
+            connector,
             Arc::new(session),
             self.seeds,
             self.deadline,

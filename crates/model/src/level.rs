@@ -180,6 +180,12 @@ pub const KEY_LOGINS: u32 = 14;
 /// The feature level from which daemons refuse callers without TLS, and the key that older daemons sent in plaintext.
 pub const TLS_ONLY: u32 = 15;
 
+/// The feature level of the first release whose metadata nodes prove their public key to the holder of an access key.
+pub const KEY_PROOFS: u32 = 15;
+
+/// The feature level from which credentials files have fields in place of comments.
+pub const CREDENTIAL_FIELDS: u32 = 15;
+
 /// The feature level from which the directory records whether an operator has chosen the default policy.
 pub const CHOSEN_DEFAULT: u32 = 15;
 

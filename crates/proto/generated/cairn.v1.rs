@@ -6603,6 +6603,28 @@ pub struct LoginRequest {
     pub protocol: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyProofRequest {
+    /// The access key ID.
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    /// The 32 bytes that the server has presented in the TLS handshake.
+    #[prost(bytes = "vec", tag = "2")]
+    pub public_key: ::prost::alloc::vec::Vec<u8>,
+    /// 32 random bytes.
+    #[prost(bytes = "vec", tag = "3")]
+    pub nonce: ::prost::alloc::vec::Vec<u8>,
+    /// HMAC-SHA256 with the key "CAIRN1" + secret key, over "cairn client\n" + ID + "\n" + public key +
+    /// nonce.
+    #[prost(bytes = "vec", tag = "4")]
+    pub proof: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyProofResponse {
+    /// Like the client's proof, with "cairn server\n".
+    #[prost(bytes = "vec", tag = "1")]
+    pub proof: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LoginChallenge {
     /// Opaque, and valid for 30 seconds.
     #[prost(bytes = "vec", tag = "1")]
@@ -6842,6 +6864,18 @@ pub mod users_client {
                 request.into_request(),
             )
         }
+        /// Proves the node's public key to a client that has an S3 access key. From release 0.6 on. Below
+        /// feature level 15, every node responds, because the leader may be older.
+        pub fn exchange_key_proofs(
+            &mut self,
+            request: impl tonic::IntoRequest<super::KeyProofRequest>,
+        ) -> UnaryCall<'_, super::KeyProofResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/ExchangeKeyProofs",
+                request.into_request(),
+            )
+        }
         /// Begins a login with an S3 access key. From feature level 14 on.
         pub fn get_login_challenge(
             &mut self,
@@ -6949,6 +6983,12 @@ pub mod users_server {
             &self,
             request: tonic::Request<super::LoginRequest>,
         ) -> tonic::Result<tonic::Response<super::LoginResponse>>;
+        /// Proves the node's public key to a client that has an S3 access key. From release 0.6 on. Below
+        /// feature level 15, every node responds, because the leader may be older.
+        async fn exchange_key_proofs(
+            &self,
+            request: tonic::Request<super::KeyProofRequest>,
+        ) -> tonic::Result<tonic::Response<super::KeyProofResponse>>;
         /// Begins a login with an S3 access key. From feature level 14 on.
         async fn get_login_challenge(
             &self,
@@ -7031,6 +7071,9 @@ pub mod users_server {
             match call.path() {
                 "/cairn.v1.Users/Login" => {
                     call.unary(|service, request| service.login(request))
+                }
+                "/cairn.v1.Users/ExchangeKeyProofs" => {
+                    call.unary(|service, request| service.exchange_key_proofs(request))
                 }
                 "/cairn.v1.Users/GetLoginChallenge" => {
                     call.unary(|service, request| service.get_login_challenge(request))
@@ -12821,6 +12864,8 @@ crate::rpc::impl_payload!(Jobs);
 crate::rpc::impl_payload!(JoinRequest);
 crate::rpc::impl_payload!(KeepContentRequest);
 crate::rpc::impl_payload!(KeepContentResponse);
+crate::rpc::impl_payload!(KeyProofRequest);
+crate::rpc::impl_payload!(KeyProofResponse);
 crate::rpc::impl_payload!(KmsKey);
 crate::rpc::impl_payload!(KmsKeyPage);
 crate::rpc::impl_payload!(LinkReport);

@@ -737,6 +737,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::LoginRequest>,
             },
             Rpc {
+                name: "ExchangeKeyProofs",
+                right: Right::Anyone,
+                action: Action::CairnLogin,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::KeyProofRequest>,
+            },
+            Rpc {
                 name: "GetLoginChallenge",
                 right: Right::Anyone,
                 action: Action::CairnLogin,
@@ -1904,6 +1911,7 @@ impl ResourceNames for crate::v1::KeepContentRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::KeyProofRequest {}
 impl ResourceNames for crate::v1::LinkReport {}
 impl ResourceNames for crate::v1::ListAccessKeysRequest {}
 impl ResourceNames for crate::v1::ListAccountsRequest {}
@@ -2358,14 +2366,14 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ImportVersionRequest {} impl $name for
         $crate::v1::IsAccountSuspendedRequest {} impl $name for $crate::v1::JoinRequest
         {} impl $name for $crate::v1::KeepContentRequest {} impl $name for
-        $crate::v1::LinkReport {} impl $name for $crate::v1::ListAccessKeysRequest {}
-        impl $name for $crate::v1::ListAccountsRequest {} impl $name for
-        $crate::v1::ListChangesRequest {} impl $name for $crate::v1::ListChunksRequest {}
-        impl $name for $crate::v1::ListContainersRequest {} impl $name for
-        $crate::v1::ListEventsRequest {} impl $name for $crate::v1::ListGarbageRequest {}
-        impl $name for $crate::v1::ListJobsRequest {} impl $name for
-        $crate::v1::ListKmsKeysRequest {} impl $name for
-        $crate::v1::ListLocalChangesRequest {} impl $name for
+        $crate::v1::KeyProofRequest {} impl $name for $crate::v1::LinkReport {} impl
+        $name for $crate::v1::ListAccessKeysRequest {} impl $name for
+        $crate::v1::ListAccountsRequest {} impl $name for $crate::v1::ListChangesRequest
+        {} impl $name for $crate::v1::ListChunksRequest {} impl $name for
+        $crate::v1::ListContainersRequest {} impl $name for $crate::v1::ListEventsRequest
+        {} impl $name for $crate::v1::ListGarbageRequest {} impl $name for
+        $crate::v1::ListJobsRequest {} impl $name for $crate::v1::ListKmsKeysRequest {}
+        impl $name for $crate::v1::ListLocalChangesRequest {} impl $name for
         $crate::v1::ListLostObjectsRequest {} impl $name for
         $crate::v1::ListNamePageRequest {} impl $name for
         $crate::v1::ListNumberedAccountsRequest {} impl $name for

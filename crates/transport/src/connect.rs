@@ -15,6 +15,12 @@ pub trait Connect: Send + Sync + 'static {
         None
     }
 
+    /// Whether the connections are already encrypted, and their servers verified. A client then adds no TLS.
+    #[doc(hidden)]
+    fn is_encrypted(&self) -> bool {
+        false
+    }
+
     /// The URL of the proxy for requests to a server outside the cluster, if they need one. It may contain a password.
     fn proxy(&self, _url: &http::Uri) -> Option<&str> {
         None
@@ -69,6 +75,10 @@ impl LocalConnector {
 impl Connect for LocalConnector {
     fn local(&self, address: &str) -> Option<App> {
         self.local.read().get(address).cloned()
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.remote.is_encrypted()
     }
 
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {

@@ -11,11 +11,14 @@ mod wording;
 pub use wording::connection_problem;
 
 use crate::{App, BoxIo, Connect, Secret};
-use futures::{FutureExt, future::BoxFuture};
+use boxed::boxed;
+use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use model::error_condition::OTHER_PUBLIC_KEY;
+use parking_lot::RwLock;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use std::{fmt, io, net::Ipv4Addr, str::FromStr, sync::Arc, time::Duration};
 use tokio::io::BufReader;
+use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::{
     self, CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme,
     client::{
@@ -87,21 +90,72 @@ impl Secret {
 pub struct TlsConnector {
     inner: Arc<dyn Connect>,
     tls: tokio_rustls::TlsConnector,
+    trusted: TrustedKeys,
 }
 
 impl TlsConnector {
-    /// Creates a connector that trusts `keys`.
+    /// Creates a connector that trusts `keys`. Without any, it reaches only the servers in this process.
     pub fn new(inner: Arc<dyn Connect>, keys: Vec<PublicKey>) -> Self {
-        Self { inner, tls: client_config(provider::for_clients(), keys).into() }
+        Self::trusting(inner, keys.into())
+    }
+
+    /// Creates a connector that trusts every key. It protects against eavesdroppers, but not against a false server.
+    pub fn unpinned(inner: Arc<dyn Connect>) -> Self {
+        Self::trusting(inner, TrustedKeys(Arc::new(RwLock::new(None))))
+    }
+
+    fn trusting(inner: Arc<dyn Connect>, trusted: TrustedKeys) -> Self {
+        let tls = client_config(provider::for_clients(), trusted.clone()).into();
+        Self { inner, tls, trusted }
+    }
+
+    /// The connector below TLS.
+    pub fn network(&self) -> Arc<dyn Connect> {
+        self.inner.clone()
+    }
+
+    /// Trusts only `key` for new connections.
+    pub fn pin(&self, key: PublicKey) {
+        *self.trusted.0.write() = Some(vec![key]);
+    }
+
+    /// Returns the key of the daemon at `address`, if it is trusted. Sends nothing but a handshake.
+    #[boxed]
+    pub async fn presented_key(&self, address: &str) -> io::Result<PublicKey> {
+        let stream = self.handshake(address).await?;
+        let presented = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+        let key = presented.and_then(|der| der.strip_prefix(PUBLIC_DER)?.try_into().ok());
+        key.map(PublicKey).ok_or_else(|| io::Error::other("the server presented no public key"))
+    }
+
+    fn handshake(
+        &self,
+        address: &str,
+    ) -> BoxFuture<'static, io::Result<TlsStream<BufReader<BoxIo>>>> {
+        let connecting = self.inner.connect(address);
+        let tls = self.tls.clone();
+        async move {
+            let io = BufReader::with_capacity(READ_BYTES, connecting.await?);
+            // The key alone identifies the server. With an IP address as the name, no SNI is sent.
+            let name = ServerName::from(Ipv4Addr::UNSPECIFIED);
+            let handshake =
+                tls.connect_with(name, io, |tls| tls.set_buffer_limit(Some(WRITE_BYTES)));
+            let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await?;
+            secured.map_err(|error| {
+                io::Error::new(error.kind(), format!("TLS failed: {}", connection_problem(&error)))
+            })
+        }
+        .boxed()
     }
 }
 
-fn client_config(provider: CryptoProvider, keys: Vec<PublicKey>) -> Arc<ClientConfig> {
+fn client_config(provider: CryptoProvider, keys: impl Into<TrustedKeys>) -> Arc<ClientConfig> {
+    let keys: TrustedKeys = keys.into();
     let mut config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(&[&TLS13])
         .expect("the provider has ciphers of TLS 1.3")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(PinnedKeyVerifier { keys }))
+        .with_custom_certificate_verifier(Arc::new(keys))
         .with_no_client_auth();
     config.resumption = Resumption::disabled();
     Arc::new(config)
@@ -112,33 +166,29 @@ impl Connect for TlsConnector {
         self.inner.local(address)
     }
 
+    fn is_encrypted(&self) -> bool {
+        true
+    }
+
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
-        let (connecting, tls) = (self.inner.connect(address), self.tls.clone());
         if self.local(address).is_some() {
-            return connecting;
+            return self.inner.connect(address);
         }
-        async move {
-            let io = BufReader::with_capacity(READ_BYTES, connecting.await?);
-            // The key alone identifies the server. With an IP address as the name, no SNI is sent.
-            let name = ServerName::from(Ipv4Addr::UNSPECIFIED);
-            let handshake =
-                tls.connect_with(name, io, |tls| tls.set_buffer_limit(Some(WRITE_BYTES)));
-            let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await?;
-            let failed = |error: io::Error| {
-                io::Error::new(error.kind(), format!("TLS failed: {}", connection_problem(&error)))
-            };
-            Ok(Box::new(secured.map_err(failed)?) as BoxIo)
-        }
-        .boxed()
+        self.handshake(address).map_ok(|stream| Box::new(stream) as BoxIo).boxed()
     }
 }
 
-#[derive(Debug)]
-struct PinnedKeyVerifier {
-    keys: Vec<PublicKey>,
+/// The keys that a connector trusts, which its clones share. `None` stands for every key.
+#[derive(Debug, Clone)]
+struct TrustedKeys(Arc<RwLock<Option<Vec<PublicKey>>>>);
+
+impl From<Vec<PublicKey>> for TrustedKeys {
+    fn from(keys: Vec<PublicKey>) -> Self {
+        Self(Arc::new(RwLock::new(Some(keys))))
+    }
 }
 
-impl ServerCertVerifier for PinnedKeyVerifier {
+impl ServerCertVerifier for TrustedKeys {
     fn requires_raw_public_keys(&self) -> bool {
         true
     }
@@ -151,7 +201,9 @@ impl ServerCertVerifier for PinnedKeyVerifier {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        match self.keys.iter().any(|key| key.der() == presented.as_ref()) {
+        let is_presented = |key: &PublicKey| key.der() == presented.as_ref();
+        let trusted = self.0.read();
+        match trusted.as_ref().is_none_or(|keys| keys.iter().any(is_presented)) {
             true => Ok(ServerCertVerified::assertion()),
             false => Err(rustls::Error::General(OTHER_PUBLIC_KEY.to_owned())),
         }

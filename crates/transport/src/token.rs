@@ -21,7 +21,7 @@
 
 mod key_login;
 
-pub use key_login::{KeyClaim, login_proof};
+pub use key_login::{KeyClaim, KeyExchange, is_older_challenge, login_proof};
 
 use crate::{SealingKey, keys::KeyRing};
 use model::{

@@ -170,6 +170,11 @@ impl SimConnect {
 }
 
 impl Connect for SimConnect {
+    /// The simulation leaves TLS out, whose random numbers no seed controls.
+    fn is_encrypted(&self) -> bool {
+        true
+    }
+
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
         let (machine, port) = address.split_once(':').unwrap_or((address, ""));
         let target = (machine.to_owned(), port.parse().unwrap_or(PORT));

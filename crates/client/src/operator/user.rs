@@ -101,6 +101,10 @@ impl Users {
         key: &UserKey,
         origin: Option<(Option<IpAddr>, Protocol)>,
     ) -> Result<User, Error> {
+        if self.metadata.session().has_access_key() {
+            // Until its own login, such a client may trust no server.
+            self.metadata.own_account().await?;
+        }
         let response =
             log_in(&self.metadata, user, key, origin, self.metadata.call_deadline()).await?;
         let missing_user_error =

@@ -25,7 +25,8 @@ use failover::{CallFailure, HEDGE_DELAY, MAX_BACKOFF};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use map_cache::CachedMap;
 use model::{
-    AccountName, ClusterMap, ContainerId, ContainerName, ErrorKind, PartitionId, Slot, TraceId,
+    AccountName, ClusterMap, ContainerId, ContainerName, ErrorCondition, ErrorKind, PartitionId,
+    Slot, TraceId,
 };
 use parking_lot::Mutex;
 use rejection::explain_timeout;
@@ -187,6 +188,8 @@ pub(crate) struct MetadataConnections {
     leaders: Mutex<BTreeMap<PartitionId, String>>,
     /// Servers that did not respond to their last call within the hedge delay. They are tried last.
     unresponsive: Mutex<BTreeSet<String>>,
+    /// Servers that have presented a key which the client does not trust.
+    untrusted: Mutex<BTreeSet<String>>,
     /// The partitions whose calls get no response from a leader.
     outages: Mutex<BTreeMap<PartitionId, Outage>>,
     map: Mutex<CachedMap>,
@@ -214,6 +217,7 @@ impl MetadataRpc {
             channels: Mutex::default(),
             leaders: Mutex::default(),
             unresponsive: Mutex::default(),
+            untrusted: Mutex::default(),
             outages: Mutex::default(),
             map: Mutex::default(),
             links,
@@ -294,6 +298,10 @@ impl MetadataRpc {
             copy_of: Some(source.into()),
             ..self.with_deadline(self.absolute_deadline)
         })
+    }
+
+    pub(crate) fn session(&self) -> &AuthSession {
+        &self.session
     }
 
     /// The user as of the last login.
@@ -574,10 +582,28 @@ impl MetadataRpc {
                 if failure.retryable {
                     failure.error.message = format!("{address}: {}", failure.error.message);
                 }
+                if failure.error.condition() == Some(ErrorCondition::OtherPublicKey)
+                    && self.is_last_untrusted(address)
+                {
+                    failure.error.kind = ErrorKind::Unauthenticated;
+                    failure.retryable = false;
+                }
                 Err(failure)
             }
             Err(_) => Err(self.timeout_error(address)),
         }
+    }
+
+    /// Records that a server has presented another key. Returns whether all have, so that retries are pointless.
+    fn is_last_untrusted(&self, address: &str) -> bool {
+        let servers = self.known_servers();
+        let mut untrusted = self.untrusted.lock();
+        untrusted.insert(address.to_owned());
+        let is_last = servers.iter().all(|server| untrusted.contains(server));
+        if is_last {
+            untrusted.clear();
+        }
+        is_last
     }
 
     /// One of a partition's servers, if a user has logged in at another address and has never reached any of them.

@@ -4,6 +4,7 @@
 //! token that is valid for some minutes. The token is renewed before it expires, and when a server rejects it.
 
 mod access_key;
+mod trust;
 
 use crate::{Error, rpc::metadata::MetadataRpc};
 use model::{
@@ -14,6 +15,7 @@ use proto::v1::{self, users_client::UsersClient};
 use std::{net::IpAddr, sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::{AccessKey, Bearer, in_own_task};
+use trust::ServerTrust;
 
 /// The user or daemon that a client acts as.
 #[derive(Debug, Clone)]
@@ -37,6 +39,8 @@ pub(crate) struct AuthSession {
     /// The default account that the credentials name.
     account: Option<AccountName>,
     bearer: Bearer,
+    /// `None` if the client's connector has TLS of its own.
+    trust: Option<ServerTrust>,
     token: Mutex<Option<TokenLifetime>>,
     /// The user's record, from the last login.
     record: Mutex<Option<User>>,
@@ -64,6 +68,7 @@ impl AuthSession {
         Self {
             user,
             account: None,
+            trust: None,
             bearer,
             token: Mutex::default(),
             record: Mutex::default(),
@@ -78,6 +83,7 @@ impl AuthSession {
         Self {
             user: None,
             account: None,
+            trust: None,
             bearer,
             token: Mutex::default(),
             record: Mutex::default(),
@@ -155,7 +161,8 @@ impl AuthSession {
                 response.map_err(Error::with_password_advice)
             }
             Login::AccessKey(id, secret) => {
-                Box::pin(access_key::log_in(&metadata, id, secret, deadline)).await
+                Box::pin(access_key::log_in(&metadata, self.trust.as_ref(), id, secret, deadline))
+                    .await
             }
         };
         match (response, valid_token) {

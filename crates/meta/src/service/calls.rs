@@ -243,6 +243,7 @@ calls! {
 calls! {
     users_server::Users:
     login: LoginRequest => LoginResponse with supervised_call;
+    exchange_key_proofs: KeyProofRequest => KeyProofResponse with supervised_call;
     get_login_challenge: Empty => LoginChallenge;
     login_with_access_key: AccessKeyLoginRequest => LoginResponse with supervised_call;
     put_user: PutUserRequest => Empty;

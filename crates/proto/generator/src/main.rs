@@ -65,6 +65,8 @@ fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
             ".cairn.v1.CheckSecretKeyRequest",
             ".cairn.v1.SetSecretKeyRequest",
             ".cairn.v1.CreateAccessKeyRequest",
+            ".cairn.v1.KeyProofRequest",
+            ".cairn.v1.KeyProofResponse",
             ".cairn.v1.LoginRequest",
             ".cairn.v1.LoginResponse",
             ".cairn.v1.PutUserRequest",

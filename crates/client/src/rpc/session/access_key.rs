@@ -1,27 +1,34 @@
 //! The login with an S3 access key.
 
-use crate::{Error, rpc::metadata::MetadataRpc};
+use super::trust::ServerTrust;
+use crate::{
+    Error,
+    rpc::metadata::{MetadataRpc, NodeChannel},
+};
 use model::{AccessKeyId, PartitionId, SecretKey, error_condition::node_needs_level, level};
 use proto::v1::{self, users_client::UsersClient};
 use tokio::time::Instant;
-use tonic::{Code, Status};
+use tonic::{Code, Response, Status};
+
+/// Begins the error of a login that got no definite response.
+pub(super) const NO_LOGIN: &str = "cannot log in: check that the store runs, and that the address is \
+    its internal one (port 7800 by default), and not that of S3";
 
 /// Answers a challenge of the directory's leader, and retries until there is a definite response.
 pub(super) async fn log_in(
     metadata: &MetadataRpc,
+    trust: Option<&ServerTrust>,
     id: &AccessKeyId,
     secret: &SecretKey,
     deadline: Instant,
 ) -> Result<v1::LoginResponse, Error> {
+    if let Some(trust) = trust {
+        trust.pin_proven_key(metadata, id, secret, deadline).await?;
+    }
     let try_server = |address: String| async move {
-        let send = |channel| async move {
-            let mut users = UsersClient::new(channel);
-            let asked =
-                users.get_login_challenge(v1::Empty {}).await.map_err(explain_older_node)?;
-            let challenge = asked.into_inner().challenge;
-            let proof = transport::login_proof(id.as_str(), secret, &challenge);
-            let request = v1::AccessKeyLoginRequest { id: id.to_string(), challenge, proof };
-            users.login_with_access_key(request).await
+        let send = |channel: NodeChannel| async move {
+            let challenge = ask_for_challenge(channel.clone()).await?;
+            answer(channel, id, secret, challenge).await
         };
         metadata.call_server(&address, deadline, &send).await
     };
@@ -30,11 +37,24 @@ pub(super) async fn log_in(
             metadata.record_leader(PartitionId::DIRECTORY, Some(leader));
             Ok(response)
         }
-        Err(failure) => Err(failure.or_unavailable(
-            "cannot log in: check that the store runs, and that the address is its internal one \
-             (port 7800 by default), and not that of S3",
-        )),
+        Err(failure) => Err(failure.or_unavailable(NO_LOGIN)),
     }
+}
+
+pub(super) async fn ask_for_challenge(channel: NodeChannel) -> Result<Vec<u8>, Status> {
+    let asked = UsersClient::new(channel).get_login_challenge(v1::Empty {}).await;
+    Ok(asked.map_err(explain_older_node)?.into_inner().challenge)
+}
+
+pub(super) async fn answer(
+    channel: NodeChannel,
+    id: &AccessKeyId,
+    secret: &SecretKey,
+    challenge: Vec<u8>,
+) -> Result<Response<v1::LoginResponse>, Status> {
+    let proof = transport::login_proof(id.as_str(), secret, &challenge);
+    let request = v1::AccessKeyLoginRequest { id: id.to_string(), challenge, proof };
+    UsersClient::new(channel).login_with_access_key(request).await
 }
 
 /// Anybody may ask for a challenge, so a node that demands authentication does not know the call.

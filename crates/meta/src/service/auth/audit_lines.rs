@@ -132,6 +132,7 @@ impl<'a> AuditedCall<'a> {
         }
         match rpc.effect {
             Effect::Status | Effect::Step if outcome != Outcome::Denied => None,
+            Effect::Step if rpc.action == Action::CairnLogin => Some(Kind::Login),
             Effect::Status | Effect::Step | Effect::Read => Some(Kind::Read),
             Effect::Delete => Some(Kind::Deletion),
             Effect::Login => Some(Kind::Login),

@@ -12,11 +12,18 @@ use model::{
 use proto::v1;
 use state::{Failure, read};
 use std::{any::Any, sync::Arc};
-use transport::{KeyClaim, SupervisedCall, denied, login_proof};
+use transport::{KeyClaim, KeyExchange, SupervisedCall, denied, login_proof};
 
 /// The same for an unknown ID and a wrong secret.
 const WRONG_KEY: &str = "the access key ID or the secret key is wrong: check both, and whether \
     `cairn key list` shows the key. Temporary keys, which have a session token, work only through S3";
+
+const RELAYED: &str = "another server has answered at this address, and passes the connection on: \
+    check the address, and remove any proxy that ends TLS in front of the internal port";
+
+fn count_login(outcome: &'static str) {
+    metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
+}
 
 fn rejected(message: impl Into<String>) -> Error {
     Error::new(ErrorKind::Unauthenticated, Subject::User, message)
@@ -32,7 +39,10 @@ fn find_key(
 
 /// The key and its user, for the audit line of a login with an access key.
 pub(super) fn claimed_key(node: &Node, request: &dyn Any) -> Option<(String, Option<UserName>)> {
-    let id = &request.downcast_ref::<v1::AccessKeyLoginRequest>()?.id;
+    let id = match request.downcast_ref::<v1::KeyProofRequest>() {
+        Some(exchange) => &exchange.id,
+        None => &request.downcast_ref::<v1::AccessKeyLoginRequest>()?.id,
+    };
     match find_key(&*node.directory().local_view(), id) {
         Ok(Some((details, _secret))) => Some((id.clone(), Some(details.key.user))),
         _ => Some((audit::without_secret(id)?, None)),
@@ -40,6 +50,57 @@ pub(super) fn claimed_key(node: &Node, request: &dyn Any) -> Option<(String, Opt
 }
 
 impl Services {
+    pub(crate) async fn exchange_key_proofs(
+        &self,
+        message: v1::KeyProofRequest,
+        call: Option<Arc<SupervisedCall>>,
+    ) -> Result<v1::KeyProofResponse, RequestError> {
+        let call = call.ok_or_else(denied)?;
+        let public_key = self.node.keys.secret.public_key();
+        if message.public_key != public_key.0 {
+            return Err(rejected(RELAYED).into());
+        }
+        let nonce = <[u8; 32]>::try_from(&message.nonce[..])
+            .map_err(|_| Error::invalid("the nonce must have 32 bytes"))?;
+        let exchange = KeyExchange { id: &message.id, public_key, nonce };
+        let directory = self.node.directory();
+        match directory.linearizable_view().await {
+            Ok(view) => {
+                self.check_level_of_key_logins()?;
+                self.prove_public_key(&*view, &exchange, &message.proof, &call)
+            }
+            // The leader may be of an older release. This replica may lack a new key, so only the leader rejects one.
+            Err(error) if directory.feature_level() < level::KEY_PROOFS => {
+                let view = directory.local_view();
+                self.prove_public_key(&*view, &exchange, &message.proof, &call).map_err(|_| error)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Answers a client's proof with the server's. Whether the key is still valid is left to the login.
+    fn prove_public_key(
+        &self,
+        view: &dyn kvstore::Read,
+        exchange: &KeyExchange<'_>,
+        proof: &[u8],
+        call: &SupervisedCall,
+    ) -> Result<v1::KeyProofResponse, RequestError> {
+        let seals = read::master_key(view)?;
+        let mut secret = None;
+        // A cluster without a master key has no access keys.
+        if !seals.is_empty() {
+            let master = self.node.keys.gateway.sealing_key().open_master(&seals)?;
+            secret = find_key(view, exchange.id)?.and_then(|(details, sealed)| {
+                master.open_secret(&details.key.id, &details.key.user, &sealed)
+            });
+        }
+        let expected = |secret: &SecretKey| exchange.client_proof(secret);
+        self.check_proof(exchange.id, proof, &expected, secret.as_ref(), call)?;
+        let secret = secret.ok_or_else(|| rejected(WRONG_KEY))?;
+        Ok(v1::KeyProofResponse { proof: exchange.server_proof(&secret) })
+    }
+
     pub(crate) async fn get_login_challenge(
         &self,
         _: v1::Empty,
@@ -71,7 +132,9 @@ impl Services {
         let secret = found.as_ref().and_then(|(details, sealed)| {
             master.open_secret(&details.key.id, &details.key.user, sealed)
         });
-        self.check_proof(&message, secret.as_ref(), &call)?;
+        let expected = |secret: &SecretKey| login_proof(&message.id, secret, &message.challenge);
+        self.check_proof(&message.id, &message.proof, &expected, secret.as_ref(), &call)?;
+        count_login("ok");
         let (details, sealed) = found.ok_or_else(|| rejected(WRONG_KEY))?;
         // Only the holder of the secret learns why a key does not work.
         if let Some(reason) = details.denial(now) {
@@ -111,19 +174,17 @@ impl Services {
     /// Rejects a proof that was not made with `secret`, which is `None` for an unknown key.
     fn check_proof(
         &self,
-        message: &v1::AccessKeyLoginRequest,
+        id: &str,
+        proof: &[u8],
+        proof_of: &dyn Fn(&SecretKey) -> Vec<u8>,
         secret: Option<&SecretKey>,
         call: &SupervisedCall,
     ) -> Result<(), Error> {
-        let v1::AccessKeyLoginRequest { id, challenge, proof } = message;
         // An unknown key costs the same work.
         let stand_in = SecretKey::generate([0; 40]);
-        let expected = login_proof(id, secret.unwrap_or(&stand_in), challenge);
+        let expected = proof_of(secret.unwrap_or(&stand_in));
         // `blake3::Hash` compares in constant time.
         let is_valid = (blake3::hash(&expected) == blake3::hash(proof)) & secret.is_some();
-        let count = |outcome: &'static str| {
-            metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
-        };
         // A generated secret cannot be guessed, so the failures of others need not delay its holder.
         if !(is_valid && secret.is_some_and(SecretKey::is_generated)) {
             // No user has a name with an empty account. An invalid ID, whose length is unbounded, is left out.
@@ -133,12 +194,15 @@ impl Services {
             // Each proof differs. The right ones share a fingerprint, so that concurrent logins count as one.
             let fingerprint = if is_valid { [0; 32] } else { blake3::hash(proof).into() };
             if let Err(wait) = self.node.logins.begin(&client, fingerprint) {
-                count("throttled");
+                count_login("throttled");
                 return Err(error_condition::login_throttled(ErrorKind::Unauthenticated, wait));
             }
             self.node.logins.end(&client, fingerprint, is_valid);
         }
-        count(if is_valid { "ok" } else { "refused" });
-        if is_valid { Ok(()) } else { Err(rejected(WRONG_KEY)) }
+        if !is_valid {
+            count_login("refused");
+            return Err(rejected(WRONG_KEY));
+        }
+        Ok(())
     }
 }

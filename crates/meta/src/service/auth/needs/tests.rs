@@ -2,8 +2,14 @@ use super::*;
 use s3::access::known_action;
 
 /// A client needs these to log in, and to find the nodes.
-const WITHOUT_ACTION: [&str; 5] =
-    ["Login", "GetLoginChallenge", "LoginWithAccessKey", "RedeemToken", "GetMap"];
+const WITHOUT_ACTION: [&str; 6] = [
+    "Login",
+    "ExchangeKeyProofs",
+    "GetLoginChallenge",
+    "LoginWithAccessKey",
+    "RedeemToken",
+    "GetMap",
+];
 
 #[test]
 fn every_rpc_of_users_has_an_action_that_a_policy_can_deny() {
