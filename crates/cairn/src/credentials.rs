@@ -1,9 +1,20 @@
 //! Writes the [`Credentials`] file, and creates access keys and console login URLs for its user.
 
-use crate::config::{ClusterTls, ServerSettings};
+use crate::config::ServerSettings;
 use anyhow::Context;
 use client::{AccessKeyId, Client, Credentials, SecretKey, UserName};
+use model::level::CREDENTIAL_FIELDS;
 use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt, path::Path, time::Duration};
+
+/// Gives the file at `path` fields in place of comments, once no older release may have to read it: not in a rolling
+/// upgrade, and not in the directory of a server that can be rolled back. The client must have fetched the map.
+pub fn in_current_format(credentials: Credentials, client: &Client, path: &Path) -> Credentials {
+    let may_roll_back = path.with_file_name(format!("meta-before-{CREDENTIAL_FIELDS}")).exists();
+    if may_roll_back || client.known_level() < CREDENTIAL_FIELDS {
+        return credentials;
+    }
+    credentials.with_fields()
+}
 
 /// Writes a new file that only its owner can read, creating the directory if necessary.
 pub fn write(credentials: &Credentials, path: &Path) -> anyhow::Result<()> {
@@ -35,9 +46,8 @@ pub fn update(credentials: &Credentials, path: &Path) -> anyhow::Result<()> {
 pub fn log_replacement(file: &Path, config: &ServerSettings, address: &str) {
     let secret = config.secret.clone().unwrap_or_else(|| file.with_file_name("secret"));
     let command = Credentials::command_to_replace(file, Some(&secret), address);
-    let tls = if config.tls == ClusterTls::Offered { "" } else { " --cluster-tls used" };
     tracing::warn!(
-        "{} is missing. Unless you moved it, create another operator with `{command}{tls}`",
+        "{} is missing. Unless you moved it, create another operator with `{command}`",
         file.display()
     );
 }
@@ -91,8 +101,14 @@ pub async fn save_s3_key(
     secret: &SecretKey,
     path: &Path,
 ) -> anyhow::Result<()> {
-    let read = Credentials::read(path).map_err(anyhow::Error::from);
-    let saved = read.and_then(|existing| update(&existing.with_s3_key(id, secret), path));
+    let save = async {
+        let mut credentials = Credentials::read(path)?.with_s3_key(id, secret);
+        if credentials.public_key().is_none() {
+            credentials = credentials.with_public_key(Some(client.public_key().await?));
+        }
+        update(&in_current_format(credentials, client, path), path)
+    };
+    let saved: anyhow::Result<()> = save.await;
     if saved.is_err() && client.access_keys().delete(id).await.is_err() {
         return saved.context(format!("the new key is unused: run `cairn key delete {id}`"));
     }

@@ -1,10 +1,10 @@
 //! The credentials file, `credentials.toml`: cluster addresses, and a user with its key or an S3 access key.
 
 mod access_key;
+mod file;
 
 use crate::{Client, ClientBuilder, Error};
 use model::{AccessKeyId, AccountName, SecretKey, UserKey, UserName, text::shell_word};
-use serde::{Deserialize, Serialize};
 use std::{
     ffi::OsString,
     fmt,
@@ -41,28 +41,8 @@ pub struct Credentials {
     public_key: Option<PublicKey>,
     console_url: Option<String>,
     s3_url: Option<String>,
-}
-
-/// The file format. The cluster's public key, the URLs and a user's additional S3 access key are stored in comments,
-/// because release 0.1 rejects unknown fields.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct CredentialsFile {
-    address: AddressList,
-    user: Option<UserName>,
-    key: Option<String>,
-    access_key: Option<String>,
-    secret_key: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    account: Option<AccountName>,
-}
-
-/// One address or several.
-#[derive(Serialize, Deserialize)]
-#[serde(untagged)]
-enum AddressList {
-    One(String),
-    Many(Vec<String>),
+    /// Whether the file has fields for the public key, the URLs and a user's S3 key, and not comments.
+    has_fields: bool,
 }
 
 impl Client {
@@ -80,7 +60,7 @@ impl Client {
     /// `CAIRN_CREDENTIALS_DIRS`. The client connects on first use.
     ///
     /// With those two variables, `CAIRN_ADDRESS` has the addresses of metadata nodes, separated by commas, by default
-    /// `127.0.0.1:7800`. `CAIRN_PUBLIC_KEY` enables TLS.
+    /// `127.0.0.1:7800`. `CAIRN_PUBLIC_KEY` can name the cluster's public key.
     ///
     /// # Errors
     /// The errors of [`Credentials::from_env`].
@@ -91,7 +71,7 @@ impl Client {
 
 impl ClientBuilder {
     /// Adds the addresses, and sets the user and its key, or the access key. If the credentials include a public key,
-    /// the client uses TLS.
+    /// the client trusts no other.
     pub fn credentials(mut self, credentials: &Credentials) -> Self {
         let Credentials { addresses, user, key, public_key, account, .. } = credentials;
         self.account.clone_from(account);
@@ -130,6 +110,7 @@ impl Credentials {
             public_key: None,
             console_url: None,
             s3_url: None,
+            has_fields: false,
         }
     }
 
@@ -143,12 +124,24 @@ impl Credentials {
         Self { s3_key: Some((id.clone(), secret.clone())), ..self.clone() }
     }
 
-    /// Returns a copy with this public key for TLS; `None` disables TLS.
+    /// Returns a copy with another password, and without an S3 access key.
+    #[doc(hidden)]
+    pub fn with_only_password(&self, key: &UserKey) -> Self {
+        Self { key: key.clone(), s3_key: None, uses_access_key: false, ..self.clone() }
+    }
+
+    /// Returns a copy whose file has fields in place of comments. Releases before 0.6 reject that file.
+    #[doc(hidden)]
+    pub fn with_fields(&self) -> Self {
+        Self { has_fields: true, ..self.clone() }
+    }
+
+    /// Returns a copy with this [public key](ClientBuilder::public_key) of the cluster.
     pub fn with_public_key(&self, public_key: Option<PublicKey>) -> Self {
         Self { public_key, ..self.clone() }
     }
 
-    /// The public key of the cluster's daemons, if clients use TLS.
+    /// The public key of the cluster's daemons, if the credentials have it.
     pub fn public_key(&self) -> Option<PublicKey> {
         self.public_key
     }
@@ -270,88 +263,6 @@ impl Credentials {
         )
     }
 
-    /// Parses a credentials file. Errors never quote the text, because it contains the key.
-    fn parse(text: &str) -> Result<Self, String> {
-        let file: CredentialsFile = toml::from_str(text).map_err(|error| {
-            let cause = error.span().and_then(|span| model::text::lookalike(text, span.start));
-            cause.unwrap_or_else(|| error.message().to_owned())
-        })?;
-        let addresses = match file.address {
-            AddressList::One(address) => vec![address],
-            AddressList::Many(addresses) => addresses,
-        };
-        if addresses.is_empty() {
-            return Err("it has no address".to_owned());
-        }
-        let reason = |error: model::Error| error.to_string();
-        let login = match (file.user, file.key, file.access_key, file.secret_key) {
-            (Some(user), Some(key), None, None) => Self {
-                s3_key: comment_value(text, "access_key").zip(comment_value(text, "secret_key")),
-                ..Self::new(&addresses, &user, &key.parse().map_err(reason)?)
-            },
-            (None, None, Some(id), Some(secret)) => {
-                let (id, secret) = (id.parse().map_err(reason)?, secret.parse().map_err(reason)?);
-                Self::for_access_key(&addresses, &id, &secret)
-            }
-            _ => {
-                return Err(
-                    "it needs either `user` and `key`, or `access_key` and `secret_key`".to_owned()
-                );
-            }
-        };
-        let public_key = comment_value(text, "public_key");
-        // A typo in the `public_key` line must not silently disable TLS.
-        let mentions_key =
-            |line: &str| line.trim_start_matches(['#', ' ', '\t']).starts_with("public_key");
-        if public_key.is_none() && text.lines().any(mentions_key) {
-            return Err(
-                "its line `# public_key = \"...\"` does not hold 64 hexadecimal digits".to_owned()
-            );
-        }
-        let console_url = comment_value(text, "console_url");
-        Ok(Self {
-            account: file.account,
-            public_key,
-            console_url,
-            s3_url: comment_value(text, "s3_url"),
-            ..login
-        })
-    }
-
-    /// Returns the text of the file, including the key. Write it only to a file that no other user can read.
-    pub fn reveal(&self) -> String {
-        let address = match &self.addresses[..] {
-            [one] => AddressList::One(one.clone()),
-            many => AddressList::Many(many.to_vec()),
-        };
-        let has_password = !self.uses_access_key;
-        let file = CredentialsFile {
-            address,
-            user: has_password.then(|| self.user.clone()),
-            key: has_password.then(|| self.key.reveal().to_owned()),
-            access_key: self.login_key().map(|(id, _)| id.to_string()),
-            secret_key: self.login_key().map(|(_, secret)| secret.reveal().to_owned()),
-            account: self.account.clone(),
-        };
-        // Serializing strings and lists of strings cannot fail.
-        let mut text = toml::to_string(&file).unwrap_or_default();
-        if let Some(key) = self.public_key {
-            text +=
-                &format!("\n# For TLS. Keep this line as a comment.\n# public_key = \"{key}\"\n");
-        }
-        for (name, url) in [("console_url", self.console_url()), ("s3_url", self.s3_url())] {
-            if let Some(url) = url.map(toml::Value::from) {
-                text += &format!("\n# Keep this line as a comment.\n# {name} = {url}\n");
-            }
-        }
-        let Some((id, secret)) = self.s3_key().filter(|_| has_password) else { return text };
-        let [id, secret] = [id.as_str(), secret.reveal()].map(toml::Value::from);
-        format!(
-            "{text}\n# For clients of S3. Keep these lines as comments.\n\
-             # access_key = {id}\n# secret_key = {secret}\n"
-        )
-    }
-
     /// The addresses (`host:port`) of metadata nodes.
     pub fn addresses(&self) -> &[String] {
         &self.addresses
@@ -384,12 +295,6 @@ impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Credentials({} at {:?})", self.user, self.addresses)
     }
-}
-
-/// Parses the value of a comment line `# NAME = "VALUE"`.
-fn comment_value<T: std::str::FromStr>(text: &str, name: &str) -> Option<T> {
-    let mut comments = text.lines().filter_map(|line| line.strip_prefix("# "));
-    comments.find_map(|line| line.parse::<toml::Table>().ok()?.get(name)?.as_str()?.parse().ok())
 }
 
 fn file_of_store(data: &Path) -> PathBuf {

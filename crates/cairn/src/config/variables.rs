@@ -384,23 +384,9 @@ fn nearest<'a>(name: &str, names: &'a BTreeSet<String>, limit: usize) -> Option<
     if let Some(meant) = guess.and_then(|(_, meant)| names.get(*meant)) {
         return Some(meant);
     }
-    let distances = names.iter().map(|other| (edit_distance(&name, other), other.as_str()));
+    let distances =
+        names.iter().map(|other| (model::text::edit_distance(&name, other), other.as_str()));
     distances.min().filter(|(distance, _)| *distance <= limit).map(|(_, other)| other)
-}
-
-/// The Levenshtein distance.
-fn edit_distance(one: &str, other: &str) -> usize {
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (i, a) in one.bytes().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, b) in other.bytes().enumerate() {
-            let replaced = diagonal + usize::from(a != b);
-            diagonal = row[j + 1];
-            row[j + 1] = replaced.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[other.len()]
 }
 
 #[cfg(test)]

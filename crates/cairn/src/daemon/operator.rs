@@ -26,7 +26,7 @@ const MEMBER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn ensure_exists(
     client: &Client,
     address: &str,
-    public_key: Option<PublicKey>,
+    public_key: PublicKey,
     console_url: Option<String>,
     storage: &PasswordStorage,
     file: &Path,
@@ -42,8 +42,9 @@ pub async fn ensure_exists(
             let key = storage.generate()?;
             if !pending.try_exists()? {
                 let new_credentials = Credentials::new(addresses, &name, &key)
-                    .with_public_key(public_key)
+                    .with_public_key(Some(public_key))
                     .with_console_url(unless_default(console_url));
+                let new_credentials = credentials::in_current_format(new_credentials, client, file);
                 credentials::write(&new_credentials, &pending)?;
             }
             let written = Credentials::read(&pending)?;
@@ -66,10 +67,7 @@ pub async fn ensure_exists(
             return Ok(true);
         }
     };
-    credentials::update(
-        &existing.at(addresses).with_public_key(public_key.or(existing.public_key())),
-        file,
-    )?;
+    save(client, &existing.at(addresses), public_key, file)?;
     let is_user_missing =
         matches!(client.users().show(existing.user()).await, Err(Error::NotFound(_)));
     if is_user_missing && !has_operator(client).await? {
@@ -85,16 +83,15 @@ pub async fn ensure_own(
     client: &Client,
     name: &UserName,
     peers: &[String],
-    public_key: Option<PublicKey>,
+    public_key: PublicKey,
     storage: &PasswordStorage,
     file: &Path,
 ) -> anyhow::Result<()> {
+    client.cluster().map().await?;
     if let Ok(existing) = Credentials::read(file) {
         let password = storage.password(existing.key());
         match client.users().authenticate(existing.user(), &password).await {
-            Ok(_) => {
-                return credentials::update(&existing.at(peers).with_public_key(public_key), file);
-            }
+            Ok(_) => return save(client, &existing.at(peers), public_key, file),
             // A new operator would lift the suspension.
             Err(error) if error.is_suspended() => return Ok(()),
             Err(Error::Denied(_)) => {}
@@ -108,7 +105,18 @@ pub async fn ensure_own(
     } else {
         client.users().create(name, Role::Operator, &password).await?;
     }
-    credentials::update(&Credentials::new(peers, name, &key).with_public_key(public_key), file)
+    save(client, &Credentials::new(peers, name, &key), public_key, file)
+}
+
+/// Writes the server's file with the current public key, which changes with a new secret.
+fn save(
+    client: &Client,
+    own: &Credentials,
+    public_key: PublicKey,
+    file: &Path,
+) -> anyhow::Result<()> {
+    let pinned = own.with_public_key(Some(public_key));
+    credentials::update(&credentials::in_current_format(pinned, client, file), file)
 }
 
 /// The name of the operator of a server that has peers.
@@ -121,7 +129,7 @@ pub fn name_at(address: &str) -> anyhow::Result<UserName> {
 pub async fn recover(
     client: &Client,
     address: &str,
-    public_key: Option<PublicKey>,
+    public_key: PublicKey,
     storage: &PasswordStorage,
     file: &Path,
 ) -> anyhow::Result<()> {

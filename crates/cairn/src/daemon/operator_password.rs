@@ -68,7 +68,7 @@ impl PasswordStorage {
             return Ok(());
         };
         let encrypted = password::encrypt(&key, &self.secret)?;
-        credentials::update(&password::replace(&existing, &encrypted), file)
+        credentials::update(&existing.with_only_password(&encrypted), file)
     }
 
     /// Revokes and removes the file of a disk that had the metadata earlier, unless it is encrypted.

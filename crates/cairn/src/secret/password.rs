@@ -36,14 +36,6 @@ pub fn decrypt(key: &UserKey, secret: &Secret) -> Option<UserKey> {
     secrets.find_map(|secret| decrypt_with_active(key, &secret))
 }
 
-/// The same user and addresses with another password, and without an access key.
-pub fn replace(credentials: &Credentials, key: &UserKey) -> Credentials {
-    Credentials::new(credentials.addresses(), credentials.user(), key)
-        .with_public_key(credentials.public_key())
-        .with_console_url(credentials.console_url().map(str::to_owned))
-        .with_s3_url(credentials.s3_url().map(str::to_owned))
-}
-
 /// Decrypts the password of credentials that were read from `file`, with the secret of that file's server.
 pub fn unlock(credentials: &Credentials, file: &Path) -> Result<Credentials> {
     let own = file.canonicalize()?.with_file_name(super::FILE);
@@ -61,7 +53,7 @@ pub fn unlock(credentials: &Credentials, file: &Path) -> Result<Credentials> {
             file.display()
         )
     })?;
-    Ok(replace(credentials, &password))
+    Ok(credentials.with_only_password(&password))
 }
 
 #[cfg(test)]

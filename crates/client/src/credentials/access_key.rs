@@ -79,7 +79,7 @@ mod tests {
         let credentials = Credentials::parse(FILE).unwrap();
         assert_eq!(credentials.login_key().unwrap().0.as_str(), "app");
         assert_eq!(credentials.reveal(), FILE);
-        assert!(Credentials::parse(&format!("{FILE}user = \"u\"\nkey = \"k\"")).is_err());
+        assert!(Credentials::parse(&format!("{FILE}user = \"u\"")).is_err());
         let (id, secret) = credentials.s3_key().unwrap();
         let of_user = Credentials::parse("address = \"a:1\"\nuser = \"u\"\nkey = \"k\"").unwrap();
         let with_comments = of_user.with_s3_key(id, secret).reveal();

@@ -3,12 +3,11 @@
 use super::input;
 use crate::{
     arguments::{AccountArgs, ConnectionArgs, UserAccess},
-    config::ClusterTls,
     failure::usage,
     output::Output,
     secret::password,
 };
-use client::{Client, Credentials};
+use client::{Client, ClientBuilder, Credentials};
 use model::{AccountName, ContainerId};
 use std::{
     ffi::OsString,
@@ -17,7 +16,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 use tokio::{net::TcpStream, time::Instant};
-use transport::{PublicKey, Secret};
+use transport::Secret;
 
 const CREDENTIALS_VARIABLE: &str = "CAIRN_CREDENTIALS";
 
@@ -245,45 +244,33 @@ async fn wait_until_all_refuse(addresses: &[String]) {
     }
 }
 
-/// A client, with the addresses and the public key for new credentials of its cluster.
+/// A client, with the addresses for new credentials of its cluster.
 pub struct AdminSession {
     pub client: Client,
     pub addresses: Vec<String>,
-    pub public_key: Option<PublicKey>,
 }
 
 /// Connects with the credentials file, or with the cluster secret if `--secret-file` is set.
 pub fn open_for_users(command: &UserAccess) -> anyhow::Result<AdminSession> {
     let Some(secret) = &command.secret_file else {
         let credentials = credentials(&command.access)?;
-        let (addresses, public_key) = (credentials.addresses().to_vec(), credentials.public_key());
-        return Ok(AdminSession {
-            client: connect(&command.access, &credentials)?,
-            addresses,
-            public_key,
-        });
+        let client = connect(&command.access, &credentials)?;
+        return Ok(AdminSession { client, addresses: credentials.addresses().to_vec() });
     };
     open_with_secret(command, &crate::secret::read(secret)?)
 }
 
-/// Connects with a daemon's rights. If credentials supply the addresses, they also determine whether to use TLS.
+/// Connects with a daemon's rights.
 pub fn open_with_secret(command: &UserAccess, secret: &Secret) -> anyhow::Result<AdminSession> {
-    let (access, mut tls) = (&command.access, command.cluster_tls);
+    let access = &command.access;
     let mut addresses = command.meta.clone();
     if addresses.is_empty() {
-        let credentials = credentials(access)?;
-        addresses = credentials.addresses().to_vec();
-        tls = tls.or(credentials.public_key().map(|_| ClusterTls::Used));
+        addresses = credentials(access)?.addresses().to_vec();
     }
-    let tls = tls.unwrap_or_default();
     let client = Client::builder().seeds(addresses.clone()).access_key(secret.access_key());
-    let client =
-        client.connector(tls.connector(secret)).deadline(access.request_timeout()).build()?;
-    Ok(AdminSession {
-        client: access.traced(client),
-        addresses,
-        public_key: tls.public_key(secret),
-    })
+    let client = secret.trusted_keys().into_iter().fold(client, ClientBuilder::public_key);
+    let client = client.deadline(access.request_timeout()).build()?;
+    Ok(AdminSession { client: access.traced(client), addresses })
 }
 
 fn connect(access: &ConnectionArgs, credentials: &Credentials) -> anyhow::Result<Client> {

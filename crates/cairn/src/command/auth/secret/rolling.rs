@@ -65,7 +65,7 @@ pub async fn status(args: &SecretFile, output: Output) -> anyhow::Result<()> {
         }
         let RotationStatus { public_key, next, .. } = status;
         format!(
-            "{}\nfor TLS in credentials files:\n# public_key = \"{public_key}\"\n\nnext: {next}",
+            "{}\nfor credentials files:\npublic_key = \"{public_key}\"\n\nnext: {next}",
             table.render()
         )
     })?)

@@ -75,8 +75,7 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
     if command.connection.secret_file.is_none() {
         session::wait_for_credentials(&command.connection.access).await;
     }
-    let session::AdminSession { client, addresses, public_key } =
-        session::open_for_users(&command.connection)?;
+    let session::AdminSession { client, addresses } = session::open_for_users(&command.connection)?;
     let users = client.users();
     let own = own_credentials(&command.connection.access, &addresses);
     let is_change = matches!(command.action, UserAction::Set { .. } | UserAction::Delete { .. });
@@ -101,11 +100,12 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
             if let Some(file) = &out {
                 let addresses = with_members(&client, addresses).await?;
                 let credentials = Credentials::new(&addresses, &name, &key)
-                    .with_public_key(public_key)
+                    .with_public_key(Some(client.public_key().await?))
                     .with_console_url(
                         own.as_ref().and_then(|own| own.console_url()).map(Into::into),
                     )
                     .with_s3_url(own.as_ref().and_then(|own| own.s3_url()).map(Into::into));
+                let credentials = credentials::in_current_format(credentials, &client, file);
                 create_with_file(&client, &credentials, role, file).await?;
                 if role == Role::Operator
                     && command.connection.secret_file.is_some()
