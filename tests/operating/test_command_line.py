@@ -20,7 +20,7 @@ READ_ONLY = json.dumps({"Version": "2012-10-17",
 
 def saved(store, file):
     """The user of the access key in a file of credentials."""
-    return User(store, **dict(re.findall(r'^# (\w+_key) = "(.*)"$', Path(file).read_text(), re.MULTILINE)))
+    return User(store, **dict(re.findall(r'^(access_key|secret_key) = "(.*)"$', Path(file).read_text(), re.MULTILINE)))
 
 
 def test_keys_are_changed_and_deleted(store, bucket):
@@ -90,14 +90,23 @@ def test_the_first_operator_of_a_cluster_gets_a_key(store, main, tmp_path):
     assert [user.send("GET", "/").status for user in (first, second)] == [200, 200]
 
 
+def test_new_credentials_get_the_public_key_even_from_a_caller_without_it(store, tmp_path):
+    own = tomllib.loads(Path(store.ready["credentials"]).read_text())
+    unpinned, new = tmp_path / "unpinned.toml", tmp_path / "new.toml"
+    unpinned.touch(0o600)
+    unpinned.write_text("".join(f'{name} = "{own[name]}"\n' for name in ("address", "user", "key")))
+    store.cairn("user", "create", "pinned", "--role", "operator", "--out", new, "--credentials", unpinned)
+    assert tomllib.loads(new.read_text())["public_key"] == own["public_key"]
+
+
 def test_an_older_file_gets_a_key_and_a_deleted_key_stays_deleted():
     with Store() as store:
         file = Path(store.ready["credentials"])
-        # Release 0.1 rejects any other field.
-        assert set(tomllib.loads(file.read_text())) == {"address", "user", "key"}
+        fields = tomllib.loads(file.read_text())
         store.stop()
-        file.write_text(file.read_text().partition("#")[0])
+        file.write_text("".join(f'{name} = "{fields[name]}"\n' for name in ("address", "user", "key")))
         store.start()
+        assert tomllib.loads(file.read_text())["public_key"] == fields["public_key"]
         operator = saved(store, file)
         store.cairn("object", "put", "--create-bucket", "photos", "cat", "-", input=b"cat")
         assert operator.read("photos", "cat") == b"cat"

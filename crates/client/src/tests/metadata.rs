@@ -122,6 +122,9 @@ macro_rules! never {
     };
 }
 
+// Declared after the macro, which it uses.
+mod trust;
+
 #[tonic::async_trait]
 impl Metadata for ScriptedServer {
     async fn show_account(&self, _: Request<v1::AccountRequest>) -> ScriptedResult<v1::Account> {

@@ -68,6 +68,7 @@ async fn frozen_container_rejects_writes_immediately() {
     client.freeze_container(&acme, &stones).await.unwrap();
     // With this deadline, a write that is retried outlasts the test's timeout.
     let builder = Client::builder().seed(&cluster.address).access_key(secret().keys().daemon);
+    let builder = builder.public_key(secret().public_key());
     let client = &builder.deadline(Duration::from_secs(3600)).connect().await.unwrap();
     let writes = async {
         [

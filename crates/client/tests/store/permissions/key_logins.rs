@@ -3,17 +3,19 @@
 use super::assert_denied;
 use crate::cluster::{StoreFixture, account, container, object, stones, test_data, tomorrow};
 use cairn_client::{
-    AccessKeyId, BoxIo, Client, ClientBuilder, Connect, Error, ErrorKind, Role, SecretKey, UserKey,
-    UserName,
+    AccessKeyId, BoxIo, Client, ClientBuilder, Connect, Error, ErrorKind, PublicKey, Role,
+    SecretKey, UserKey, UserName,
 };
 use futures::future::BoxFuture;
 use model::{Identity, IdentityName};
 use parking_lot::Mutex;
+use proto::v1::{KeyProofRequest, users_client::UsersClient};
 use std::{io, sync::Arc};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
 };
+use transport::{Bearer, KeyExchange};
 
 pub(super) const SECRET: &str = "change-me-now";
 const PASSWORD: &str = "a password";
@@ -223,19 +225,56 @@ impl Connect for Recorder {
 }
 
 #[tokio::test]
-async fn the_secret_key_does_not_cross_the_network() {
+async fn nothing_crosses_the_network_in_clear() {
     let cluster = start().await;
-    let recorder = Recorder::default();
-    let client =
-        builder(&cluster, "APPKEY", SECRET).connector(Arc::new(recorder.clone())).build().unwrap();
-    let (name, data) = (object("large"), test_data(300_000));
-    stones(&client).put_object(&name, data.clone()).await.unwrap();
-    assert_eq!(stones(&client).get_object(&name).await.unwrap().bytes().await.unwrap(), data);
-    assert!(recorder.has_seen("APPKEY"));
-    assert!(!recorder.has_seen(SECRET) && !recorder.has_seen(&hex::encode(SECRET)));
+    let with_password =
+        Client::builder().seed(&cluster.address).user(user(), PASSWORD.parse().unwrap());
+    for login in [builder(&cluster, "APPKEY", SECRET), with_password] {
+        let recorder = Recorder::default();
+        let client = login.connector(Arc::new(recorder.clone())).build().unwrap();
+        client.users().authenticate(&user(), &PASSWORD.parse().unwrap()).await.unwrap();
+        let data = "the payroll ".repeat(25_000);
+        stones(&client).put_object(&object("large"), data.clone()).await.unwrap();
+        let download = stones(&client).get_object(&object("large")).await.unwrap();
+        assert_eq!(download.bytes().await.unwrap(), data.as_bytes());
+        assert!(recorder.0.lock().len() > data.len());
+        for text in ["APPKEY", SECRET, PASSWORD, "stones", "the payroll "] {
+            assert!(!recorder.has_seen(text), "{text}");
+        }
+        assert_eq!(client.public_key().await.unwrap(), crate::cluster::secret().public_key());
+    }
+    cluster.stop().await;
+}
 
-    // The same relay does see a password.
-    client.users().authenticate(&user(), &PASSWORD.parse().unwrap()).await.unwrap();
-    assert!(recorder.has_seen(PASSWORD));
+#[tokio::test]
+async fn a_wrong_public_key_is_reported_without_retries() {
+    let cluster = start().await;
+    let pinned = builder(&cluster, "APPKEY", SECRET).public_key(PublicKey([1; 32]));
+    assert_refused(pinned.connect().await.map(drop), "another public key");
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_node_accepts_only_a_proof_over_its_own_public_key() {
+    let cluster = start().await;
+    let own = crate::cluster::secret();
+    let timeout = std::time::Duration::from_secs(30);
+    let channel = transport::channel(own.connector(), &cluster.address, Bearer::default(), timeout);
+    let mut users = UsersClient::new(channel.unwrap());
+    let other = PublicKey([1; 32]);
+    for (named, signed, is_accepted) in [
+        (own.public_key(), own.public_key(), true),
+        (other, other, false),
+        (own.public_key(), other, false),
+    ] {
+        let exchange = KeyExchange { id: "APPKEY", public_key: signed, nonce: [2; 32] };
+        let request = KeyProofRequest {
+            id: "APPKEY".to_owned(),
+            public_key: named.0.to_vec(),
+            nonce: exchange.nonce.to_vec(),
+            proof: exchange.client_proof(&secret()),
+        };
+        assert_eq!(users.exchange_key_proofs(request).await.is_ok(), is_accepted);
+    }
     cluster.stop().await;
 }

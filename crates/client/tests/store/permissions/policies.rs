@@ -13,8 +13,8 @@ use proto::v1::{
     self, metadata_client::MetadataClient, uploads_client::UploadsClient, users_client::UsersClient,
 };
 use serde_json::{Value, json};
-use std::{sync::Arc, time::Duration};
-use transport::{Bearer, Claims, Delegation, TcpConnector};
+use std::time::Duration;
+use transport::{Bearer, Claims, Delegation};
 
 /// A statement about `stones` and those of its objects that match `keys`.
 pub fn statement(effect: &str, action: &str, keys: &str) -> Value {
@@ -70,8 +70,13 @@ async fn raw_channel(cluster: &StoreFixture) -> crate::cluster::Channel {
     };
     let bearer = Bearer::default();
     bearer.set(&secret().keys().tokens.mint(&claims));
-    transport::channel(Arc::new(TcpConnector), &cluster.address, bearer, Duration::from_secs(60))
-        .unwrap()
+    transport::channel(
+        crate::cluster::secret().connector(),
+        &cluster.address,
+        bearer,
+        Duration::from_secs(60),
+    )
+    .unwrap()
 }
 
 fn kind<T>(response: Result<T, tonic::Status>) -> Option<ErrorKind> {

@@ -5,9 +5,7 @@ use crate::{
     cluster::{StoreFixture, account, container, manual_packer, object, secret, stones, test_data},
     uploads::UploadFixture,
 };
-use cairn_client::{
-    BoxIo, Client, Connect, Error, ErrorKind, InContainer, TcpConnector, TrustLevel,
-};
+use cairn_client::{BoxIo, Client, Connect, Error, ErrorKind, InContainer, TrustLevel};
 use futures::{TryStreamExt, future::BoxFuture};
 use proto::v1::{
     self,
@@ -104,8 +102,12 @@ struct ChunkGate {
 }
 
 impl Connect for ChunkGate {
+    fn is_encrypted(&self) -> bool {
+        true
+    }
+
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
-        let (gate, connecting) = (self.clone(), TcpConnector.connect(address));
+        let (gate, connecting) = (self.clone(), secret().connector().connect(address));
         Box::pin(async move {
             let (mut server, (near, mut far)) = (connecting.await?, tokio::io::duplex(1 << 16));
             tokio::spawn(async move {
@@ -117,6 +119,7 @@ impl Connect for ChunkGate {
                     gate.open.cancelled().await;
                 }
                 server.write_all(&start).await?;
+                server.flush().await?;
                 tokio::io::copy_bidirectional(&mut far, &mut server).await
             });
             Ok(Box::new(near) as BoxIo)

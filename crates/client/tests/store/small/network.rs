@@ -1,7 +1,7 @@
 //! A network that delays one request, and blocks new connections from then on until it is restored.
 
 use crate::cluster::{StoreFixture, secret};
-use cairn_client::{BoxIo, Client, Connect, TcpConnector};
+use cairn_client::{BoxIo, Client, Connect};
 use futures::future::BoxFuture;
 use std::{io, sync::Arc};
 use tokio::{
@@ -42,6 +42,7 @@ impl LossyNetwork {
     pub async fn deliver(&self) {
         let (request, mut server) = self.held.lock().await.take().unwrap();
         server.write_all(&request).await.unwrap();
+        server.flush().await.unwrap();
         let mut frame_header = [0; 9];
         while frame_header[3] != HEADERS {
             server.read_exact(&mut frame_header).await.unwrap();
@@ -71,6 +72,7 @@ impl LossyNetwork {
                 return Ok(());
             } else if !self.discard.as_deref().is_some_and(has) {
                 server.write_all(&from_client).await?;
+                server.flush().await?;
                 client.write_all(&from_server).await?;
             }
         }
@@ -88,8 +90,12 @@ fn ends_a_request(frames: &[u8]) -> bool {
 }
 
 impl Connect for LossyNetwork {
+    fn is_encrypted(&self) -> bool {
+        true
+    }
+
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
-        let (network, connecting) = (self.clone(), TcpConnector.connect(address));
+        let (network, connecting) = (self.clone(), secret().connector().connect(address));
         Box::pin(async move {
             if network.lost.is_cancelled() {
                 network.restored.cancelled().await;
