@@ -16,8 +16,10 @@ class Client:
     """A client for a cluster. It connects on first use, and may be shared by threads and forked children.
 
     Pass `address` (one `host:port` of a metadata node, or several) with an S3 access key as `access_key_id` and
-    `secret_access_key`, or with a `user` and its password as `key`. TLS also needs `public_key`. Or pass the path of a
-    `credentials` file. With none of these, the client finds credentials as the command line does.
+    `secret_access_key`, or with a `user` and its password as `key`. Or pass the path of a `credentials` file. With none
+    of these, the client finds credentials as the command line does.
+
+    All connections use TLS. With a password, also pass the cluster's `public_key`, or a false server could obtain it.
 
     The default account is `account`, else that of the credentials, else "default". The account of an access key is
     asked from the cluster, by the first call of `container` or `account` that needs it.
