@@ -60,8 +60,9 @@ def set_up_network() -> None:
     subprocess.run(["ip", "address", "add", f"{MINIO_HOST}/32", "dev", "lo"], check=True)
 
 
-def start_cairn(stack: contextlib.ExitStack, root: Path, machines: int, options: list[str]) -> Contender:
-    binary = os.path.abspath(os.environ["CAIRN_TEST_BIN"])
+def start_cairn(stack: contextlib.ExitStack, root: Path, machines: int, options: list[str],
+                binary: str = "") -> Contender:
+    binary = os.path.abspath(binary or os.environ["CAIRN_TEST_BIN"])
 
     def volumes(host: int) -> str:
         return ",".join(f"{root}/disk{host}-{disk}=host{host}.disk{disk}" for disk in range(DISKS // machines))

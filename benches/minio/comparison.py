@@ -6,58 +6,18 @@ get the same requests in alternating turns, with random data and unsigned bodies
 
 import argparse
 import contextlib
-import os
-import statistics
 import sys
 import tempfile
-import time
 from collections import defaultdict
 from pathlib import Path
 
-import traffic
 from applications import rest_table, workloads_table
-from contenders import BUCKET, Contender, set_up_network, start_cairn, start_minio
-from results import Case, Measurement, Results, chart, table
+from contenders import set_up_network, start_cairn, start_minio
+from results import Results, chart, table
 from subject import positive, run
+from turns import OBJECTS, Case, measure
 
-from support.waiting import expect, wait_until
-
-# The objects of a turn with eight clients, by size in KiB. One client stores half as many.
-OBJECTS = {4: 2000, 64: 800, 256: 400, 1024: 200, 16384: 24, 65536: 8}
-
-# How often a turn reads each object.
-READS = 3
-
-# The CPU time of a turn includes work that a store does this long after its last response, in seconds.
-AFTERMATH = 0.2
-
-# Each object is a different window of these bytes. Small objects do not overlap, so that no store can compress them.
-RANDOM = memoryview(os.urandom(96 << 20))
-
-
-def objects(case: Case, turn: int) -> dict[str, memoryview]:
-    count, size = OBJECTS[case.kib] // (2 if case.clients == 1 else 1), case.kib << 10
-    step = min(size, (len(RANDOM) - size) // count)
-    return {f"{BUCKET}/{case.kib}-{case.clients}-{turn}/{n:05}": RANDOM[n * step :][:size] for n in range(count)}
-
-
-def measure(store: Contender, case: Case, turn: int) -> Measurement:
-    contents = objects(case, turn)
-    if case.operation == "PUT":
-        calls = [store.call("PUT", path, body) for path, body in contents.items()]
-    else:
-        calls = [store.call("GET", path, min_bytes=len(body)) for path, body in contents.items()] * READS
-    # No turn waits for the dirty pages of the previous one.
-    os.sync()
-    cpu_before, began = store.cpu_seconds(), time.monotonic()
-    latencies = traffic.send(store.urls, calls, case.clients)
-    seconds = time.monotonic() - began
-    time.sleep(AFTERMATH)
-    cpu_seconds = store.cpu_seconds() - cpu_before
-    path, body = contents.popitem()
-    expect(store.request("GET", path).send().body == body, f"{store.name} returns wrong data for {path}")
-    p99 = statistics.quantiles(latencies, n=100, method="inclusive")[-1]
-    return Measurement(1000 * cpu_seconds / len(calls), len(calls) / seconds, 1000 * p99)
+from support.waiting import wait_until
 
 
 def compare(machines: int, scratch: str, options: argparse.Namespace) -> Results:

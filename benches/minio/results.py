@@ -1,29 +1,8 @@
 """The measurements of Cairn and MinIO, as a table and as a chart."""
 
 from statistics import median
-from typing import NamedTuple
 
-SETUPS = {1: "one server", 3: "three servers"}
-
-
-class Case(NamedTuple):
-    machines: int
-    kib: int
-    operation: str
-    clients: int
-
-    def request(self) -> str:
-        return f"{self.operation} {self.kib} KiB" if self.kib < 1024 else f"{self.operation} {self.kib >> 10} MiB"
-
-    def __str__(self) -> str:
-        return f"{self.request()}, concurrency {self.clients}, {SETUPS[self.machines]}"
-
-
-class Measurement(NamedTuple):
-    cpu_ms: float
-    per_second: float
-    p99_ms: float
-
+from turns import SETUPS, Case, Measurement
 
 # Cairn's and MinIO's measurement in each round.
 Rounds = list[tuple[Measurement, Measurement]]
