@@ -52,6 +52,27 @@ def binary_and_checker() -> Environment:
     return release_binary() | {"CAIRN_TEST_CHECKER": str(TARGET / "checker/release/checker")}
 
 
+def binary_and_libraries() -> Environment:
+    """A program of the Rust library, and the wheel of the Python module, unless the caller names them."""
+    example = os.environ.get("CAIRN_TEST_EXAMPLE")
+    if not example:
+        cargo("build", "--release", "--locked", "--package", "cairn-client", "--example", "files")
+        example = str(TARGET / "release/examples/files")
+    wheel = os.environ.get("CAIRN_TEST_WHEEL")
+    if not wheel:
+        wheels = TARGET / "wheels"
+        shutil.rmtree(wheels, ignore_errors=True)
+        maturin = ["maturin", "build", "--quiet", "--release", "--manifest-path", "crates/python/Cargo.toml"]
+        toolbox = Toolbox()
+        toolbox.install(["python"])
+        environment = os.environ | toolbox.environment(["python"])
+        if subprocess.run([*maturin, "--out", str(wheels)], cwd=TREE, env=environment).returncode:
+            sys.exit("error: the build has failed")
+        [wheel] = map(str, wheels.iterdir())
+    libraries = {"CAIRN_TEST_EXAMPLE": os.path.realpath(example), "CAIRN_TEST_WHEEL": os.path.realpath(wheel)}
+    return release_binary() | libraries
+
+
 @dataclass(frozen=True)
 class Step:
     """A command that runs in tests/. The caller's arguments are appended."""
@@ -118,6 +139,8 @@ SUITES = {
     "endurance-cluster": [Step(f"{PYTHON} faults/endurance/main.py --shape cluster", "mounts fuse haproxy")],
     "network": [pytest("faults/network", "--timeout=600", "python root namespaces haproxy nft", binary_and_checker,
                        OWN_NETWORK)],
+    "capture": [pytest("faults/capture", "--timeout=1800", "python git root namespaces tcpdump", binary_and_libraries,
+                       OWN_NETWORK, in_memory=True)],
     "incidents": [pytest("faults/incidents", "-s --timeout=1800")],
     "rolling": [Step("python released/rolling.py", "python git", optional_tools="namespaces")],
     # A fixture may build an earlier release, so only the tests are timed.

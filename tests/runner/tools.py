@@ -226,6 +226,7 @@ TOOLS = {
     "postgres": Tool("postgresql", postgres_directory, lambda: {"PATH": str(postgres_directory())}),
     "prometheus": Tool(prepare=prometheus),
     "systemd": programs("systemd-analyze", "systemd"),
+    "tcpdump": programs("tcpdump", "tcpdump"),
     "xz": programs("xz", "xz-utils"),
 
     "actionlint": from_conda("actionlint", "actionlint=1.7.12"),
