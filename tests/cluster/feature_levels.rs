@@ -1,6 +1,6 @@
 //! Feature levels: a cluster uses a new feature only when all its nodes support it.
 
-use crate::harness::{DaemonId, Scene, TestCluster, eventually};
+use crate::harness::{DaemonId, Scene, TestCluster, eventually, get};
 use rustix::process::Signal;
 use std::time::Duration;
 
@@ -42,6 +42,48 @@ fn new_cluster_is_at_the_latest_feature_level_and_upgrade_needs_every_node() {
         .cli(&["cluster", "upgrade", "--without", "7"])
         .assert_error_with_notes(5, &["no metadata node 7"]);
     cluster.daemon(hung_node).signal(Signal::CONT);
+}
+
+#[test]
+fn plaintext_ends_with_the_upgrade_and_does_not_return_with_a_restart() {
+    let scene = Scene::new();
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/9e4b56e.tar.xz");
+    let mut tar = std::process::Command::new("tar");
+    assert!(tar.args(["-xf", archive]).current_dir(scene.path("")).status().unwrap().success());
+    let store = scene.path("store").display().to_string();
+    let addresses = scene.free_addresses(2);
+    let start = |role: &str, address: &str, options: &str| {
+        let line = format!("{role} --listen {address} --secret {store}/secret {options}");
+        scene.daemon(role, &Vec::from_iter(line.split(' ').map(str::to_owned)))
+    };
+    let volumes = std::fs::read_dir(scene.path("store/volumes")).unwrap();
+    let volumes = volumes.map(|entry| format!(" --volume={}", entry.unwrap().path().display()));
+    let of_chunk = format!("--meta {} --data {store}{}", addresses[0], String::from_iter(volumes));
+    let mut meta = start("meta", &addresses[0], &format!("--data {store}/meta"));
+    let mut chunk = start("chunk", &addresses[1], &of_chunk);
+    meta.ready();
+    chunk.ready();
+    let refuses = |address: &String| get(address, "/v1/volumes").1.contains("requires TLS");
+    eventually("plaintext is admitted", Duration::from_secs(60), || {
+        (!addresses.iter().any(refuses)).then_some(())
+    });
+
+    let secret = transport::Secret::read(&scene.path("store/secret")).unwrap();
+    let client = client::Client::builder().seed(&addresses[0]).access_key(secret.access_key());
+    let cluster = client.connector(secret.connector()).build().unwrap().cluster();
+    scene.run(cluster.raise(model::level::TLS_ONLY)).unwrap();
+    assert!(addresses.iter().all(refuses));
+
+    chunk.stop();
+    meta.stop();
+    let _chunk = start("chunk", &addresses[1], &of_chunk);
+    eventually("the chunk server listens", Duration::from_secs(60), || {
+        std::net::TcpStream::connect(&addresses[1]).ok()
+    });
+    assert!(refuses(&addresses[1]), "before any heartbeat");
+    let mut meta = start("meta", &addresses[0], &format!("--data {store}/meta"));
+    meta.ready();
+    assert!(refuses(&addresses[0]));
 }
 
 #[test]

@@ -71,8 +71,7 @@ impl Node {
             None => Ok(()),
             Some((address, _)) => Err(conflict(format!(
                 "the chunk server at {address} does not respond, and may have an older release: \
-                 start it with this release. If it is permanently lost, run `cairn volume rebuild \
-                 VOLUME` for each of its volumes"
+                 start it with this release. If it is permanently lost, run `cairn host rebuild HOST`"
             ))),
         }
     }
