@@ -9,7 +9,8 @@ from cluster import ROOT, USER, MixedCluster
 from load import ACCOUNT
 from store import content
 
-from support.waiting import expect, wait_until
+from support.http import Http
+from support.waiting import expect
 
 DATA = content("encrypted", 200_000)
 
@@ -39,19 +40,18 @@ def formats(old: str, new: str, scratch: str) -> None:
         cluster.expect_refusal(f"kms create {ACCOUNT}:early", "cluster upgrade")
         upload = {"Bucket": "box", "Key": "open"}
         upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
-        cluster.new.cli("cluster", "upgrade")
+        written |= {"source": DATA}
+        expect_objects(cluster, cluster.old.swift, written)
+        cluster.upgrade()
 
-        def old_gateway_fails(name: str) -> bool:
-            return cluster.old.swift.ask("GET", f"{ROOT}/box/{name}", cluster.token).status == 500
-
-        wait_until("the old gateway rejects the new cipher", lambda: all(map(old_gateway_fails, write(s3, "raised"))))
         part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=DATA)["ETag"]}
         s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
-        written |= {"source": DATA, "open": DATA}
-        for store, objects in ((cluster.old, written), (cluster.new, written | write(s3, "raised"))):
-            for name, data in objects.items():
-                read = store.swift.ok("GET", f"{ROOT}/box/{name}", cluster.token)[1]
-                expect(read == data, f"{store.binary} misreads {name}")
+        expect_objects(cluster, cluster.new.swift, written | {"open": DATA} | write(s3, "raised"))
+
+
+def expect_objects(cluster: MixedCluster, swift: Http, objects: dict[str, bytes]) -> None:
+    for name, data in objects.items():
+        expect(swift.ok("GET", f"{ROOT}/box/{name}", cluster.token)[1] == data, f"a gateway misreads {name}")
 
 
 def write(s3: Any, name: str) -> dict[str, bytes]:

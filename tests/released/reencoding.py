@@ -189,7 +189,7 @@ def restore(old: str, new: str, scratch: str) -> None:
 
 
 def old_clients(old: str, new: str, scratch: str) -> None:
-    """clients, gateways and chunk servers of the release work during conversions"""
+    """the command line of the release works during conversions"""
     with contextlib.ExitStack() as stack:
         cluster = MixedCluster(old, new, scratch, stack, "--pack-after=1s")
         writers = cluster.writers([cluster.old.swift])
@@ -198,7 +198,7 @@ def old_clients(old: str, new: str, scratch: str) -> None:
         for meta in cluster.metas:
             cluster.replace(meta)
         cluster.expect_refusal("redundancy set --disk-failures 1 --force", "cluster upgrade")
-        cluster.new.cli("cluster", "upgrade")
+        cluster.upgrade()
         for link, hosts, disks in (("first", 0, 1), ("second", 1, 0)):
             with under_load(writers):
                 reach_goal(cluster.new, hosts, disks)

@@ -8,14 +8,11 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-import cluster
 import encryption
 import later
 import reencoding
-import replication
 import second
 import single
-import small
 import third
 
 from support import build
@@ -23,11 +20,9 @@ from support.waiting import Failed
 
 RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
     "9e4b56e": {
-        "cluster": cluster.upgrade,
         "unraised": single.unraised,
         "back": single.back,
         "kills": single.kills,
-        "small": small.old_clients,
     },
     "ba7f173": {
         "cluster": second.upgrade,
@@ -36,7 +31,6 @@ RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
         "encryption": encryption.formats,
         "restore": reencoding.restore,
         "reencoding": reencoding.old_clients,
-        "replication": replication.old_clients,
     },
     "f114170": {
         "cluster": third.upgrade,

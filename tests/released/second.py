@@ -36,14 +36,16 @@ def upgrade(old: str, new: str, scratch: str, old_level: int = LEVEL) -> None:
             cluster.replace(cluster.chunks[0])
         expect(level(cluster) == old_level, "the cluster raised its level by itself")
         with under_load(writers):
-            levels = cluster.new.cli("cluster", "upgrade")
-            expect(levels["from"] == old_level < levels["to"], f"the upgrade went {levels}")
-        # Old chunk servers and an old gateway serve the raised cluster.
-        with under_load(writers):
             cluster.begin_slow_drain()
-            for daemon in (cluster.gateways[0], *cluster.chunks[1:]):
-                cluster.replace(daemon)
+            for chunk in cluster.chunks[1:]:
+                cluster.expect_refusal("cluster upgrade", "older release")
+                cluster.replace(chunk)
             cluster.finish_drain()
+        cluster.expect_refusal("cluster upgrade", "gateway at 127.0.0.1 runs an older release")
+        expect(level(cluster) == old_level, "a refused upgrade has raised the level")
+        with under_load(writers):
+            levels = cluster.upgrade()
+            expect(levels["from"] == old_level < levels["to"], f"the upgrade went {levels}")
         cluster.verify(writers)
 
 

@@ -171,6 +171,7 @@ def roll(binary: str, archive: str, old: str) -> None:
                     move(server, first, 1)
                     move(server, second, 0)
                     expect_answers(before["contents"], look(server), "set 0 replaced")
+            server.binary = binary
             upgrade(server, before["level"])
             expect_answers(before["contents"], look(server), "upgraded")
             expect_written(server, *"123456")

@@ -73,7 +73,7 @@ def swift_archives(old: str, new: str, scratch: str) -> None:
 
 
 def old_gateway_archives(old: str, new: str, scratch: str) -> None:
-    """the old gateway fills Swift archives until the level is raised, and then discards no version"""
+    """the old gateway fills Swift archives at new metadata nodes"""
     with contextlib.ExitStack() as stack:
         cluster = MixedCluster(old, new, scratch, stack)
         wait_until("the old release has raised its cluster", lambda: second.level(cluster) == LEVEL, pause=0.5)
@@ -91,16 +91,3 @@ def old_gateway_archives(old: str, new: str, scratch: str) -> None:
                 expect(swift.ok("GET", f"{live}/o", token)[1] == b"first", "the first version was not restored")
                 swift.ok("DELETE", f"{live}/o", token)
             expect(len(swift.ok("GET", past, token)[1].split()) == left, f"{past} has the wrong versions")
-            swift.ok("PUT", f"{live}/o", token, b"third")
-
-        cluster.new.cli("cluster", "upgrade")
-        for method, mode in ("PUT", "versions"), ("DELETE", "versions"), ("PUT", "history"):
-            reply = swift.ask(method, f"{ROOT}/{mode}/o", token, b"")
-            expect(reply.status == 409, f"the old gateway answers {method} in {mode} with {reply}")
-            expect(swift.ok("GET", f"{ROOT}/{mode}/o", token)[1] == b"third", "the old gateway has changed the object")
-        # This deletion names the version that the gateway has archived.
-        swift.ok("DELETE", f"{ROOT}/history/o", token)
-        archived = swift.ok("GET", f"{ROOT}/history-past", token)[1].decode().split()
-        bodies = [swift.ok("GET", f"{ROOT}/history-past/{name}", token)[1] for name in archived]
-        expect(bodies.count(b"third") == 1, f"the archive has {bodies}")
-        cluster.new.swift.ok("PUT", f"{ROOT}/versions/o", token, b"fourth")

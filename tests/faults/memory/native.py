@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from tunnel import tunnel_to
+
 OK, UNKNOWN, UNAVAILABLE = 0, 2, 14
 
 
@@ -59,7 +61,7 @@ def call(address: str, token: str, method: str, message: bytes) -> Reply:
         command = ["curl", "--silent", "--show-error", "--noproxy", "*", "--http2-prior-knowledge", "--max-time", "120",
                    "--dump-header", received.name, "--data-binary", "@-",
                    *(word for header in headers for word in ("--header", header)),
-                   f"http://{address}/cairn.v1.{method}"]
+                   f"http://{tunnel_to(address)}/cairn.v1.{method}"]
         done = subprocess.run(command, input=b"\0" + len(message).to_bytes(4) + message, capture_output=True)
         text = Path(received.name).read_text() + done.stderr.decode()
     status = re.search(r"grpc-status: (\d+)", text)

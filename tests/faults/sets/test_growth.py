@@ -1,9 +1,8 @@
-"""Three metadata nodes grow to nine and shrink again, under the load of this and an earlier release's programs."""
+"""Three metadata nodes grow to nine and shrink again, under load."""
 
 import contextlib
 import time
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 from support.sets import SetCluster
@@ -30,17 +29,14 @@ def under_timed_load(step: str, writers: list[SequentialWriter]) -> Iterator[Non
     assert slowest.longest_seconds <= MAX_WAIT_SECONDS, f"{step}: {slowest.name} waited too long: {errors[-3:]}"
 
 
-def test_three_nodes_grow_to_nine_are_restored_and_shrink(binary: str, old_binary: str, tmp_path: Path) -> None:
+def test_three_nodes_grow_to_nine_are_restored_and_shrink(binary: str, tmp_path: Path) -> None:
     with SetCluster(binary, tmp_path, PARTITIONS, "--pack-after", "2s") as cluster:
         new = cluster.tenant("load")
-        old = replace(new, store=replace(new.store, binary=old_binary), s3_url=cluster.start_gateway(old_binary))
         new.store.cli("bucket", "create", *BUCKETS)
         # Under a quota, each write needs all sets.
         cluster.root.cli("account", "set", "load", "--quota", "1TiB")
         writers = [SequentialWriter("gateway", S3(new), BUCKETS, pause_seconds=0.05),
-                   SequentialWriter("old-gateway", S3(old), BUCKETS, pause_seconds=0.05),
-                   SequentialWriter("client", CommandLine(new.store), BUCKETS, pause_seconds=0.4),
-                   SequentialWriter("old-client", CommandLine(old.store), BUCKETS, pause_seconds=0.4)]
+                   SequentialWriter("client", CommandLine(new.store), BUCKETS, pause_seconds=0.4)]
         backup = f"{tmp_path}/backup"
 
         with under_timed_load("growth to nine nodes", writers):
