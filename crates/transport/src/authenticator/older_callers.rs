@@ -6,8 +6,8 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 const TLS_REQUIRED: &str = "this cluster requires TLS: upgrade this program to release 0.6 or later. An older \
-     command line or library also works with the line `# public_key` from `cairn secret status FILE` in its \
-     credentials file";
+     command line or library also works with the line `public_key` from `cairn secret status FILE` in its \
+     credentials file, with `# ` before it";
 
 const KEY_RETIRED: &str = "this cluster no longer accepts the daemons' key of releases before 0.6: upgrade this \
      program";
