@@ -99,11 +99,29 @@ def test_events_wait_in_order_for_a_failing_webhook_and_hold_up_no_other_bucket(
     failing.fails_with(500)
     assert main.store.json("cluster", "status")["jobs"]["notifications"]["undelivered"] >= 3
     assert b" notifications undelivered" in main.store.cairn("cluster", "status")
+
+    def is_reported():
+        assert "events_failing" in str(main.store.json("cluster", "health", "--wait", "60s")["warnings"])
+
+    eventually(is_reported)
     s3.put_object(Bucket=second, Key="k")
     working.wait_for("ObjectCreated:Put k")
     failing.fails_with(HANG_UP)
     failing.status = 200
     failing.wait_for(*(f"ObjectCreated:Put {key}" for key in "cba"))
+
+
+def test_deleting_a_bucket_waits_only_for_a_webhook_that_works(main, s3):
+    working, failing = main.bucket(), main.bucket()
+    inbox, dead = notify(s3, working), notify(s3, failing)
+    dead.status = 500
+    keys = [str(number) for number in range(5)]
+    for bucket in working, failing:
+        for key in keys:
+            s3.put_object(Bucket=bucket, Key=key)
+        s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key} for key in keys]})
+        s3.delete_bucket(Bucket=bucket)
+    assert len(inbox.records) == 2 * len(keys)
 
 
 def test_a_hanging_webhook_leaves_workers_to_other_accounts(main, s3, other):

@@ -1,6 +1,7 @@
 //! Renders verdicts, plans and next steps as text. All front ends use this module, so they agree.
 
 mod brief;
+mod events;
 mod findings;
 mod goals;
 mod headline;

@@ -101,6 +101,7 @@ pub use stop::{Objection, StopVerdict};
 pub use survey::{Survey, domain, successor, volumes_in};
 pub use tally::CensusBuilder;
 pub use vault::VaultStatus;
+pub use warning::events::MAX_ACCOUNT_EVENTS;
 pub use warning::{Warning, copies::CopyStatus, secret::ShareStatus};
 pub use words::volume_name::{Vacancy, VolumeName};
 pub use workers::WorkerHealth;

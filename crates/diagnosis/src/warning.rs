@@ -1,6 +1,7 @@
 //! Weaknesses in a cluster's layout and access control, and conditions of its redundancy goals and replication.
 
 pub(crate) mod copies;
+pub(crate) mod events;
 pub(crate) mod secret;
 mod survey;
 
@@ -350,6 +351,28 @@ pub enum Warning {
         /// The first cause.
         problem: String,
     },
+    /// A bucket's webhook accepts no events.
+    #[non_exhaustive]
+    EventsFailing {
+        /// The bucket's account.
+        account: AccountName,
+        /// The bucket.
+        bucket: ContainerName,
+        /// The number of events that wait.
+        waiting: u64,
+        /// The number of events that were dropped so far.
+        dropped: u64,
+    },
+    /// A bucket's events pile up.
+    #[non_exhaustive]
+    EventsBehind {
+        /// The bucket's account.
+        account: AccountName,
+        /// The bucket.
+        bucket: ContainerName,
+        /// The number of events that wait.
+        waiting: u64,
+    },
     /// The metadata's size or load calls for another replica set.
     #[non_exhaustive]
     SetNeeded {
@@ -396,6 +419,8 @@ impl Warning {
         "replication_failed",
         "replication_paused",
         "account_mirror_failed",
+        "events_failing",
+        "events_behind",
     ];
 
     /// The warning about a log time that is this many microseconds ahead at a feature level, unless that is little.
@@ -520,6 +545,8 @@ impl Warning {
             Self::ReplicationFailed { .. } => "replication_failed",
             Self::ReplicationPaused { .. } => "replication_paused",
             Self::AccountMirrorFailed { .. } => "account_mirror_failed",
+            Self::EventsFailing { .. } => "events_failing",
+            Self::EventsBehind { .. } => "events_behind",
             Self::SetNeeded { .. } => "set_needed",
             Self::SetIncomplete { .. } => "set_incomplete",
             Self::MoveStuck { .. } => "move_stuck",

@@ -191,3 +191,9 @@ pub const CHOSEN_DEFAULT: u32 = 15;
 
 /// The feature level from which no store has the setting by which bucket policies bound S3 alone.
 pub const BOUND_POLICIES: u32 = 15;
+
+/// The feature level from which a bucket keeps its events until its webhook accepts them, or is dead.
+pub const EVENT_BACKLOG: u32 = 15;
+
+/// The feature level from which a version at a mirror's source shows that its ACL has lost a grant.
+pub const REVOKED_GRANTS: u32 = 15;

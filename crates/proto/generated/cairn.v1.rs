@@ -7741,6 +7741,9 @@ pub struct ListEventsRequest {
 pub struct ListEventsResponse {
     #[prost(message, repeated, tag = "1")]
     pub events: ::prost::alloc::vec::Vec<Event>,
+    /// Whether the queue is full, and the webhook of its first event is dead. The gateway then drops that webhook's events.
+    #[prost(bool, tag = "2")]
+    pub must_cut: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EventsDoneRequest {

@@ -64,7 +64,7 @@ pub use iam::{
     identity_names, list_identities, list_kms_keys, numbered_accounts, policies_bind,
     resolve_principal,
 };
-pub use job::{due_jobs, events, jobs, jobs_of};
+pub use job::{EventQueue, due_jobs, event_queue, events, jobs, jobs_of};
 pub use members::{invalid_token, members, set_layout, token};
 pub(crate) use object::extents_of;
 pub use object::{
@@ -108,8 +108,8 @@ pub use reencode::{
 };
 pub use replication::sites::{
     LocalItem, account_mirror, bucket_site, check_not_being_fenced, check_not_fenced, effects,
-    is_foreign_key, is_in_account_mirror, local_changes, restrictions, shared_item, shared_source,
-    shared_states, sites, unsettled_fences,
+    has_unshared_secret, is_foreign_key, is_in_account_mirror, local_changes, restrictions,
+    shared_item, shared_source, shared_states, sites, unsettled_fences,
 };
 pub use replication::{
     alias, audit_replication, changes, container_role, event_alias, replica, replica_session,

@@ -243,6 +243,14 @@ impl Cluster {
         {
             warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
         }
+        let jobs = super::job::Jobs { metadata };
+        let mut last_job = None;
+        while let Ok(mut page) = jobs.page(last_job.as_ref()).await
+            && !page.is_empty()
+        {
+            warnings.extend(page.iter().filter_map(Warning::of_events));
+            last_job = page.pop();
+        }
         // The report waits for silent nodes. Spare a cluster with one set that delay.
         let nodes = &survey.map.nodes;
         let holds_partition = |node: &model::Node| {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// The job API, from [`Client::jobs`]. All calls except [`Jobs::of`] are for gateways and operators.
 #[derive(Clone)]
 pub struct Jobs {
-    metadata: Arc<MetadataRpc>,
+    pub(super) metadata: Arc<MetadataRpc>,
 }
 
 impl Client {
@@ -117,11 +117,12 @@ impl Jobs {
         container: &ContainerName,
         limit: u32,
     ) -> Result<Vec<Event>, Error> {
-        let events = self.events_with_aliases(account, container, limit).await?;
+        let (events, _) = self.events_with_aliases(account, container, limit).await?;
         Ok(events.into_iter().map(|(event, _)| event).collect())
     }
 
-    /// For gateways: like [`Self::events`], with the ID that each event's version had in a foreign store.
+    /// For gateways: like [`Self::events`], with the ID that each event's version had in a foreign store. Also
+    /// returns whether the queue is full, and the webhook of its first event is dead.
     #[doc(hidden)]
     #[boxed]
     pub async fn events_with_aliases(
@@ -129,7 +130,7 @@ impl Jobs {
         account: &AccountName,
         container: &ContainerName,
         limit: u32,
-    ) -> Result<Vec<(Event, Option<String>)>, Error> {
+    ) -> Result<(Vec<(Event, Option<String>)>, bool), Error> {
         let request = v1::ListEventsRequest {
             account: account.to_string(),
             container: container.to_string(),
@@ -142,7 +143,9 @@ impl Jobs {
             let alias = event.alias.take();
             Ok((event.try_into()?, alias))
         };
-        page.await?.events.into_iter().map(with_alias).collect()
+        let page = page.await?;
+        let events: Result<Vec<_>, Error> = page.events.into_iter().map(with_alias).collect();
+        Ok((events?, page.must_cut))
     }
 
     /// Removes the events up to and including `through`, an ID from [`Jobs::events`]. Idempotent.

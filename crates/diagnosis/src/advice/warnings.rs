@@ -245,6 +245,12 @@ impl Warning {
             Self::AccountMirrorFailed { account, problem } => {
                 super::replication::account_failed(account, problem)
             }
+            Self::EventsFailing { account, bucket, waiting, dropped } => {
+                super::events::failing(account, bucket, *waiting, *dropped)
+            }
+            Self::EventsBehind { account, bucket, waiting } => {
+                super::events::behind(account, bucket, *waiting)
+            }
             Self::SetNeeded { reason } => note(
                 "metadata",
                 reason.clone(),

@@ -60,6 +60,7 @@ impl Services {
             _ => None,
         };
         self.check_not_being_fenced(partition, &command)?;
+        self.check_event_backlog(partition, &command)?;
         let has_writer = command.records_writer() || command.changes_identity();
         let writer = has_writer.then(|| self.sender.writer());
         partition.propose_within(clock, lifetime, writer, request, command).await

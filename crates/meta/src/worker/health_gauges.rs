@@ -105,6 +105,7 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     warnings.extend(Warning::of_newer_volumes(node.registry.newer_volumes()?));
     warnings.extend(node.reports.vaults.recent().into_iter().filter_map(VaultStatus::warning));
     warnings.extend(node.workers.gateways.recent().iter().filter_map(GatewayWorker::warning));
+    warnings.extend(node.workers.event_backlogs.warnings());
     let sites = read::sites(&*node.directory().local_view(), None).unwrap_or_default();
     warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
     // The warnings about replication. With several replica sets, the directory's leader reads the sources of all sets.

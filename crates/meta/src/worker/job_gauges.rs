@@ -1,4 +1,4 @@
-//! Publishes the gateways' jobs as metrics, for the partitions that this node leads.
+//! Publishes the gateways' jobs as metrics, for the partitions that this node leads, and counts each account's events.
 
 use crate::{consensus::partition::Partition, node::Node};
 use metrics::gauge;
@@ -26,14 +26,16 @@ async fn publish(node: &Node) -> Result<(), Failure> {
     let mut dropped = 0.0;
     let mut failed = 0.0;
     let mut longest_overdue = Duration::ZERO;
-    for partition in node.partitions.values().filter(|partition| partition.is_leader()) {
+    let mut queues = Vec::new();
+    for partition in node.data_partition_ids().into_iter().filter_map(|id| node.readable(id)) {
         let now = partition.time(node.now());
         let mut after = None;
         loop {
             let jobs = read::jobs(&*partition.local_view(), after, PAGE)?;
             let Some(last) = jobs.last() else { break };
             after = Some(last.place());
-            for job in jobs {
+            queues.extend(jobs.iter().filter(|job| job.kind == JobKind::Notifications).cloned());
+            for job in jobs.into_iter().filter(|_| partition.is_leader()) {
                 waiting += job.waiting as f64;
                 dropped += job.dropped as f64;
                 if job.kind == JobKind::Lifecycle {
@@ -45,6 +47,7 @@ async fn publish(node: &Node) -> Result<(), Failure> {
             tokio::task::yield_now().await;
         }
     }
+    node.workers.event_backlogs.update(&queues);
     gauge!("cairn_events_waiting").set(waiting);
     gauge!("cairn_events_dropped").set(dropped);
     gauge!("cairn_lifecycle_failed").set(failed);

@@ -46,7 +46,7 @@ pub struct Job {
     pub last: Option<Pass>,
     /// The number of queued events.
     pub waiting: u64,
-    /// Events that were dropped because the queue was full.
+    /// Events that were dropped because their webhook was dead, and the queue was full.
     pub dropped: u64,
 }
 
@@ -54,6 +54,12 @@ impl Job {
     /// The job's sort key in listings.
     pub fn place(&self) -> (ContainerId, JobKind) {
         (ContainerId::of(&self.account, &self.container), self.kind)
+    }
+
+    /// Whether events wait, and the webhook has accepted none in the last pass.
+    pub fn is_failing(&self) -> bool {
+        let counts = self.last.map(|pass| pass.counts).unwrap_or_default();
+        self.waiting > 0 && counts.failed > 0 && counts.done == 0
     }
 }
 

@@ -13,7 +13,27 @@ use crate::{
     },
 };
 use kvstore::Read;
-use model::{ContainerId, Event, Job, JobKind};
+use model::{ContainerId, Event, EventId, Job, JobKind};
+
+/// The state of a container's queue of events.
+#[derive(Debug, Clone)]
+pub struct EventQueue {
+    /// The job that delivers the events.
+    pub job: Job,
+    /// The event that was added last.
+    pub added: Option<EventId>,
+    /// The event that was removed last.
+    pub removed: Option<EventId>,
+    /// Since when a webhook has accepted no event.
+    pub failing_since: Option<LogTime>,
+}
+
+/// The queue of a container, if it has a notification configuration.
+pub fn event_queue(view: &dyn Read, id: &ContainerId) -> Result<Option<EventQueue>, Failure> {
+    let Some(record) = job::read(view, id, JobKind::Notifications)? else { return Ok(None) };
+    let JobRecord { job, added, removed, failing_since } = record;
+    Ok(Some(EventQueue { job, added, removed, failing_since }))
+}
 
 /// The jobs of a container.
 pub fn jobs_of(view: &dyn Read, id: &ContainerId) -> Result<Vec<Job>, Failure> {

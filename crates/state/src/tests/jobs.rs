@@ -225,16 +225,37 @@ fn a_touch_of_the_container_waits_until_a_delivery_has_seen_it_and_succeeded() {
 }
 
 #[test]
-fn a_full_queue_drops_its_oldest_events_and_is_removed_in_steps() {
-    let mut full =
+fn a_webhook_is_failing_until_it_accepts_an_event_and_its_dropped_events_are_counted() {
+    let mut partition =
         TestPartition::with_configuration(DocumentKind::Notifications, Versioning::Suspended);
+    partition.store(Rules::S3, 1);
+    let mut end = |done, failed, pause| {
+        let step = JobStep::End { counts: JobCounts { seen: done + failed, done, failed }, pause };
+        partition.time += DAY;
+        partition.apply_ok(record_step(&partition.job(Notifications), 1, step));
+        let queue = read::event_queue(&partition.memory, &container()).unwrap().unwrap();
+        (queue.failing_since, queue.job.dropped)
+    };
+    let (since, _) = end(0, 1, SECOND);
+    assert!(since.is_some());
+    assert_eq!(end(0, 1, SECOND), (since, 0));
+    assert_eq!(end(3, 7, 0), (since, 7));
+    assert_eq!(end(1, 1, SECOND), (None, 7));
+}
+
+#[test]
+fn from_level_15_a_long_queue_drops_nothing_and_is_removed_in_steps() {
+    let (mut full, _) = TestPartition::with_container(Versioning::Suspended);
+    full.apply_ok(Command::RaiseFeatureLevel { level: level::EVENT_BACKLOG - 1 });
+    full.apply_ok(put_configuration(DocumentKind::Notifications, Some(b"rules")));
     for size in 0..=MAX_PENDING_EVENTS {
         full.store(Rules::S3, size);
     }
+    full.upgrade();
     full.apply_ok(remove(Rules::S3, Which::Current));
     let job = full.job(Notifications);
-    assert_eq!((job.waiting, job.dropped), (MAX_PENDING_EVENTS, 2));
-    assert_eq!(read::events(&full.memory, &container(), 1).unwrap()[0].size, 2);
+    assert_eq!((job.waiting, job.dropped), (MAX_PENDING_EVENTS + 1, 1));
+    assert_eq!(read::events(&full.memory, &container(), 1).unwrap()[0].size, 1);
     let mut other = full.clone();
     for complete in [false, true] {
         let removed = full.run(put_configuration(DocumentKind::Notifications, None));

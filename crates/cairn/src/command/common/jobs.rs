@@ -31,7 +31,7 @@ struct NotificationTotals {
     /// Containers that have notifications configured.
     containers: u64,
     undelivered: u64,
-    /// Notifications that were dropped because a queue was full.
+    /// Notifications that were dropped because their webhook was dead, and the queue was full.
     dropped: u64,
 }
 

@@ -3,6 +3,7 @@
 mod busy_nodes;
 pub(crate) mod census;
 pub(crate) mod damage_reports;
+mod event_backlogs;
 mod gateways;
 mod idle;
 pub(crate) mod last_copies;
@@ -45,6 +46,7 @@ pub(crate) struct WorkerState {
     pub(crate) census: CensusState,
     reencoding: Mutex<BTreeMap<PartitionId, ReencodeStatus>>,
     pub(crate) damage_reports: DamageInbox,
+    pub(crate) event_backlogs: event_backlogs::EventBacklogs,
     pub(crate) gateways: GatewayReports,
     pub(crate) idle: idle::IdleTracker,
     pub(crate) recounts: recounts::PausedRecounts,

@@ -28,6 +28,10 @@ impl Services {
             bytes: message.document,
         });
         let partition = self.node.partition_for_container(&id)?;
+        if kind == model::DocumentKind::Notifications && partition.is_leader() {
+            // Queued events follow the rules at their delivery. The change goes on in any case: it ends a backlog.
+            self.await_delivery(partition, &id).await?;
+        }
         match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::DocumentPut { complete } => Ok(v1::StepResponse { complete }),
             other => Err(unexpected_result(other)),

@@ -185,13 +185,18 @@ impl Services {
         message: v1::ListEventsRequest,
     ) -> Result<v1::ListEventsResponse, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
-        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let partition = self.node.partition_for_container(&id)?;
+        let view = partition.linearizable_view().await?;
+        let limit = self.node.workers.event_backlogs.limit(&id);
+        let must_cut = limit
+            .zip(read::event_queue(&*view, &id)?)
+            .is_some_and(|(limit, queue)| limit.must_cut(&queue, partition.time(self.node.now())));
         let mut events = Vec::new();
         for event in read::events(&*view, &id, message.limit as usize)? {
             let alias = read::event_alias(&*view, &id, event.id)?;
             events.push(v1::Event { alias, ..event.into() });
         }
-        Ok(v1::ListEventsResponse { events })
+        Ok(v1::ListEventsResponse { events, must_cut })
     }
 
     pub(crate) async fn events_done(

@@ -12,6 +12,7 @@ pub(crate) mod accounts;
 mod bucket_names;
 pub(crate) mod buckets;
 pub(crate) mod bulk;
+mod events;
 pub(crate) mod jobs;
 mod key_creation;
 pub(crate) mod purge;
@@ -138,7 +139,10 @@ impl Services {
                 archive::record_setter(&mut new.properties, creator.as_ref().map(|it| &it.user));
                 LockContainer::New(new, lock)
             }
-            None => LockContainer::Existing(id, lock),
+            None => {
+                self.check_replica_lock(&id, lock).await?;
+                LockContainer::Existing(id, lock)
+            }
         };
         self.create(&owner, &name, &request_id, Command::LockContainer(command), false, creator)
             .await
@@ -292,6 +296,9 @@ impl Services {
             properties.remove.retain(|key| key != archive::SETTER_KEY);
         }
         self.check_replica_properties(&id, &name, &properties).await?;
+        if let Some(policy) = &policy {
+            self.check_replica_policy(&id, policy.as_ref()).await?;
+        }
         let command = Command::UpdateContainer(UpdateContainer {
             container: id,
             properties,
@@ -336,6 +343,7 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
         partition.check_is_leader()?;
+        self.check_events_delivered(partition, &ContainerId::of(account, name)).await?;
         let reservation = self.own_reservation(account, name).await;
         let mut reply = self.propose(partition, &request_id, command.clone()).await?;
         // Each step removes a bounded number of delete markers. Its id is derived from the request's, so a retry gets

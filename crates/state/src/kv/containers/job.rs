@@ -1,7 +1,7 @@
 //! Jobs of containers, and their index by the time at which they are due.
 
 use crate::{
-    Fatal, LogTime,
+    Fatal, LogTime, added,
     kv::{Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key},
 };
 use kvstore::Read;
@@ -15,9 +15,22 @@ pub(crate) struct JobRecord {
     pub(crate) added: Option<EventId>,
     /// The event that was removed last. Scans start here, to skip the tombstones of earlier events.
     pub(crate) removed: Option<EventId>,
+    /// Since when a webhook has accepted no event; added in format 2.
+    #[serde(skip)]
+    pub(crate) failing_since: Option<LogTime>,
 }
 
-impl Record for JobRecord {}
+impl Record for JobRecord {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        added::encode(self, self.failing_since)
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        added::read_rest(&mut self.failing_since, format, bytes)
+    }
+}
 
 pub(crate) fn all() -> RecordKey {
     RecordKey::new(RecordKind::Job)

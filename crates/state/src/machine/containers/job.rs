@@ -33,7 +33,8 @@ pub(crate) const MAX_JOB_LEASE: Duration = Duration::from_mins(5);
 
 const MAX_CURSOR_BYTES: usize = 4096;
 
-/// Maximum number of pending events in one container. It is lower in tests, so that they can reach it.
+/// Maximum number of pending events in one container below [`level::EVENT_BACKLOG`]. It is lower in tests, so that they
+/// can reach it.
 pub(crate) const MAX_PENDING_EVENTS: u64 = if cfg!(test) { 1100 } else { 100_000 };
 
 /// The cursor of a notification job whose container was touched, so that the container's state must be sent to its
@@ -73,7 +74,7 @@ pub(crate) fn start(
         waiting: 0,
         dropped: 0,
     };
-    let mut record = JobRecord { job, added: None, removed: None };
+    let mut record = JobRecord { job, added: None, removed: None, failing_since: None };
     if let Some(before) = job::read(&cx.txn, id, kind)? {
         if is_touched(cx, &before.job) {
             record.job.cursor = TOUCHED.to_vec();
@@ -85,6 +86,7 @@ pub(crate) fn start(
         record.job.dropped = before.job.dropped;
         record.added = before.added;
         record.removed = before.removed;
+        record.failing_since = before.failing_since;
     }
     save(cx, id, &mut record, cx.log_time())?;
     // A replica runs no lifecycle rules, so their job must not stay due.
@@ -138,11 +140,29 @@ pub(crate) fn record(
             job.holder = None;
             job.counts = JobCounts::default();
             job.last = Some(Pass { ended: cx.date().as_micros(), counts });
+            if job.kind == JobKind::Notifications {
+                record_delivery(cx, &mut record, counts, has_failed);
+            }
             cx.after_pause(pause)
         }
     };
     save(cx, id, &mut record, due)?;
     Ok(CommandResponse::Job(Box::new(record.job)))
+}
+
+/// Records the result of a pass over the events. An event that has failed and stays queued makes the job pause. So a pass
+/// that does not pause has dropped its failed events.
+fn record_delivery(cx: &ApplyContext, record: &mut JobRecord, counts: JobCounts, pauses: bool) {
+    if cx.partition.feature_level < level::EVENT_BACKLOG {
+        return;
+    }
+    let dropped = if pauses { 0 } else { counts.failed };
+    record.job.dropped = record.job.dropped.saturating_add(dropped);
+    if dropped > 0 || record.job.is_failing() {
+        record.failing_since.get_or_insert(cx.log_time());
+    } else {
+        record.failing_since = None;
+    }
 }
 
 /// The job, if it is as the gateway last saw it, and is either held by that gateway or due.
@@ -202,14 +222,15 @@ fn is_touched(cx: &ApplyContext, job: &Job) -> bool {
         && (job.cursor == TOUCHED || job.cursor == SENDING)
 }
 
-/// Queues an event. A full queue drops its oldest event, so a dead webhook never blocks writes.
+/// Queues an event. The proposer bounds the queue, because the bound is that of the whole account.
 pub(crate) fn enqueue(
     cx: &mut ApplyContext,
     id: &ContainerId,
     event: &EventRecord,
 ) -> Result<(), Fatal> {
     let Some(mut record) = job::read(&cx.txn, id, JobKind::Notifications)? else { return Ok(()) };
-    if record.job.waiting >= MAX_PENDING_EVENTS {
+    let is_capped = cx.partition.feature_level < level::EVENT_BACKLOG;
+    if is_capped && record.job.waiting >= MAX_PENDING_EVENTS {
         let oldest = oldest(cx, id, &record, 1)?;
         remove_events(cx, id, &mut record, &oldest);
         record.job.dropped += 1;
