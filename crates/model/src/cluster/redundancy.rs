@@ -36,6 +36,17 @@ impl ClusterMap {
             || (old != new && self.survives_host(old) && !self.survives_host(new))
     }
 
+    /// Whether a bucket's policy `new` has less redundancy than `old`, for large or for small objects, although there are
+    /// enough volumes for `old`. `None` is the default policy.
+    pub fn is_needlessly_weaker(&self, new: Option<&PolicyName>, old: Option<&PolicyName>) -> bool {
+        [None, Some(1)].into_iter().any(|size| {
+            let choose = |name: Option<&PolicyName>| self.choose_policy(None, name, size);
+            let (Ok(new), Ok(old)) = (choose(new), choose(old)) else { return false };
+            self.pool_of(&old.name).len() >= old.method.width()
+                && self.weakens(self.encoding_for(old), self.encoding_for(new))
+        })
+    }
+
     /// The number of disk losses that an encoding survives.
     pub fn parity(&self, encoding: Encoding<'_>) -> usize {
         if !self.is_at_provider(encoding) {

@@ -11,8 +11,8 @@ use crate::{
     service::{Services, auth::properties::require},
 };
 use model::{
-    AccountName, AccountNumber, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Quota,
-    Right, Subject, error_condition,
+    AccountName, AccountNumber, ContainerId, ContainerLock, ContainerName, DocumentKind, Error,
+    ErrorKind, LockMode, PolicyName, Quota, Right, Subject, error_condition,
     sites::{
         ContainerSettings, MirrorRole, SourceSettings, account_remote, is_site_user, site_user,
     },
@@ -238,6 +238,50 @@ impl Services {
         }
     }
 
+    /// Rejects a storage policy that gives a replica less redundancy than it has now, and than its source has.
+    pub(crate) async fn check_replica_policy(
+        &self,
+        id: &ContainerId,
+        new: Option<&PolicyName>,
+    ) -> Result<(), RequestError> {
+        let view = self.node.partition_for_container(id)?.linearizable_view().await?;
+        if !read::container_role(&*view, id)?.replica {
+            return Ok(());
+        }
+        let container = read::show_container(&*view, id)?;
+        let source = read::bucket_site(&*view, id)?.source.and_then(|source| source.container);
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        let weakens = |old: Option<&PolicyName>| {
+            let resolve = |name: Option<&PolicyName>| name.map(|name| goals.resolve(name).clone());
+            map.is_needlessly_weaker(resolve(new).as_ref(), resolve(old).as_ref())
+        };
+        // A site may return from a stronger policy of its own to that of its source.
+        let is_that_of_source = source.is_some_and(|source| source.policy.as_ref() == new);
+        if weakens(container.policy.as_ref()) && !is_that_of_source {
+            return Err(protects_less(&container.name, "storage policy"));
+        }
+        Ok(())
+    }
+
+    /// Rejects a default retention that protects a replica less than its present one.
+    pub(crate) async fn check_replica_lock(
+        &self,
+        id: &ContainerId,
+        new: ContainerLock,
+    ) -> Result<(), RequestError> {
+        let view = self.node.partition_for_container(id)?.linearizable_view().await?;
+        if !read::container_role(&*view, id)?.replica {
+            return Ok(());
+        }
+        let container = read::show_container(&*view, id)?;
+        let Some(old) = container.lock.and_then(|lock| lock.default) else { return Ok(()) };
+        let is_as_strong = new.default.is_some_and(|new| {
+            new.period.seconds() >= old.period.seconds()
+                && (new.mode == old.mode || new.mode == LockMode::Compliance)
+        });
+        if is_as_strong { Ok(()) } else { Err(protects_less(&container.name, "default retention")) }
+    }
+
     /// As [`Self::check_replica_document`], for a change of the bucket's properties.
     pub(crate) async fn check_replica_properties(
         &self,
@@ -274,5 +318,12 @@ fn follows_source(name: &ContainerName) -> RequestError {
     conflict(format!(
         "bucket {name} is a replica, and follows its source in this setting: change the source, \
          or only add restrictions here"
+    ))
+}
+
+fn protects_less(name: &ContainerName, setting: &str) -> RequestError {
+    conflict(format!(
+        "bucket {name} is a replica, and this {setting} would protect its objects less: change the \
+         source, or choose a stronger one"
     ))
 }
