@@ -11,7 +11,7 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use client::Error;
-use gateway::unsent::FormerSource;
+use gateway::{orders::SiteHealth, unsent::FormerSource};
 use model::{ErrorKind, SYSTEM_ACCOUNT, Subject, UserName};
 
 pub async fn accept(bucket: &Bucket, user: &str, discard: bool, save: bool) -> Result<()> {
@@ -111,7 +111,9 @@ pub async fn promote(bucket: &Bucket, is_drill: bool) -> Result<()> {
             text += "Its source has not reported it complete: objects of any age may be missing."
         }
         Some(time) => {
-            text += &format!("It has every change before {time}, and may have some later ones.");
+            text += &format!(
+                "It has received every change before {time}, and may have some later ones."
+            );
             if container.versioning == model::Versioning::Unlimited {
                 let arguments = bucket.arguments();
                 text += &format!(
@@ -122,6 +124,13 @@ pub async fn promote(bucket: &Bucket, is_drill: bool) -> Result<()> {
         }
     }
     bucket.output.show(&view, |_| text)?;
+    // Only an operator may ask for the site's health.
+    if session::is_operator(&bucket.client) {
+        let health = SiteHealth::read(&bucket.client, &bucket.account).await;
+        for note in health.loss_of(&bucket.name).into_iter().chain(health.notes()) {
+            bucket.output.note(&printable(&format!("note: {note}")));
+        }
+    }
     // A replica is fenced once its source is deleted.
     if role.fenced && container.objects > 0 {
         bucket.output.note(

@@ -5,6 +5,7 @@
 
 mod account;
 mod bucket;
+mod health;
 mod proof;
 mod replica;
 mod source;
@@ -12,6 +13,7 @@ mod waiting;
 
 pub use account::{Account, Outcome};
 pub use bucket::{Bucket, BucketVerdict, activity, is_stuck};
+pub use health::SiteHealth;
 pub use proof::AccountVerdict;
 pub use replica::{Accept, Failover};
 pub use waiting::{OnWait, OrderError};

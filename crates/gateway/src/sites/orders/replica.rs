@@ -2,6 +2,7 @@
 
 use super::{
     account::{Account, Outcome, unsent},
+    health::SiteHealth,
     waiting::Result,
 };
 use crate::sites::account::descent::LOSSES;
@@ -169,8 +170,10 @@ impl Account<'_> {
                 format!("is {} at this site: fail over at its replica", mirror.role.as_str());
             return Err(self.conflict(&text));
         }
-        let (mut count, mut steps) = self.describe_replicas().await?;
+        let health = SiteHealth::read(&self.client, &self.name).await;
+        let (mut count, mut steps) = self.describe_replicas(&health).await?;
         steps.extend(self.describe_identities(&mirror).await?);
+        steps.extend(health.notes());
         if mirror.role == MirrorRole::Drill && !is_drill {
             let all = self.client.show_account(&self.name).await?.containers;
             count += all.saturating_sub(self.buckets().await?.replicas.len() as u64);
@@ -272,7 +275,7 @@ impl Account<'_> {
     }
 
     /// The number of buckets that a failover promotes, and what they may lack.
-    async fn describe_replicas(&self) -> Result<(u64, Vec<String>)> {
+    async fn describe_replicas(&self, health: &SiteHealth) -> Result<(u64, Vec<String>)> {
         let mut count = 0;
         let mut times = Vec::new();
         let mut lines = Vec::new();
@@ -301,7 +304,12 @@ impl Account<'_> {
             {
                 lines.push(format!("requests for bucket {name} from outside the account reach another account's bucket"));
             }
+            let loss = health.loss_of(name);
+            lines.extend(loss.clone());
             match replica.complete_up_to {
+                Some(time) if loss.is_some() => {
+                    lines.push(format!("bucket {name} was complete up to {:.6}", date(time)));
+                }
                 Some(time) => times.push(time),
                 None => {
                     lines.push(format!("bucket {name} was never complete, and may lack any object"))
