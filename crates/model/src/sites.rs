@@ -31,6 +31,10 @@ pub const SET_ASIDE: u64 = 1;
 /// The first of a site's local changes, if it has suspended its copy of an account.
 pub const SUSPENDED_HERE: &str = "the account is suspended";
 
+/// The property in which a mirrored account records the ids of the Swift grants that both sites have had. Only daemons see
+/// and change it, and it is not mirrored.
+pub const SHARED_GRANTS: &str = "swift:mirror-grants";
+
 /// No user can take this name, and the session of an IAM role has one more slash.
 const SITE_USER: &str = "assumed-role/site";
 

@@ -13,6 +13,7 @@ mod entry;
 mod error;
 mod locks;
 mod planner;
+mod revoked;
 mod session;
 pub mod wire;
 
@@ -24,6 +25,7 @@ pub use locks::ReplicaLocks;
 pub use model::VersionPosition as Position;
 pub use planner::Planner;
 pub use provider::api::ByteStream;
+pub use revoked::keep_revocations;
 pub use session::Session;
 pub use wire::{HELD_SETTINGS, MAX_INLINE_BYTES, Open};
 

@@ -29,6 +29,27 @@ pub struct Grant {
     pub permission: Permission,
 }
 
+impl Grant {
+    /// Whether an ACL gives this permission, alone or as a part of full control.
+    pub fn is_in(&self, acl: &[Self]) -> bool {
+        acl.iter().any(|other| {
+            other.grantee == self.grantee
+                && [self.permission, Permission::FullControl].contains(&other.permission)
+        })
+    }
+
+    /// The permissions that both ACLs give.
+    pub fn common(first: &[Self], second: &[Self]) -> Vec<Self> {
+        let mut common = Vec::from_iter(first.iter().filter(|grant| grant.is_in(second)).cloned());
+        for grant in second {
+            if grant.is_in(first) && !grant.is_in(&common) {
+                common.push(grant.clone());
+            }
+        }
+        common
+    }
+}
+
 /// The recipient of a permission.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

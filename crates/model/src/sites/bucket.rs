@@ -59,7 +59,7 @@ pub struct BucketSite {
     /// Of a replica: its source's restricting configurations, and the settings that wait for a promotion.
     pub source: Option<SourceSettings>,
     /// The ids of the bucket's restrictions that follow the source, such as the Denies of its policy. All others are this
-    /// site's own.
+    /// site's own. Also the ids of the grants that both sites have had: one that the bucket lacks was revoked here.
     pub shared_denies: BTreeSet<StatementId>,
     /// Of a source: what its replica could not take over. Of a replica: why it cannot follow its source in everything.
     pub warnings: Vec<String>,

@@ -4,6 +4,7 @@
 //! restrictions ([`restrict`]). A change is permitted if some list leads to its result ([`is_restricted_copy`]).
 
 mod compare;
+mod revoked;
 #[cfg(test)]
 mod tests;
 
@@ -13,6 +14,7 @@ use super::{
 };
 use crate::{AccessKeyId, Identity, IdentityKind, KeyHash, Limits, Role, Suspension};
 use compare::{differences, normalized};
+pub use revoked::withhold_revoked;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, fmt};
@@ -27,9 +29,9 @@ pub enum Restriction {
     Suspended,
     /// The base role is at most this one.
     Role(Role),
-    /// A password was reset. The new one holds until the source sets another.
+    /// A password was reset, or the secret of an access key replaced. The new one holds until the source sets another.
     Password {
-        /// The source's password.
+        /// The source's password or secret.
         replaced: KeyHash,
         /// The new one.
         hash: KeyHash,
@@ -111,7 +113,7 @@ impl fmt::Display for Restriction {
         match self {
             Self::Suspended => write!(f, "is suspended"),
             Self::Role(role) => write!(f, "has at most the role {role}"),
-            Self::Password { .. } => write!(f, "has another password"),
+            Self::Password { .. } => write!(f, "has another password or secret key"),
             Self::Disabled { .. } => write!(f, "is disabled"),
             Self::Expiry { .. } => write!(f, "has an earlier expiry"),
             Self::KeyPolicy { .. } => write!(f, "has a narrower policy"),

@@ -6,6 +6,15 @@ use serde_json::{Value, json};
 pub const DENY_ALL: &str =
     r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}"#;
 
+/// A policy that neither allows nor denies any request.
+pub const NO_EFFECT: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"s3:GetObject","Resource":"arn:aws:s3:::-"}]}"#;
+
+/// A trust policy that admits nobody.
+pub const TRUSTS_NOBODY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":{"AWS":"*"},"Action":"sts:AssumeRole"}]}"#;
+
+/// Maximum number of grants into which one statement is split.
+const MAX_GRANTS: usize = 64;
+
 /// The statements of a policy. A text that is no policy has none.
 pub fn parse(text: Option<&str>) -> Vec<Value> {
     let text = text.unwrap_or_default().trim_start_matches('\u{feff}');
@@ -65,7 +74,51 @@ pub fn narrower(new: &[Value], old: Vec<Value>) -> Vec<Value> {
     kept
 }
 
-/// The part of an Allow that another one has too. They may differ only in their actions, resources and principals.
+/// Splits the Allows by action, resource and principal, so that each grant is recognized after an edit of its statement.
+pub fn grants(statements: &[Value]) -> Vec<Value> {
+    let mut all = Vec::new();
+    for statement in statements.iter().filter(|it| !is_deny(it)) {
+        let mut parts = vec![without_sid(statement.clone())];
+        for field in ["/Resource", "/Principal/AWS", "/Action"] {
+            let Some(Value::Array(values)) = statement.pointer(field) else { continue };
+            if parts.len() * values.len() > MAX_GRANTS {
+                continue;
+            }
+            for part in std::mem::take(&mut parts) {
+                for value in values {
+                    let mut part = part.clone();
+                    if let Some(place) = part.pointer_mut(field) {
+                        place.clone_from(value);
+                    }
+                    parts.push(part);
+                }
+            }
+        }
+        all.extend(parts);
+    }
+    all
+}
+
+/// The `source`'s statements, in which each Allow with a revoked grant is reduced to what the `local` ones allow.
+pub fn without_revoked(
+    source: &[Value],
+    local: &[Value],
+    is_revoked: impl Fn(&Value) -> bool,
+) -> Vec<Value> {
+    let allows = Vec::from_iter(local.iter().filter(|it| !is_deny(it)).cloned());
+    let mut kept = Vec::new();
+    for statement in source.chunks(1) {
+        if grants(statement).iter().any(&is_revoked) {
+            kept.extend(narrower(statement, allows.clone()));
+        } else {
+            kept.extend_from_slice(statement);
+        }
+    }
+    kept
+}
+
+/// The part of an Allow that another one has too. They may differ only in their actions, resources and principals, and
+/// in a condition that only one has.
 fn common_allow(new: &Value, old: &Value) -> Option<Value> {
     let mut common = new.clone();
     let old_fields = old.as_object()?;
@@ -75,6 +128,10 @@ fn common_allow(new: &Value, old: &Value) -> Option<Value> {
             "Sid" => continue,
             _ if ours == theirs => continue,
             "Action" | "Resource" => common_patterns(ours, theirs)?,
+            "Condition" if theirs.is_null() => continue,
+            "Condition" if ours.is_null() => theirs.clone(),
+            "Principal" if *theirs == "*" && ours.is_object() => continue,
+            "Principal" if *ours == "*" && theirs.is_object() => theirs.clone(),
             "Principal" => {
                 let common_kind = |(kind, names): (&String, &Value)| {
                     Some((kind.clone(), common_patterns(names, &theirs[kind])?))

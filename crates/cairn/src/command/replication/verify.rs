@@ -113,8 +113,8 @@ fn result_text(verdict: &BucketVerdict) -> String {
         let objects = format_count(verdict.extra, "object");
         text += &match verdict.mode {
             Some(ReplicationMode::Mirror) => format!(
-                "; the replica also keeps older versions or longer retentions of {objects}, \
-                     because of its compliance locks"
+                "; for {objects} the replica keeps a narrower ACL, or older versions or longer \
+                     retentions because of its compliance locks"
             ),
             _ => format!("; {objects} only at the target"),
         };

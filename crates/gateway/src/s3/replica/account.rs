@@ -171,10 +171,9 @@ impl SiteCall<'_> {
                 self.admit().await?;
                 let deleted = self.replicas().fence_deleted(buckets).await?;
                 let note = |name| note_without_source(&self.mirror.account, name);
-                let replaced = self.set_properties(properties).await?;
-                let mut notes = Vec::from_iter(replaced);
-                notes.extend(self.mirror.notes.clone());
-                notes.retain(|note| is_on_partial_change(note) || note.starts_with(UNSENT));
+                let mut notes = self.set_properties(properties).await?;
+                let lasts = |note: &&String| is_on_partial_change(note) || note.starts_with(UNSENT);
+                notes.extend(self.mirror.notes.iter().filter(lasts).cloned());
                 notes.extend(deleted.iter().map(note));
                 let notes = AccountMirror::bounded(notes);
                 self.update(|mirror| {

@@ -19,7 +19,7 @@ use replication::{
     wire::{LACKS_POLICY, MAX_BATCH, Reply},
 };
 use s3::settings::mirror::{
-    self, MergedSettings, RESTRICTING, StoredConfigs, account::Restriction,
+    self, MergedSettings, RESTRICTING, StoredConfigs, account::Restriction, revoked,
 };
 use std::{collections::BTreeSet, ops::Range};
 
@@ -103,6 +103,8 @@ impl SessionCall<'_> {
         if source.container.is_some() {
             spared = grants::spare_own_identities(client, &container.account, &mut source).await?;
         }
+        let withheld = revoked::withhold(&container, &stored, &site.shared_denies, &mut source);
+        let withheld = withheld.map_err(ReplicaError::rejected)?;
         let mut is_held = false;
         let is_frozen = container.frozen == client::Frozen::Forever;
         if is_frozen || (is_behind && container.objects > 0) {
@@ -112,8 +114,9 @@ impl SessionCall<'_> {
             source = held;
         }
         let merged = mirror::merge(&container, &stored, &site, source);
-        let MergedSettings { documents, source, shared_denies, mut warnings } =
+        let MergedSettings { documents, source, mut shared_denies, mut warnings } =
             merged.map_err(ReplicaError::rejected)?;
+        shared_denies.extend(withheld);
         warnings.extend(is_held.then(|| HELD_SETTINGS.to_owned()));
         warnings.extend(missing_kms_key(client, &container, &documents).await?);
         warnings.extend(spared);
@@ -145,6 +148,13 @@ impl SessionCall<'_> {
         }
         if let Some(settings) = &source.container {
             let mut change = record_change(&container, settings, &shared_denies, unchanged.clone());
+            if change.policy.is_none() && container.policy != settings.policy {
+                // A drill or an earlier bucket may have left the policy.
+                let map = client.cluster().map().await?;
+                if map.is_needlessly_weaker(container.policy.as_ref(), settings.policy.as_ref()) {
+                    change.policy = Some(settings.policy.clone());
+                }
+            }
             if let Some(Some(policy)) = &change.policy
                 && client.cluster().map().await?.policy(policy).is_err()
             {
@@ -176,7 +186,7 @@ fn differences(
     removed.chain(changed.map(|(kind, bytes)| (*kind, Some(bytes.clone()))))
 }
 
-/// The change of the container's own record. A storage policy or a quota that this site has chosen stays.
+/// The change of the container's own record. A storage policy or a quota that this site has chosen is not changed.
 fn record_change(
     container: &Container,
     source: &ContainerSettings,

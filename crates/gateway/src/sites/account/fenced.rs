@@ -26,7 +26,7 @@ use model::{
     },
 };
 use replication::account::{AccountCall, SiteState};
-use s3::settings::{ObjectOwnership, S3BucketConfig, mirror};
+use s3::settings::{ObjectOwnership, S3BucketConfig, mirror, mirror::revoked};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The configurations that decide who may read.
@@ -50,6 +50,7 @@ impl Sent {
         let AccountJob { client, mirror, .. } = &*job;
         let names = bucket_names(client, &mirror.account).await?;
         let properties = client.show_account(&mirror.account).await?.properties;
+        let properties = super::swift_grants::without_record(properties);
         let call = AccountCall::RestrictAccount { buckets: names.clone(), properties };
         if self.account.as_ref() != Some(&call) {
             peer.call_if_known(call.clone()).await?;
@@ -166,6 +167,14 @@ impl FencedBuckets<'_> {
         if change.documents.is_empty() && change.properties.is_empty() {
             return Ok(());
         }
+
+        // The successor has revoked these grants, and so may give them again.
+        let had = revoked::of_bucket(&stored, &container.properties);
+        let left = revoked::of_bucket(&documents, &changed.properties);
+        let taken = &had.map_err(model::Error::invalid)? - &left.map_err(model::Error::invalid)?;
+        let shared_denies = Some(&site.shared_denies - &taken);
+        let warnings = site.warnings.clone();
+        self.buckets.change(name, BucketChange::Report { warnings, shared_denies }).await?;
 
         // Settings that were sent must not count as unsent because of this change, and unsent ones must not be lost by it.
         let before = CurrentSettings::new(container.clone(), stored, true)?;

@@ -19,6 +19,7 @@ mod pass;
 pub mod report;
 mod roles;
 mod schedule;
+pub mod swift_grants;
 mod switch;
 mod unsent_settings;
 

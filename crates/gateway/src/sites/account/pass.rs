@@ -6,6 +6,7 @@ use super::{
     identities::{self, Refused},
     job::{AccountJob, Problem, Result},
     report::Findings,
+    swift_grants,
 };
 use crate::{
     objects::remote::bucket_in_path,
@@ -21,6 +22,7 @@ use model::sites::{
 use replication::account::{
     AccountCall, HELD_RIGHTS, MAX_BUCKETS, MAX_ITEMS, SETTING_ASIDE, SiteState,
 };
+use s3::settings::mirror::revoked;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -135,7 +137,8 @@ impl Passes {
             return Err(Problem(format!("a mirrored account can have {MAX_BUCKETS} buckets")));
         }
         let details = job.client.show_account_details(&job.mirror.account).await?;
-        let is_changed = details.account.properties != self.sent_properties
+        let is_changed = swift_grants::without_record(details.account.properties)
+            != self.sent_properties
             || self.sent_suspension.is_some_and(|sent| sent != details.suspended);
         if is_changed
             || listed.as_ref() != Some(&names)
@@ -210,9 +213,12 @@ impl Passes {
         }
         self.mirrored = buckets.into_iter().map(|(name, ..)| name).collect();
         let details = job.client.show_account_details(&job.mirror.account).await?;
-        let properties = details.account.properties;
+        let stored = details.account.properties;
+        let properties = swift_grants::without_record(stored.clone());
+        let grants = revoked::of_properties(&properties);
         self.sent_properties.clone_from(&properties);
         peer.state(AccountCall::Finish { buckets: self.mirrored.clone(), properties }).await?;
+        swift_grants::record(&job.client, &job.mirror.account, &stored, &grants).await?;
         self.with_rules = Some(with_rules);
         let is_followed =
             peer.call_if_known(AccountCall::Suspend(details.suspended)).await?.is_some();

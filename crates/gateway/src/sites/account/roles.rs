@@ -4,7 +4,7 @@ use super::{
     descent,
     job::{AccountJob, Problem, Result},
     pass::Passes,
-    switch, unsent_settings,
+    swift_grants, switch, unsent_settings,
 };
 use crate::objects::gateway::Gateway;
 use model::sites::{AccountMirror, MirrorRole};
@@ -123,6 +123,11 @@ async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
         }
         MirrorRole::Drill if job.mirror.is_settled => Ok(()),
         MirrorRole::Drill => {
+            // The source is to restore the grants that the drill revokes.
+            let account = &job.mirror.account;
+            let properties = job.client.show_account(account).await?.properties;
+            let withheld = swift_grants::revoked_ids(&properties);
+            swift_grants::record(&job.client, account, &properties, &withheld).await?;
             job.buckets().promote_all(true).await?;
             mark_settled(job).await
         }

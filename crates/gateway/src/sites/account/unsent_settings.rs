@@ -48,7 +48,9 @@ pub async fn save_identities(job: &AccountJob) -> Result<Vec<String>> {
         changed.push(format!("the settings of bucket {name}"));
     }
     let note = |what| {
-        format!("{UNSENT} the last change of {what}: repeat it there, also if it was a revocation")
+        format!(
+            "{UNSENT} the last change of {what}: repeat it there; a revocation holds only here until then"
+        )
     };
     Ok(AccountMirror::bounded(changed.into_iter().map(note).collect()))
 }

@@ -11,15 +11,17 @@ use s3::{
     access::Policy,
     settings::{
         ObjectOwnership, S3BucketConfig,
-        mirror::{self, StoredConfigs, account::Restriction, statements},
+        mirror::{self, StoredConfigs, account::Restriction, revoked, statements},
     },
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// The properties through which Swift grants reads. Each grants nothing while it is absent.
+/// The properties through which Swift grants access. Each grants nothing while it is absent.
 pub fn swift_grants() -> impl Iterator<Item = &'static str> {
-    ["swift:x-container-read", "swift:cdn-enabled"].into_iter().chain(TEMP_URL_KEYS)
+    ["swift:x-container-read", "swift:x-container-write", "swift:cdn-enabled"]
+        .into_iter()
+        .chain(TEMP_URL_KEYS)
 }
 
 fn invalid(message: impl Into<String>) -> Error {
@@ -60,6 +62,8 @@ pub async fn close(access: &ClusterAccess, replica: &Container, source: Peer) ->
     let ownership = encode(&ownership, account)?;
     // The restrictions are recorded as the source's, so that a new source of that name lifts them once it has caught up.
     let mut site = replication.site().await?;
+    let grants = revoked::of_bucket(&stored, &replica.properties).map_err(invalid)?;
+    site.shared_denies.retain(|id| !grants.contains(id));
     site.shared_denies.insert(statements::id(&closing));
     let uses_acls = mirror::load(&stored).map_err(invalid)?.uses_acls();
     site.shared_denies.extend(uses_acls.then(|| Restriction::NoAcls.id()));

@@ -2,13 +2,16 @@
 //! concurrently: a bucket rejects the changes of an earlier order.
 
 use super::unsent;
-use client::{AccountName, Client, Container, ContainerName, Error, ErrorKind, Frozen};
+use client::{
+    AccountName, Client, Container, ContainerName, DocumentKind, Error, ErrorKind, Frozen,
+};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
     ReplicaRefusal,
     sites::{AccountMirror, BucketChange, account_remote, is_site_user, site_user},
 };
 use replication::account::SETTING_ASIDE;
+use s3::settings::mirror::{StoredConfigs, revoked};
 
 /// Maximum number of buckets that are read or changed concurrently.
 pub const MAX_CONCURRENT: usize = 16;
@@ -80,10 +83,27 @@ impl MirroredBuckets<'_> {
                 self.client.freeze_container(account, &name).await?;
             }
         }
+        if is_drill {
+            self.forget_grants(&container).await?;
+        }
         match self.change(&name, BucketChange::Promote { is_drill }).await {
             Err(error) if error.replica_refusal() == Some(ReplicaRefusal::NotReplica) => Ok(()),
             outcome => outcome,
         }
+    }
+
+    /// Lets the source restore the grants that a drill revokes. Those that are withheld already stay so.
+    async fn forget_grants(self, container: &Container) -> Result<(), Error> {
+        let Container { account, name, properties, .. } = container;
+        let mut documents = StoredConfigs::new();
+        for kind in [DocumentKind::Policy, DocumentKind::Acl] {
+            let document = self.client.document(account, name, kind).await?;
+            documents.extend(document.map(|(_, bytes)| (kind, bytes)));
+        }
+        let grants = revoked::of_bucket(&documents, properties).unwrap_or_default();
+        let site = self.client.replication(account, name).site().await?;
+        let shared_denies = Some(&site.shared_denies - &grants);
+        self.change(name, BucketChange::Report { warnings: site.warnings, shared_denies }).await
     }
 
     /// Whether a bucket is from before this site became the source, and was never part of the mirror.

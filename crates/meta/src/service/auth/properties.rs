@@ -1,7 +1,9 @@
 //! The settings and properties of accounts and containers that need more than the right to write: Swift's access
 //! grants, and quotas. Gateways apply the same rules to their callers.
 
-use model::{Error, ErrorKind, Properties, Quota, Right, Subject, TEMP_URL_KEYS};
+use model::{
+    Error, ErrorKind, Properties, Quota, Right, Subject, TEMP_URL_KEYS, sites::SHARED_GRANTS,
+};
 use proto::v1;
 use state::PropertyChanges;
 
@@ -48,6 +50,7 @@ impl PropertyOwner {
         let is_quota = self.is_quota(key);
         match self {
             Self::Account if is_quota => Right::Accounts,
+            Self::Account if key == SHARED_GRANTS => Right::Daemon,
             Self::Container if is_quota => Right::Manage,
             _ if is_private(key) => Right::Manage,
             _ => Right::Known,
@@ -85,10 +88,11 @@ impl PropertyOwner {
         self.check_set(&changes.set, highest_right)
     }
 
-    /// Whether a request to clear all properties could remove one that the caller may not change. No property of an
-    /// existing account or container needs a higher right than its quota, so only that right is tested.
+    /// Whether a request to clear all properties could remove one that the caller may not change. No property of a
+    /// container needs a higher right than its quota.
     pub(crate) fn needs_narrowing(self, changes: &PropertyChanges, highest_right: Right) -> bool {
-        changes.clear && highest_right < self.right_to_set_quota()
+        let needed = self.right_to_set_quota().max(self.required_right(SHARED_GRANTS));
+        changes.clear && highest_right < needed
     }
 
     /// Turns a request to clear all properties into the removal of those `present` properties that the caller may
@@ -128,6 +132,9 @@ pub(crate) fn require(
 
 /// Removes the properties that a caller may not see.
 pub(crate) fn hide_private(properties: &mut Properties, highest_right: Right) {
+    if highest_right < Right::Daemon {
+        properties.remove(SHARED_GRANTS);
+    }
     if highest_right < Right::Manage {
         properties.retain(|key, _| !is_private(key));
     }

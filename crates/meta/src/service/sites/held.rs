@@ -14,7 +14,7 @@ use model::{
     sites::{
         SharedItem, SharedKey, SharedName,
         restriction::lower_role,
-        statements::{DENY_ALL, narrower_policy},
+        statements::{DENY_ALL, NO_EFFECT, TRUSTS_NOBODY, narrower_policy},
     },
 };
 use state::{Failure, read};
@@ -22,11 +22,6 @@ use std::collections::BTreeSet;
 
 /// The name of the inline policy that keeps the Denies of the groups and policies which a change attaches or detaches.
 const HELD_DENIES: &str = "denies-until-caught-up";
-
-/// A policy that neither allows nor denies any request.
-const NO_EFFECT: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"s3:GetObject","Resource":"arn:aws:s3:::-"}]}"#;
-
-const TRUSTS_NOBODY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":{"AWS":"*"},"Action":"sts:AssumeRole"}]}"#;
 
 impl ItemCopy<'_> {
     /// Reduces `item` to the rights that its previous version also had, and keeps the restrictions of both. Returns

@@ -18,8 +18,8 @@ use crate::{
     consensus::partition::RequestError, node::key_checker::is_usual_hash, service::Services,
 };
 use model::{
-    AccountName, Error, ErrorKind, IdentityKind, IdentityName, Role, Sealed, Suspension, UserName,
-    level,
+    AccountName, Error, ErrorKind, IdentityKind, IdentityName, KeyHash, Role, Sealed, Suspension,
+    UserName, level,
     sites::{
         AccountMirror, MirrorRole, SharedChange, SharedItem, SharedMark, SharedName, SharedOutcome,
         SharedState,
@@ -243,6 +243,7 @@ impl Services {
         if !is_deletion && let Some(outcome) = import.local_conflict() {
             return respond(&outcome);
         }
+        self.keep_replaced_secret(&mut import, &mut change).await?;
         let error = match self.write_import(&message.request_id, &import, change).await {
             Ok(outcome) => return respond(&outcome),
             Err(RequestError::Failed(error)) if is_final(&error) => error,
@@ -255,6 +256,38 @@ impl Services {
             self.set_site(&self.new_request_id(), import.with_restrictions(share)).await?;
         }
         respond(&SharedOutcome::Failed(format!("{}: {}", import.name, error.message)))
+    }
+
+    /// Keeps the secret that this site has given to an access key and has not sent, until the source sets another.
+    async fn keep_replaced_secret(
+        &self,
+        import: &mut Import,
+        change: &mut SharedChange,
+    ) -> Result<(), RequestError> {
+        let account = &import.mirror.account;
+        let (Some(local), Some(theirs)) = (&import.local, &change.secret) else { return Ok(()) };
+        let master = self.master_key().await?;
+        let key = blake3::derive_key("cairn replaced secret v1", master.reveal());
+        let hash = |secret: &str| {
+            KeyHash::try_from(blake3::keyed_hash(&key, secret.as_bytes()).as_bytes().to_vec())
+        };
+        let replaced = hash(theirs)?;
+        let is_secret = |it: &mut Restriction| matches!(it, Restriction::Password { .. });
+        let recorded = import.restrictions.extract_if(.., is_secret).last();
+        let is_replaced = match recorded {
+            Some(Restriction::Password { replaced: known, .. }) => known == replaced,
+            _ => read::has_unshared_secret(
+                &*self.node.directory().local_view(),
+                account,
+                &import.name,
+            )?,
+        };
+        let own = open_secret(&master, account, &import.name, local);
+        if let Some(own) = own.filter(|own| is_replaced && own != theirs) {
+            import.restrictions.push(Restriction::Password { replaced, hash: hash(&own)? });
+            change.secret = Some(own);
+        }
+        Ok(())
     }
 
     /// Marks an access key of this site's own as a copy, if it has the ID, the user and the secret of the source's key.
@@ -417,7 +450,11 @@ fn plan_import(
         }
     }
     let effects = |kind, name: &str| read::effects(view, account, kind, name);
-    let item = restriction::restrict(copy.clone(), &import.restrictions, &effects)?;
+    let mut item = restriction::restrict(copy.clone(), &import.restrictions, &effects)?;
+    if let Some((previous, local)) = target.previous.zip(target.local) {
+        let shared = restriction::restrict(previous.clone(), &import.restrictions, &effects)?;
+        restriction::withhold_revoked(&mut item, &shared, local);
+    }
     commands.extend(target.put(item, &copy, secret)?);
     Ok((Some(Share { commands, source: Some((copy, digest)), ..import.command() }), outcome))
 }

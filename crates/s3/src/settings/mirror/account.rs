@@ -4,8 +4,8 @@
 //! them, so after it has become the replica, nothing that it had sent counts as its own.
 
 use super::{
-    MergedSettings, RESTRICTING, StoredConfigs, block_of, flags, load, statements, statements_of,
-    stronger,
+    MergedSettings, RESTRICTING, StoredConfigs, block_of, flags, load, revoked, statements,
+    statements_of, stronger,
 };
 use crate::{
     access::Policy,
@@ -33,6 +33,8 @@ pub enum Restriction {
     StoragePolicy(PolicyName),
     /// The quota in bytes.
     Quota(u64),
+    /// Grants of the source are [withheld](revoked).
+    Revoked,
 }
 
 impl Restriction {
@@ -45,6 +47,7 @@ impl Restriction {
             Self::Encryption(config) => json!(["encryption", config]),
             Self::StoragePolicy(name) => json!(["storage policy", name.as_str()]),
             Self::Quota(bytes) => json!(["quota", bytes]),
+            Self::Revoked => return revoked::withheld_id(),
         })
     }
 
@@ -63,6 +66,7 @@ impl fmt::Display for Restriction {
             Self::Encryption(_) => write!(f, "has another default encryption"),
             Self::StoragePolicy(name) => write!(f, "has the storage policy {name}"),
             Self::Quota(bytes) => write!(f, "has a quota of {bytes} bytes"),
+            Self::Revoked => write!(f, "lacks grants that this site has revoked"),
         }
     }
 }
@@ -96,7 +100,15 @@ fn of_source(source: &SourceSettings) -> Result<Vec<Restriction>, String> {
 
 /// The ids that a source records once its replica has these settings.
 pub fn sent_ids(source: &SourceSettings) -> Result<BTreeSet<StatementId>, String> {
-    Ok(of_source(source)?.iter().map(Restriction::id).chain([all_kinds_id()]).collect())
+    let mut ids = sent_grant_ids(source)?;
+    ids.extend(of_source(source)?.iter().map(Restriction::id).chain([all_kinds_id()]));
+    Ok(ids)
+}
+
+/// Those of them that are of grants.
+pub fn sent_grant_ids(source: &SourceSettings) -> Result<BTreeSet<StatementId>, String> {
+    let Some(record) = &source.container else { return Ok(BTreeSet::new()) };
+    revoked::of_bucket(&source.documents, &record.properties)
 }
 
 /// The restrictions that a replica with the `local` settings does not have from its source.
@@ -108,6 +120,7 @@ pub fn own(replica: &Container, local: &BucketSettings, site: &BucketSite) -> Ve
     let mut all = of_documents(local);
     all.extend(of_record(replica.policy.as_ref(), replica.quota));
     all.retain(|restriction| !shared.contains(&restriction.id()));
+    all.extend(shared.contains(&revoked::withheld_id()).then_some(Restriction::Revoked));
     all
 }
 
@@ -166,7 +179,7 @@ fn restricted(copy: &BucketSettings, own: &[Restriction]) -> Result<Vec<S3Bucket
                 let config = stronger(Some(config), copy.encryption.as_ref(), true);
                 configs.extend(config.map(S3BucketConfig::Encryption));
             }
-            Restriction::StoragePolicy(_) | Restriction::Quota(_) => {}
+            Restriction::StoragePolicy(_) | Restriction::Quota(_) | Restriction::Revoked => {}
         }
     }
     if block_of(block) != copy.public_access_block() {

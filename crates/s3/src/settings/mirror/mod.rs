@@ -2,6 +2,7 @@
 //! keeps its own settings, and gains the source's restrictions. `account` has the rule for an account mirror.
 
 pub mod account;
+pub mod revoked;
 pub mod statements;
 #[cfg(test)]
 mod tests;

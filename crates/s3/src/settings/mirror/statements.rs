@@ -1,6 +1,6 @@
 //! The statements of a bucket policy.
 
-pub use model::sites::statements::{is_deny, join, narrower, parse};
+pub use model::sites::statements::{grants, is_deny, join, narrower, parse, without_revoked};
 
 use model::sites::StatementId;
 use serde_json::Value;

@@ -117,7 +117,10 @@ fn an_edited_allow_keeps_what_both_texts_grant() {
     assert!(narrower(&allow(json!("s3:PutObject"), json!("a/*"))).is_empty());
     let mut conditional = old.clone();
     conditional["Condition"] = json!({"Bool": {"aws:SecureTransport": "true"}});
-    assert!(statements::narrower(std::slice::from_ref(&old), vec![conditional]).is_empty());
+    let kept = statements::narrower(std::slice::from_ref(&old), vec![conditional.clone()]);
+    assert_eq!(kept, [conditional.clone()]);
+    conditional["Condition"] = json!({"Bool": {"aws:SecureTransport": "false"}});
+    assert!(statements::narrower(&kept, vec![conditional]).is_empty());
 }
 
 #[test]
@@ -159,4 +162,52 @@ fn the_own_flags_that_release_4_recorded_stay_and_the_inherited_ones_go() {
     };
     apply(&mut stored, &mut site, source("replica", &[], true));
     assert_eq!(load(&stored).unwrap().public_access_block(), block_of([false, true, false, false]));
+}
+
+#[test]
+fn an_unsent_revocation_stays_until_the_source_drops_the_grant() {
+    let [wide, narrow, new] =
+        ["replica/a/*", "replica/a/b", "replica/c"].map(|path| statement("Allow", path));
+    let sent = account::sent_ids(&source("replica", std::slice::from_ref(&wide), true)).unwrap();
+    let mut site = BucketSite { shared_denies: sent, ..Default::default() };
+    let mut stored = with_policy(std::slice::from_ref(&narrow));
+    let mut receive = |all: &[Value]| {
+        let mut theirs = source("replica", all, true);
+        let withheld = revoked::withhold(&replica(), &stored, &site.shared_denies, &mut theirs);
+        let result = apply(&mut stored, &mut site, theirs);
+        site.shared_denies.extend(withheld.unwrap());
+        result
+    };
+    let both = [wide.clone(), new.clone()];
+    for _ in 0..2 {
+        assert_eq!(receive(&both), [narrow.clone(), new.clone()]);
+    }
+    let mut edited = wide;
+    edited["Resource"] = json!(["arn:aws:s3:::replica/a/*", "arn:aws:s3:::replica/d"]);
+    assert_eq!(receive(&[edited]), [narrow]);
+    assert!(receive(&[]).is_empty());
+    assert_eq!(receive(&both), both);
+}
+
+#[test]
+fn only_the_revoked_entries_of_swifts_grants_are_withheld() {
+    let (read, account) = ("swift:x-container-read", "swift:x-account-access-control");
+    // What was sent, what is left of it, what the source has now, and the result.
+    for (key, sent, local, theirs, expected) in [
+        (read, ".r:*,a", "a", ".r:*,a,b", "a,b"),
+        (read, ".r:*", ".r:*,.r:-bad", ".r:*", ".r:*,.r:-bad"),
+        (read, "a", "", "a", ""),
+        ("temp-url-key", "old", "new", "old", "new"),
+        ("temp-url-key", "old", "new", "newer", "newer"),
+        ("swift:cdn-enabled", "True", "False", "True", "False"),
+        (account, r#"{"admin":["a"]}"#, "", r#"{"admin":["a","b"]}"#, r#"{"admin":["b"]}"#),
+    ] {
+        let with = |value: &str| {
+            Properties::from_iter((!value.is_empty()).then(|| (key.to_owned(), value.to_owned())))
+        };
+        let ids = &revoked::of_properties(&with(sent)) - &revoked::of_properties(&with(local));
+        let mut properties = with(theirs);
+        revoked::withhold_properties(&mut properties, &with(local), &ids);
+        assert_eq!(properties, with(expected), "{sent} {local} {theirs}");
+    }
 }

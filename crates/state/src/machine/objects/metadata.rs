@@ -60,12 +60,34 @@ pub(crate) fn set_metadata(
         let changed = apply(cx, revisions, revision, before, after, expiry)?;
         let (version, record) = &changed;
         if let Some(grants) = command.grants.clone() {
-            let protection = Protection { grants, ..revisions.protection(cx, &changed)? };
+            let old = revisions.protection(cx, &changed)?;
+            let kept = grants.as_deref().unwrap_or_default();
+            if old.grants.iter().flatten().any(|grant| !grant.is_in(kept)) {
+                mark_revocation(cx, revisions, changed.clone())?;
+            }
+            let protection = Protection { grants, ..old };
             revisions.protect(cx, *version, protection)?;
         }
         revisions.record_edit(cx, *version)?;
         Ok(CommandResponse::Stored(revisions.stored(*version, record)))
     })
+}
+
+/// Makes a version at a source one microsecond newer than its copy, because its ACL loses a grant. If the change is never
+/// sent, the other site then knows that this ACL is the later one. Without a hash, the time identifies the data, and must stay.
+fn mark_revocation(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    (version, mut record): StoredRevision,
+) -> Result<(), ApplyError> {
+    let is_source = revisions.container.role.rule.is_some();
+    let is_identified = record.is_multipart() || record.hash.is_some();
+    if cx.partition.feature_level >= model::level::REVOKED_GRANTS && is_source && is_identified {
+        record.data_modified.get_or_insert(record.modified);
+        record.modified = record.modified + std::time::Duration::from_micros(1);
+        revisions.change(cx, (version, record), None)?;
+    }
+    Ok(())
 }
 
 /// Changes metadata given in the flat form of release 0.1. A command without changes touches the version.

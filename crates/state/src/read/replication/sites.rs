@@ -170,6 +170,26 @@ pub fn shared_source(
     Ok(records::mark(view, account, name)?.map(|record| record.source))
 }
 
+/// Whether an access key has got another secret since it was last shared.
+pub fn has_unshared_secret(
+    view: &dyn Read,
+    account: &AccountName,
+    name: &SharedName,
+) -> Result<bool, Failure> {
+    let Some((record, local)) =
+        records::mark(view, account, name)?.zip(shared_item(view, account, name)?)
+    else {
+        return Ok(false);
+    };
+    if local.secret.is_none() || local.digest == record.mark.local {
+        return Ok(false);
+    }
+    // Only the digest in the mark covers the secret of that time.
+    let effects = |kind, name: &str| effects(view, account, kind, name);
+    let marked = restriction::restrict(record.source, &record.restrictions, &effects)?;
+    Ok(with_digest(name, marked, local.secret)?.digest != record.mark.local)
+}
+
 /// What a group or a named policy of an account does. One that is missing does nothing.
 pub fn effects(
     view: &dyn Read,
@@ -220,8 +240,17 @@ pub fn local_changes(view: &dyn Read, account: &AccountName) -> Result<Vec<Strin
         let is_marked = records::mark(view, account, &name)?.is_some();
         match shared_item(view, account, &name)? {
             None => restricted.push(format!("{name} is deleted")),
-            Some(_) if is_marked => {
+            Some(local) if is_marked => {
                 let all = restrictions(view, account, &name)?;
+                if let Some(copy) = shared_source(view, account, &name)? {
+                    let effects = |kind, name: &str| effects(view, account, kind, name);
+                    let shared = restriction::restrict(copy, &all, &effects)?;
+                    let mut withheld = shared.clone();
+                    restriction::withhold_revoked(&mut withheld, &shared, &local.item);
+                    if withheld != shared {
+                        restricted.push(format!("{name} lacks rights that this site has revoked"));
+                    }
+                }
                 restricted.extend(all.iter().map(|restriction| format!("{name} {restriction}")));
             }
             Some(local) if is_key_of_mirrored_user(view, account, &local.item)? => {
@@ -339,7 +368,9 @@ fn needs_source(
         return Ok(false);
     }
     let effects = |kind, name: &str| effects(view, account, kind, name);
-    let wanted = restriction::restrict(source, &restrictions, &effects)?;
+    let shared = restriction::restrict(source, &restrictions, &effects)?;
+    let mut wanted = shared.clone();
+    restriction::withhold_revoked(&mut wanted, &shared, local);
     Ok(!restriction::have_same_rights(&wanted, local))
 }
 

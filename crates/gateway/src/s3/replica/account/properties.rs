@@ -2,14 +2,24 @@
 //! saved first.
 
 use super::{SiteCall, UNCOMPARED_PROPERTIES};
-use crate::{s3::replica::error::Result, sites::replica::unsent};
+use crate::{
+    s3::replica::error::Result,
+    sites::{account::swift_grants, replica::unsent},
+};
 use client::Properties;
-use model::{Quota, TEMP_URL_KEYS, sites::AccountMirror};
+use model::{
+    Quota, TEMP_URL_KEYS,
+    sites::{AccountMirror, SHARED_GRANTS},
+};
 use replication::account::UNSENT;
+use s3::settings::mirror::revoked;
 
 /// The properties through which an account grants reads.
 const ACCOUNT_GRANTS: [&str; 3] =
     [TEMP_URL_KEYS[0], TEMP_URL_KEYS[1], "swift:x-account-access-control"];
+
+const WITHHELD: &str =
+    "the account lacks a temp URL key or a part of its Swift ACL that this site has revoked";
 
 type ClientResult<T> = std::result::Result<T, client::Error>;
 
@@ -30,8 +40,9 @@ impl SiteCall<'_> {
     /// Removes the temp URL keys and the ACL of a fenced account that its successor lacks.
     pub(super) async fn revoke_properties(&mut self, theirs: Properties) -> ClientResult<()> {
         let account = self.mirror.account.clone();
-        let own = without_quotas(self.client.show_account(&account).await?.properties);
-        if own == without_quotas(theirs.clone()) {
+        let stored = self.client.show_account(&account).await?.properties;
+        let own = mirrored(stored.clone());
+        if own == mirrored(theirs.clone()) {
             return Ok(());
         }
         // Nothing records which site has changed them last.
@@ -42,9 +53,14 @@ impl SiteCall<'_> {
             };
             self.mirror = self.client.sites().update_ordered(&self.mirror, &add).await?;
         }
-        let mut revoked = Vec::from(ACCOUNT_GRANTS);
-        revoked.retain(|key| own.get(*key).is_some_and(|value| theirs.get(*key) != Some(value)));
-        for key in revoked {
+        let mut keys = Vec::from(ACCOUNT_GRANTS);
+        keys.retain(|key| own.get(*key).is_some_and(|value| theirs.get(*key) != Some(value)));
+        // The successor has revoked these grants, and so may give them again.
+        let mut taken = own.clone();
+        taken.retain(|key, _| keys.contains(&key.as_str()));
+        let shared = &swift_grants::recorded(&stored) - &revoked::of_properties(&taken);
+        swift_grants::record(self.client, &account, &stored, &shared).await?;
+        for key in keys {
             self.call.gateway.note_change("the properties of the account");
             self.client.update_account(&account).remove(key).await?;
             self.call.gateway.invalidate_account(&account);
@@ -52,35 +68,46 @@ impl SiteCall<'_> {
         Ok(())
     }
 
-    /// Returns a note if a new source replaces properties, which are saved first.
-    pub(super) async fn set_properties(&self, theirs: Properties) -> Result<Option<String>> {
+    /// Returns notes if a new source replaces properties, which are saved first, or has grants that this site has revoked.
+    pub(super) async fn set_properties(&self, theirs: Properties) -> Result<Vec<String>> {
         let account = &self.mirror.account;
-        let own = without_quotas(self.client.show_account(account).await?.properties);
-        let theirs = without_quotas(theirs);
-        if own == theirs {
-            return Ok(None);
-        }
+        let stored = self.client.show_account(account).await?.properties;
+        let own = mirrored(stored.clone());
+        let sent = mirrored(theirs);
+        let mut notes = Vec::new();
         // Nothing records which site has changed them last. A former source may also have removed its last one.
-        let may_be_newer = !own.is_empty() || self.mirror.former_term.is_some();
-        let mut note = None;
+        let may_be_newer = own != sent && (!own.is_empty() || self.mirror.former_term.is_some());
         if may_be_newer && self.mirror.notes.iter().any(|note| note == UNCOMPARED_PROPERTIES) {
-            note = self.save_properties(&own).await?;
+            notes.extend(self.save_properties(&own).await?);
+        }
+        let shared = revoked::of_properties(&sent);
+        let mut wanted = sent.clone();
+        revoked::withhold_properties(&mut wanted, &own, &swift_grants::revoked_ids(&stored));
+        notes.extend((wanted != sent).then(|| WITHHELD.to_owned()));
+        if own == wanted {
+            swift_grants::record(self.client, account, &stored, &shared).await?;
+            return Ok(notes);
         }
         let mut update = self.client.update_account(account);
-        for key in own.into_keys().filter(|key| !theirs.contains_key(key)) {
+        // The ids change with the grants: a recorded grant that is missing would count as revoked.
+        if !shared.is_empty() {
+            wanted.insert(SHARED_GRANTS.to_owned(), swift_grants::encode(&shared));
+        }
+        let keys = own.into_keys().chain([SHARED_GRANTS.to_owned()]);
+        for key in keys.filter(|key| !wanted.contains_key(key)) {
             update = update.remove(key);
         }
         self.call.gateway.note_change("the properties of the account");
-        update.set_all(theirs).await?;
+        update.set_all(wanted).await?;
         self.call.gateway.invalidate_account(account);
-        Ok(note)
+        Ok(notes)
     }
 }
 
-/// Each site has its own quotas.
-fn without_quotas(mut properties: Properties) -> Properties {
+/// Each site has its own quotas, and its own record of the shared grants.
+fn mirrored(mut properties: Properties) -> Properties {
     let is_quota =
         |key: &str| Quota::ACCOUNT_PROPERTIES.iter().any(|it| it.eq_ignore_ascii_case(key));
     properties.retain(|key, _| !is_quota(key));
-    properties
+    swift_grants::without_record(properties)
 }

@@ -74,13 +74,14 @@ fn compare_entries(
             !is_queued(page, entry) && end.is_none_or(|end| entry.position() <= *end)
         });
     }
-    let extra = tolerance.map_or(0, |Tolerance { locks, is_initial }| {
+    let revoked = replication::keep_revocations(&mut source, &replica.entries).len() as u64;
+    let locked = tolerance.map_or(0, |Tolerance { locks, is_initial }| {
         locks.set_aside(&mut source, &mut replica.entries, !is_initial)
     });
     let found = differences(&source, &replica.entries);
     PageResult {
         versions: source.len() as u64,
-        extra,
+        extra: revoked + locked,
         diverged: found.iter().find(|found| found.only_at_replica).map(|found| found.name.clone()),
         differing: found.into_iter().map(|found| found.name).collect(),
         stopped_at,

@@ -156,7 +156,8 @@ fn plan(
             entry.content = ContentId([0; ContentId::LEN]);
         }
     }
-    let entries = versions.iter().map(Entry::from).collect();
+    let mut entries = Vec::from_iter(versions.iter().map(Entry::from));
+    replication::keep_revocations(&mut entries, &stored.entries);
     let step = |change: replication::Change| {
         let details = change.needs_data().and_then(|entry| {
             versions.get(versions.partition_point(|details| details.entry.version > entry.version))

@@ -51,6 +51,16 @@ pub async fn send(
     let mut sent_ids =
         is_whole.then(|| mirror::account::sent_ids(&message)).transpose().map_err(unreadable)?;
     let policy = message.container.as_ref().and_then(|record| record.policy.clone());
+    let replication = source.client.replication(&source.account, &source.container);
+    if is_whole {
+        // The replica may get the grants although its answer is lost.
+        let site = replication.site().await?;
+        let grants = mirror::account::sent_grant_ids(&message).map_err(unreadable)?;
+        if !grants.is_subset(&site.shared_denies) {
+            let shared_denies = Some(&site.shared_denies | &grants);
+            change(source, BucketChange::Report { warnings: site.warnings, shared_denies }).await?;
+        }
+    }
     // Read after the settings, so that every earlier change of an object is in the queue.
     let status = source.leased_status().await?;
     let is_new_replica = status.peer != Some(session.replica());
@@ -72,7 +82,6 @@ pub async fn send(
             ids.remove(&Restriction::StoragePolicy(policy).id());
         }
     }
-    let replication = source.client.replication(&source.account, &source.container);
     let shared_denies = match sent_ids {
         Some(ids) if ids != replication.site().await?.shared_denies => Some(ids),
         _ => None,
