@@ -156,6 +156,7 @@ FORMS = {
         Refusal(SETTINGS, "Delete the bucket…", status=404, forged=NO_BUCKET),
         Refusal("settings?container=music", "Let everybody read the objects", status=404, forged=NO_BUCKET),
         Refusal(SETTINGS, "Save", {"text": ODD}, "text"),
+        Refusal(SETTINGS, "Block public ACLs", status=404, forged=NO_BUCKET),
     ],
     "share.html": [
         Refusal("share?container=films&name=o", "Create the link", {"seconds": "3600", "host": ODD}, "host"),

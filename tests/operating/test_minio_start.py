@@ -72,6 +72,7 @@ def test_only_policies_publish_also_after_a_restart_and_with_cairn_server(home: 
 
     with serve(home, ordinary, {"CAIRN_IGNORE_PUBLIC_ACLS": "false"}) as server:
         s3 = client(server)
+        s3.delete_public_access_block(Bucket="cli")
         for entry in s3.list_objects_v2(Bucket="cli")["Contents"]:
             s3.delete_object(Bucket="cli", Key=entry["Key"])
         assert readable(server) == expected | {"cli": True}

@@ -37,6 +37,8 @@ class Store(TemporaryServer):
         super().__init__(binary(), ["--config", "cairn.toml", *options])
         self.environment |= {"CAIRN_WEBSITE_LISTEN": "127.0.0.1:0", "CAIRN_S3_DOMAINS": DOMAIN,
                              "CAIRN_WEBSITE_DOMAINS": WEBSITE_DOMAIN, "CAIRN_PARTITIONS": "4"}
+        # Many tests publish by an ACL. Those of the default pass `--allow-public-acls=false`.
+        self.environment["CAIRN_ALLOW_PUBLIC_ACLS"] = "true"
         pathlib.Path(self.directory, "cairn.toml").write_text(settings)
         self.users: dict[str, User] = {}
         self.anonymous = User(self)

@@ -105,6 +105,8 @@ pub struct S3Config {
     pub website_domains: Vec<String>,
     /// Whether new buckets block public access and have ACLs disabled, as at AWS since 2023.
     pub private_buckets: bool,
+    /// Whether the public access block that a bucket gets at its creation has no effect.
+    pub allow_public_acls: bool,
     /// Whether uploads lose their public grants, and new buckets get IgnorePublicAcls.
     pub ignore_public_acls: bool,
     /// The origins that may use the S3 port where no bucket has CORS rules.
@@ -175,6 +177,7 @@ impl Default for S3Config {
             domains: Vec::new(),
             website_domains: Vec::new(),
             private_buckets: false,
+            allow_public_acls: false,
             ignore_public_acls: false,
             default_cors: None,
             filter_bucket_list: false,

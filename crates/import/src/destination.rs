@@ -221,6 +221,15 @@ impl<'a> Target<'a> {
             .await
     }
 
+    /// Removes the public access block that the bucket got at its creation, so that the source's settings decide.
+    pub async fn remove_initial_block(&self, bucket: &ContainerName) -> Result<(), client::Error> {
+        let container = self.client.show_container(self.account, bucket).await?;
+        if container.has_initial_block() {
+            self.client.put_document(&container, DocumentKind::PublicAccess, None).await?;
+        }
+        Ok(())
+    }
+
     /// Copies the documents and properties. The gateway validates the documents.
     pub async fn configure(
         &self,

@@ -197,3 +197,6 @@ pub const EVENT_BACKLOG: u32 = 15;
 
 /// The feature level from which a version at a mirror's source shows that its ACL has lost a grant.
 pub const REVOKED_GRANTS: u32 = 15;
+
+/// The feature level from which a new container blocks public ACLs.
+pub const DEFAULT_BLOCKS: u32 = 15;

@@ -49,7 +49,9 @@ pub struct ObservedBucket {
     pub claim: Option<Claim>,
     /// Whether the reservation belongs to an existing bucket of another account.
     pub is_taken: bool,
+    /// The configurations, without the default block.
     pub configs: BTreeMap<DocumentKind, Vec<u8>>,
+    pub has_default_block: bool,
     /// The rule and the replica's user; read only if one of them is declared.
     pub replication: Option<ReplicationStatus>,
     pub replica: Option<UserName>,
@@ -197,19 +199,22 @@ impl ObservedBucket {
             Some(claim) => if_found(client.show_container(&claim.account, name).await)?.is_some(),
             None => false,
         };
-        let mut configs = BTreeMap::new();
+        let mut configs: BTreeMap<DocumentKind, Vec<u8>> = BTreeMap::new();
         for &kind in container.iter().flat_map(|container| container.documents.keys()) {
             configs.extend(
                 client.document(account, name, kind).await?.map(|(_, bytes)| (kind, bytes)),
             );
         }
+        let before = configs.len();
+        configs.retain(|_, stored| stored.as_slice() != model::DEFAULT_BLOCK);
+        let has_default_block = configs.len() < before;
         let (mut replication, mut replica) = (None, None);
         if container.is_some() && bucket.has_replication() {
             let stored = client.replication(account, name);
             replication = stored.status().await?;
             replica = stored.replica().await?.map(|replica| replica.user);
         }
-        Ok(Self { container, claim, is_taken, configs, replication, replica })
+        Ok(Self { container, claim, is_taken, configs, has_default_block, replication, replica })
     }
 }
 

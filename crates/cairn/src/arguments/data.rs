@@ -270,6 +270,7 @@ Example: cairn bucket empty photos --all-versions")]
 Examples:
   cairn bucket set photos --keep-newest 3 --quota 10GiB
   cairn bucket set photos --versioning paused
+  cairn bucket set downloads --public
   cairn bucket set books --versioning unlimited --lock
   cairn bucket set books --lock --retention-mode governance --retention-days 30")]
     Set(ContainerChange),
@@ -358,12 +359,25 @@ pub struct ContainerChange {
     pub settings: ContainerSettings,
     #[command(flatten)]
     pub change: SetPropertiesArgs,
+    /// Let everybody download the objects, but not list them; requires the operator role
+    #[arg(long)]
+    pub public: bool,
+    /// Whether an upload with a public ACL publishes its object; requires the operator role
+    #[arg(long, value_name = "RULE")]
+    pub public_acls: Option<PublicAcls>,
     /// Make the bucket read-only
     #[arg(long, conflicts_with = "thaw")]
     pub frozen: bool,
     /// Make the bucket writable again
     #[arg(long)]
     pub thaw: bool,
+}
+
+/// The values of `--public-acls`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum PublicAcls {
+    Allow,
+    Block,
 }
 
 /// `cairn bucket unset`.
@@ -383,6 +397,9 @@ pub struct ContainerRemoval {
     /// Turn versioning off: keep one version per object
     #[arg(long)]
     pub versioning: bool,
+    /// Remove the public statements of the bucket policy; requires the operator role
+    #[arg(long)]
+    pub public: bool,
     /// Remove the default retention; object lock stays enabled, and existing versions stay locked
     #[arg(long)]
     pub retention: bool,

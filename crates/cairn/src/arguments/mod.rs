@@ -37,8 +37,8 @@ pub use bare_numbers::notes as bare_number_notes;
 pub use daemon::{ChunkArgs, CommonArgs, GatewayArgs, MetaArgs, ServerArgs};
 pub use data::{
     AccountAction, AccountArgs, AccountCommand, ContainerAction, ContainerChange, ContainerCommand,
-    ContainerRemoval, ContainerSettings, ListArgs, RewindArgs, SetPropertiesArgs, SnapshotArgs,
-    UnsetPropertiesArgs,
+    ContainerRemoval, ContainerSettings, ListArgs, PublicAcls, RewindArgs, SetPropertiesArgs,
+    SnapshotArgs, UnsetPropertiesArgs,
 };
 pub use help::with_help_layout;
 pub use iam::{

@@ -63,6 +63,10 @@ section! {
         #[arg(long, value_name = "BOOL", variable = "CAIRN_PRIVATE_BUCKETS", switch(),
               help_default = S3Config::default().private_buckets)]
         private_buckets: Option<bool>,
+        /// Let an upload with a public ACL publish its object, in all buckets whose owners have set no public access block
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_ALLOW_PUBLIC_ACLS", switch(),
+              help_default = S3Config::default().allow_public_acls)]
+        allow_public_acls: Option<bool>,
         /// Keep uploads with a public ACL private, and create buckets that ignore public ACLs
         #[arg(long, value_name = "BOOL", variable = "CAIRN_IGNORE_PUBLIC_ACLS", switch(),
               help_default = S3Config::default().ignore_public_acls)]
@@ -140,6 +144,7 @@ impl S3Section {
             domains: check_domains(domains)?,
             website_domains: check_domains(self.website_domains.clone())?,
             private_buckets: self.private_buckets.unwrap_or(default.private_buckets),
+            allow_public_acls: self.allow_public_acls.unwrap_or(default.allow_public_acls),
             ignore_public_acls: self.ignore_public_acls.unwrap_or(default.ignore_public_acls),
             filter_bucket_list: self.filter_bucket_list.unwrap_or(default.filter_bucket_list),
             ignore_unknown_roles: self.ignore_unknown_roles.unwrap_or(default.ignore_unknown_roles),

@@ -19,7 +19,7 @@ pub fn public_apis(container: &Container, settings: &BucketSettings) -> Vec<&'st
     let block = settings.public_access_block();
     let by_policy =
         settings.policy.as_ref().is_some_and(Policy::is_public) && !block.restrict_buckets;
-    let honours_acl = settings.uses_acls() && !block.ignore_acls;
+    let honours_acl = settings.uses_acls() && !settings.s3_block().ignore_acls;
     let by_acl = honours_acl && settings.acl.as_deref().is_some_and(acl::is_public);
     let blocks_swift = block.ignore_acls || block.restrict_buckets;
     let by_swift_acl = [READ_ACL, WRITE_ACL]

@@ -14,6 +14,10 @@ use std::sync::{Arc, LazyLock};
 
 static DEFAULT_SETTINGS: LazyLock<Arc<BucketSettings>> = LazyLock::new(Arc::default);
 
+/// The settings of a bucket that nobody has configured.
+static NEW_SETTINGS: LazyLock<Arc<BucketSettings>> =
+    LazyLock::new(|| Arc::new(BucketSettings { has_default_block: true, ..Default::default() }));
+
 /// A container with its S3 configuration, possibly cached for a few seconds.
 #[derive(Clone)]
 pub struct S3Bucket {
@@ -90,7 +94,11 @@ impl Gateway {
         container: &Container,
     ) -> Result<Arc<BucketSettings>, Error> {
         self.check_not_suspended(&container.account).await?;
-        if container.documents.is_empty() {
+        let is_new = container.documents.len() == 1 && container.has_initial_block();
+        if is_new && !self.config.s3.allow_public_acls {
+            return Ok(NEW_SETTINGS.clone());
+        }
+        if is_new || container.documents.is_empty() {
             return Ok(DEFAULT_SETTINGS.clone());
         }
         let key = (tag(&container.account), container.id, container.incarnation);
@@ -138,6 +146,7 @@ impl Gateway {
                 tracing::error!(%account, bucket = %name, %kind, "cannot decode a stored bucket configuration; set it again");
             }
         }
+        settings.has_default_block &= !self.config.s3.allow_public_acls;
         if revisions != *documents {
             self.invalidate_container(account, name);
         }

@@ -34,9 +34,12 @@ impl S3Call {
             return Ok(None);
         }
         let grants = acl::from_headers(&self.headers, self.new_owner(bucket), bucket.account())?;
-        let bucket_rejects_public = bucket.settings.public_access_block().block_acls;
-        if self.gateway.config.s3.ignore_public_acls && !bucket_rejects_public {
-            // A grant that is not stored cannot take effect once the setting is off.
+        let settings = &bucket.settings;
+        let by_gateway =
+            self.gateway.config.s3.ignore_public_acls && !settings.public_access_block().block_acls;
+        let by_bucket = settings.has_default_block && !settings.s3_block().block_acls;
+        if by_gateway || by_bucket {
+            // A grant that is not stored cannot take effect once public ACLs count.
             return Ok(grants.and_then(acl::without_public));
         }
         Ok(grants)
@@ -76,12 +79,12 @@ impl S3Call {
                 Use a bucket policy, or detach the policy minio-rules from the user.";
             return Err(Code::AccessDenied.because(message).into());
         }
-        bucket.settings.check_new_acl(&grants)?;
         if self.gateway.config.s3.ignore_public_acls && acl::is_public(&grants) {
             let message = "The gateway has ignore_public_acls set, so an ACL cannot publish anything. \
                 Use a bucket policy.";
             return Err(Code::NotImplemented.because(message).into());
         }
+        bucket.settings.check_new_acl(&grants)?;
         self.check_grantees(&grants, owner).await?;
         Ok(grants)
     }

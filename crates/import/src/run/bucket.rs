@@ -230,6 +230,9 @@ impl Import<'_> {
             exemption::put_policy(gateway, name, policy).await.map_err(at_gateway)?;
         }
         self.target.configure(name, &settings, gateway, report).await?;
+        if self.source.dialect != Dialect::Swift {
+            self.target.remove_initial_block(name).await.map_err(at_cluster)?;
+        }
         self.add_findings(&Box::pin(rights.secure(gateway)).await?);
         // At MinIO, a Deny binds only those whom no policy lets in.
         if self.source.dialect == Dialect::S3 {

@@ -1,12 +1,25 @@
 //! What an S3 bucket adds to a container: a globally unique name, and bucket configurations, such as its policy or its
 //! CORS rules. Public names call a bucket configuration a "document".
 
-use crate::{AccountName, ContainerName, JobKind, Slot};
+use crate::{AccountName, Container, ContainerName, JobKind, Slot};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Maximum size of a bucket configuration, in bytes.
 pub const MAX_DOCUMENT_BYTES: usize = 128 * 1024;
+
+/// The stored form of the public access block with which a container is created. The state machine writes these bytes,
+/// so they never change. Release 0.5 ignores the last field.
+pub const DEFAULT_BLOCK: &[u8] =
+    b"\x01{\"block_acls\":true,\"ignore_acls\":true,\"block_policy\":false,\
+    \"restrict_buckets\":false,\"is_default\":true}";
+
+impl Container {
+    /// Whether the container still has the public access block that it got at its creation.
+    pub fn has_initial_block(&self) -> bool {
+        self.documents.get(&DocumentKind::PublicAccess) == Some(&self.incarnation)
+    }
+}
 
 /// An account's reservation of a bucket name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -154,12 +154,16 @@ impl BucketSettings {
             Kind::Policy => {
                 set_or_fail_closed(&mut self.policy, stored, policy, Some(Policy::deny_all()))
             }
-            Kind::PublicAccess => set_or_fail_closed(
-                &mut self.public_access,
-                stored,
-                decode,
-                Some(PublicAccess::BLOCKED),
-            ),
+            Kind::PublicAccess => {
+                self.has_default_block = stored == Some(model::DEFAULT_BLOCK);
+                let stored = stored.filter(|_| !self.has_default_block);
+                set_or_fail_closed(
+                    &mut self.public_access,
+                    stored,
+                    decode,
+                    Some(PublicAccess::BLOCKED),
+                )
+            }
             Kind::Ownership => {
                 set_or_fail_closed(&mut self.ownership, stored, decode, Some(enforced))
             }
@@ -205,7 +209,9 @@ impl BucketSettings {
                 "bucket policy",
             ),
             Kind::PublicAccess => (
-                self.public_access.map(PublicAccess::to_xml),
+                self.public_access
+                    .or(self.has_default_block.then(|| self.s3_block()))
+                    .map(PublicAccess::to_xml),
                 NoSuchPublicAccessBlockConfiguration,
                 "public access block",
             ),

@@ -69,10 +69,7 @@ impl CreateBucketParams {
         let ownership = self.ownership.or(private.then_some(ObjectOwnership::BucketOwnerEnforced));
         ownership.unwrap_or_default().check_acl(self.acl.as_deref(), owner)?;
         if private && self.acl.as_deref().is_some_and(acl::is_public) {
-            return Err(Code::InvalidBucketAclWithBlockPublicAccessError.because(
-                "New buckets block public access. Create the bucket, then delete its public \
-                 access block.",
-            ));
+            return Err(public_acl_error());
         }
         let configs = [
             private.then_some(S3BucketConfig::PublicAccess(PublicAccess::BLOCKED)),
@@ -100,6 +97,14 @@ impl CreateBucketParams {
         }
         Ok(())
     }
+}
+
+/// The rejection of a new bucket with a public ACL.
+pub fn public_acl_error() -> Error {
+    Code::InvalidBucketAclWithBlockPublicAccessError.because(
+        "New buckets block public ACLs. Create the bucket without one, then delete its public access \
+         block.",
+    )
 }
 
 fn header<T>(

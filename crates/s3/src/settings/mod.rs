@@ -33,7 +33,10 @@ pub use public_access::PublicAccess;
 pub struct BucketSettings {
     pub acl: Option<Vec<Grant>>,
     pub policy: Option<Policy>,
+    /// The public access block that somebody has set.
     pub public_access: Option<PublicAccess>,
+    /// Whether the bucket has the block of a new bucket instead, which concerns only the ACLs of S3.
+    pub has_default_block: bool,
     pub ownership: Option<ObjectOwnership>,
     pub cors: Option<cors::CorsConfig>,
     pub lifecycle: Option<lifecycle::LifecycleConfig>,
@@ -57,7 +60,19 @@ impl BucketSettings {
         size_of::<Self>() + sizes.sum::<usize>()
     }
 
-    /// The kinds of public access that are blocked.
+    /// The block that binds the ACLs of S3. The default block only ignores public ACLs once the bucket's policy is
+    /// public, so that applications which send them work in such a bucket.
+    pub fn s3_block(&self) -> PublicAccess {
+        if !self.has_default_block {
+            self.public_access_block()
+        } else if self.policy.as_ref().is_some_and(Policy::is_public) {
+            PublicAccess::ACLS_IGNORED
+        } else {
+            PublicAccess::ACLS_BLOCKED
+        }
+    }
+
+    /// The kinds of public access that somebody has blocked, in every API.
     pub fn public_access_block(&self) -> PublicAccess {
         self.public_access.unwrap_or_default()
     }
@@ -106,8 +121,10 @@ impl BucketSettings {
                  (rclone: --s3-acl bucket-owner-full-control).",
             ));
         }
-        if self.public_access_block().block_acls && acl::is_public(grants) {
-            let message = "Access Denied: the ACL is public, and BlockPublicAcls is set.";
+        if self.s3_block().block_acls && acl::is_public(grants) {
+            let message = "Access Denied: the ACL is public, and BlockPublicAcls is set, as in every new \
+                bucket. Send no public ACL, or have the bucket's owner lift the block: in the console, or \
+                with aws s3api delete-public-access-block.";
             return Err(Code::AccessDenied.because(message));
         }
         Ok(())

@@ -32,6 +32,15 @@ impl PublicAccess {
     pub const ACLS_IGNORED: Self =
         Self { block_acls: false, ignore_acls: true, block_policy: false, restrict_buckets: false };
 
+    /// Public ACLs are rejected, and grant nothing.
+    pub const ACLS_BLOCKED: Self = Self { block_acls: true, ..Self::ACLS_IGNORED };
+
+    /// This block with both flags for ACLs set or cleared; `None` if no flag remains.
+    pub fn with_acls_blocked(self, is_blocked: bool) -> Option<Self> {
+        let block = Self { block_acls: is_blocked, ignore_acls: is_blocked, ..self };
+        (block != Self::default()).then_some(block)
+    }
+
     pub(super) fn from_xml(root: &XmlElement) -> Result<Self> {
         root.named(ROOT)?.only(&NAMES)?;
         let flag = |index: usize| root.value_of(NAMES[index]).map(|flag| flag.unwrap_or(false));

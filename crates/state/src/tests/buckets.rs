@@ -109,3 +109,23 @@ fn configurations_have_revisions_and_are_deleted_with_their_container() {
     partition.apply_ok(create_container("a", "c", Versioning::Suspended));
     assert_eq!(partition.expect_error_kind(policy(1)), ErrorKind::Conflict, "another incarnation");
 }
+
+#[test]
+fn only_a_new_container_gets_the_default_block() {
+    let mut partition = TestPartition::at_highest_level(Versioning::Suspended);
+    let block = |partition: &TestPartition| {
+        let kind = DocumentKind::PublicAccess;
+        let stored = read::bucket_configuration(&partition.memory, &container(), kind).unwrap();
+        let shown = read::show_container(&partition.memory, &container()).unwrap();
+        assert_eq!(shown.has_initial_block(), stored.is_some());
+        stored.map(|(_, bytes)| bytes)
+    };
+    partition.apply_ok(create_container("a", "c", Versioning::Suspended));
+    assert_eq!(block(&partition), None, "the container is older than the feature level");
+
+    partition.apply_ok(Command::DeleteContainer { container: container() });
+    partition.apply_ok(create_container("a", "c", Versioning::Suspended));
+    assert_eq!(block(&partition).as_deref(), Some(model::DEFAULT_BLOCK));
+    partition.apply_ok(Command::DeleteContainer { container: container() });
+    assert!(!partition.has_bucket_records());
+}

@@ -253,7 +253,7 @@ impl Machine {
             None => webhook::settings(&context.observer, rng.lock().fork("webhook")),
         };
         let config = gateway::Config {
-            s3: gateway::S3Config { min_part_bytes: 1, ..s3 },
+            s3: gateway::S3Config { min_part_bytes: 1, allow_public_acls: true, ..s3 },
             ..Default::default()
         };
         let (clock, cluster) = (self.0.clock.clone(), client.cluster());

@@ -192,7 +192,9 @@ impl<'a> Planner<'a, '_> {
         configs.sort_by_key(|(kind, _)| *kind == DocumentKind::Policy);
         for (kind, config) in configs {
             let stored = config.and_then(|config| config.stored.as_ref());
-            if stored == observed.configs.get(&kind) {
+            let replaces_default_block = kind == DocumentKind::PublicAccess
+                && (observed.has_default_block || observed.container.is_none());
+            if stored == observed.configs.get(&kind) && !replaces_default_block {
                 continue;
             }
             resulting.load(kind, stored.map(Vec::as_slice));

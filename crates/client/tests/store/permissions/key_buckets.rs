@@ -46,8 +46,10 @@ async fn a_key_creates_only_private_buckets_that_s3_reaches() {
     assert!(!client.create_container(&acme, &odd).await.unwrap());
     assert!(client.create_container(&acme, &new).await.unwrap());
     for (name, is_blocked) in [(odd, false), (new, true)] {
-        let documents = cluster.client.show_container(&acme, &name).await.unwrap().documents;
-        assert_eq!(documents.contains_key(&DocumentKind::PublicAccess), is_blocked, "{name}");
+        let block =
+            cluster.client.document(&acme, &name, DocumentKind::PublicAccess).await.unwrap();
+        let is_complete = block.is_some_and(|(_, bytes)| bytes != model::DEFAULT_BLOCK);
+        assert_eq!(is_complete, is_blocked, "{name}");
     }
     let locked = client.create_container(&acme, &taken).lock(ContainerLock::default());
     assert!(locked.await.is_err());

@@ -98,6 +98,17 @@ pub fn for_policy(bucket: &UserBucket<'_>, policy: Option<&Policy>) -> Option<Qu
     })
 }
 
+/// The question before a bucket's block of public ACLs is lifted.
+pub fn for_public_acls() -> Question {
+    let effect = "Anybody, without a key, can read each object that is uploaded with a public ACL.";
+    Question {
+        heading: "Allow public ACLs?",
+        effects: vec![effect.to_owned()],
+        note: "The same holds for objects that have such an ACL already.",
+        button: "Allow public ACLs",
+    }
+}
+
 /// The question for a new quota; `None` if it leaves room for uploads.
 pub fn for_quota(bucket: &UserBucket<'_>, bytes: u64) -> Option<Question> {
     let used = Usage { bytes: Sizes::of(bucket).total_bytes(), objects: 0 };

@@ -12,7 +12,7 @@ use crate::{
             components::{FactList, crumbs},
             configuration::{
                 edit,
-                kinds::{self, ConfigKind, LIFECYCLE, POLICY},
+                kinds::{self, ConfigKind, LIFECYCLE, POLICY, PUBLIC_ACCESS},
                 page as config_page,
                 stored::{self, StoredConfig},
             },
@@ -59,6 +59,8 @@ struct SettingsPage {
     offers_key: bool,
     /// `None` unless the user may read and set the bucket policy.
     policy_editor: Option<PolicyEditor>,
+    /// Whether public ACLs are blocked; `None` if the user cannot change that.
+    blocks_public_acls: Option<bool>,
 }
 
 struct ConfigRow {
@@ -176,7 +178,12 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             });
         }
     }
+    let may_change_block = PUBLIC_ACCESS.is_editable(&container)
+        && settings.uses_acls()
+        && !request.gateway.config.s3.ignore_public_acls;
+    let block = settings.s3_block();
     let page = SettingsPage {
+        blocks_public_acls: may_change_block.then_some(block.block_acls || block.ignore_acls),
         crumbs: crumbs(folder.breadcrumbs()),
         title: name(folder.container.as_str()),
         facts: facts.markup(),
@@ -217,6 +224,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     let kind = match request.text("do") {
         "versions" | "quota" | "storage" => None,
         "public" => Some(&POLICY),
+        "allow-acls" | "block-acls" => Some(&PUBLIC_ACCESS),
         // No page has this form any more, but released versions accept the request.
         "expire" => Some(&LIFECYCLE),
         "rule" | "remove" => Some(ConfigKind::named(request.text("show"))?),
@@ -290,6 +298,8 @@ async fn change_config(
     let text = match request.text("do") {
         "rule" => return edit::set_rule(request, bucket, kind).await,
         "remove" => return edit::remove_rule(request, bucket, kind).await.map(|()| None),
+        "allow-acls" => return edit::set_public_acls(request, bucket, kind, false).await,
+        "block-acls" => return edit::set_public_acls(request, bucket, kind, true).await,
         "public" | "expire" if exists => return Err(ConsoleError::changed_meanwhile()),
         "public" => public_read_policy(bucket)?,
         "expire" => expiry_rule(parse_days(request.text("days"))?),

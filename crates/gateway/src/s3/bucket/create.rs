@@ -18,7 +18,8 @@ use s3::{
     Code,
     access::{AccessRequest, acl},
     settings::{
-        BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig, creation::CreateBucketParams,
+        BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig,
+        creation::{self, CreateBucketParams},
     },
 };
 
@@ -81,6 +82,13 @@ impl NewBucket<'_> {
         if ignores_public_acls(gateway) {
             configs.insert(0, S3BucketConfig::PublicAccess(PublicAccess::ACLS_IGNORED));
         }
+        // Some clients repeat CreateBucket, with the ACL of their uploads, for a bucket that exists.
+        if params.acl.as_deref().is_some_and(acl::is_public)
+            && !gateway.config.s3.allow_public_acls
+            && gateway.container_uncached(account, name).await?.is_none()
+        {
+            return Err(creation::public_acl_error().into());
+        }
         for config in &configs {
             let stored = config.to_stored_form(account)?;
             gateway.note_change(&s3::describe::configuration(config.kind(), stored.as_deref()));
@@ -101,7 +109,10 @@ impl NewBucket<'_> {
             // An earlier request may have ended between the creation and the configuration.
             let has_defaults = gateway.config.s3.private_buckets || ignores_public_acls(gateway);
             if has_defaults && is_unconfigured(&bucket) {
-                let stored = &bucket.container.documents;
+                let mut stored = bucket.container.documents.clone();
+                if bucket.container.has_initial_block() {
+                    stored.remove(&DocumentKind::PublicAccess);
+                }
                 let is_missing = |config: &S3BucketConfig| {
                     only_restricts(config) && !stored.contains_key(&config.kind())
                 };

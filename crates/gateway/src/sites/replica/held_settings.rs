@@ -25,8 +25,10 @@ pub fn without_openings(
     let previous = previous.transpose()?;
     let mut held = source.clone();
     let mut configs = Vec::new();
+    let mut keeps_default_block = theirs.has_default_block;
     // A former source of an account has no earlier settings of its source but those that it stores.
     if let Some(previous) = previous.as_ref().or(source.container.is_some().then_some(&local)) {
+        keeps_default_block |= previous.has_default_block && !theirs.s3_block().ignore_acls;
         let block = mirror::union(previous.public_access_block(), theirs.public_access_block());
         if block != theirs.public_access_block() {
             configs.push(S3BucketConfig::PublicAccess(block));
@@ -49,6 +51,9 @@ pub fn without_openings(
         let bytes = config.to_stored_form(&replica.account);
         let bytes = bytes.map_err(|error| error.message.into_owned())?;
         held.documents.extend(bytes.map(|bytes| (config.kind(), bytes)));
+    }
+    if keeps_default_block {
+        mirror::keep_default_block(&replica.account, &mut held.documents)?;
     }
     if held.documents.get(&DocumentKind::Acl) != stored.get(&DocumentKind::Acl) {
         held.documents.remove(&DocumentKind::Acl);

@@ -240,7 +240,7 @@ fn is_granted(
     grants: &[Grant],
     needed: Permission,
 ) -> bool {
-    let public_grants_apply = !settings.public_access_block().ignore_acls;
+    let public_grants_apply = !settings.s3_block().ignore_acls;
     let suffices = |grant: &&Grant| [needed, Permission::FullControl].contains(&grant.permission);
     grants.iter().filter(suffices).any(|grant| match &grant.grantee {
         Grantee::Account(account) => request.acting_account() == Some(account),

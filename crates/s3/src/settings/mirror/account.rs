@@ -159,6 +159,9 @@ pub(super) fn copy(
             config.to_stored_form(&replica.account).map_err(|error| error.message.into_owned())?;
         documents.extend(bytes.map(|bytes| (config.kind(), bytes)));
     }
+    if theirs.has_default_block {
+        super::keep_default_block(&replica.account, &mut documents)?;
+    }
     source.documents.retain(|kind, _| RESTRICTING.contains(kind));
     Ok(MergedSettings { documents, source, shared_denies, warnings: Vec::new() })
 }

@@ -10,7 +10,7 @@ mod tests;
 use super::{BucketSettings, EncryptionConfig, ObjectOwnership, PublicAccess, S3BucketConfig};
 use crate::access::{Policy, acl};
 use model::{
-    Container, ContainerName, DocumentKind as Kind, Properties,
+    AccountName, Container, ContainerName, DocumentKind as Kind, Properties,
     sites::{BucketSite, SourceSettings, StatementId},
 };
 use serde_json::Value;
@@ -110,7 +110,7 @@ pub fn merge(
     };
     let mut warnings = Vec::new();
     if let Some(block) = block_of_own_grants(replica, &local, &source) {
-        let block = union(block, theirs.public_access_block());
+        let block = union(block, theirs.s3_block());
         theirs.public_access = Some(block);
         let bytes = encode(S3BucketConfig::PublicAccess(block))?;
         source.documents.extend(bytes.map(|bytes| (Kind::PublicAccess, bytes)));
@@ -147,7 +147,29 @@ pub fn merge(
         let kind = config.kind();
         documents.extend(encode(config)?.map(|bytes| (kind, bytes)));
     }
+    if theirs.has_default_block {
+        keep_default_block(&replica.account, &mut documents)?;
+    }
     Ok(MergedSettings { documents, source, shared_denies, warnings })
+}
+
+/// Makes configurations block public ACLs, as those of a new bucket do. The default block is no restriction of a site:
+/// a replica has it only while its source does.
+pub fn keep_default_block(
+    account: &AccountName,
+    documents: &mut StoredConfigs,
+) -> Result<(), String> {
+    let mut settings = BucketSettings::default();
+    settings.load(Kind::PublicAccess, documents.get(&Kind::PublicAccess).map(Vec::as_slice));
+    let block = settings.public_access_block();
+    let bytes = if block == PublicAccess::default() {
+        Some(model::DEFAULT_BLOCK.to_vec())
+    } else {
+        let config = S3BucketConfig::PublicAccess(union(block, PublicAccess::ACLS_BLOCKED));
+        config.to_stored_form(account).map_err(|error| error.message.into_owned())?
+    };
+    documents.extend(bytes.map(|bytes| (Kind::PublicAccess, bytes)));
+    Ok(())
 }
 
 /// The block that takes the effect from a replica's own public grants, if its source is private.
@@ -231,6 +253,10 @@ pub fn permits(
     let mut new = BucketSettings::default();
     new.load(kind, stored);
     let Ok(theirs) = load(&source.documents) else { return false };
+    let lets_uploads_publish = !new.s3_block().block_acls && !new.s3_block().ignore_acls;
+    if kind == Kind::PublicAccess && theirs.has_default_block && lets_uploads_publish {
+        return false;
+    }
     if source.container.is_some() {
         return account::permits(&theirs, kind, &new);
     }

@@ -211,3 +211,29 @@ fn only_the_revoked_entries_of_swifts_grants_are_withheld() {
         assert_eq!(properties, with(expected), "{sent} {local} {theirs}");
     }
 }
+
+#[test]
+fn a_replica_has_the_default_block_while_its_source_does() {
+    let block = (Kind::PublicAccess, model::DEFAULT_BLOCK.to_vec());
+    for is_whole in [false, true] {
+        let mut stored = StoredConfigs::from([block.clone()]);
+        let mut site = BucketSite::default();
+        apply(&mut stored, &mut site, source("replica", &[], is_whole));
+        assert!(stored.is_empty(), "the source is older, or has lifted the block");
+
+        let mut blocked = source("replica", &[], is_whole);
+        blocked.documents.extend([block.clone()]);
+        assert!(!permits(&replica().name, &blocked, Kind::PublicAccess, None));
+        apply(&mut stored, &mut site, blocked);
+        assert_eq!(load(&stored).unwrap().s3_block(), PublicAccess::ACLS_BLOCKED);
+
+        apply(&mut stored, &mut site, source("replica", &[], is_whole));
+        assert!(stored.is_empty());
+    }
+}
+
+#[test]
+fn the_previous_release_reads_the_default_block_as_a_block_of_acls() {
+    let block: PublicAccess = serde_json::from_slice(&model::DEFAULT_BLOCK[1..]).unwrap();
+    assert_eq!(block, PublicAccess::ACLS_BLOCKED);
+}

@@ -11,7 +11,10 @@ use crate::{
     error::ApplyError,
     kv::{
         self,
-        containers::container::{self, ContainerRecord, Format1Ids},
+        containers::{
+            configuration::{self, ConfigurationRecord},
+            container::{self, ContainerRecord, Format1Ids},
+        },
         properties,
         replication::{replica, source},
     },
@@ -24,7 +27,9 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{AccountName, ContainerId, ContainerName, Frozen, JobId, Versioning};
+use model::{
+    AccountName, ContainerId, ContainerName, DEFAULT_BLOCK, DocumentKind, Frozen, JobId, Versioning,
+};
 use std::time::Duration;
 
 /// Maximum number of delete markers that one command removes.
@@ -55,10 +60,28 @@ pub(crate) fn create(
     let mut container = new_record(cx, &command.account, &command.container, command.versioning);
     container.policy.clone_from(&command.policy);
     container.quota = command.quota;
+    block_public_acls(cx, &id, &mut container)?;
     let properties = command.properties.clone();
     properties::write(&mut cx.txn, properties::container_key(&id), properties)?;
     save(cx, &id, &container)?;
     Ok(CommandResponse::Created { created: true })
+}
+
+/// Gives a new container the default public access block. Its revision is the container's incarnation, by which readers
+/// know the block without fetching it. The caller writes the container.
+pub(super) fn block_public_acls(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    container: &mut ContainerRecord,
+) -> Result<(), ApplyError> {
+    if cx.partition.feature_level < model::level::DEFAULT_BLOCKS {
+        return Ok(());
+    }
+    let kind = DocumentKind::PublicAccess;
+    let block = ConfigurationRecord(DEFAULT_BLOCK.to_vec());
+    kv::put(&mut cx.txn, configuration::key(id, kind), &block)?;
+    container.configurations.insert(kind, container.incarnation);
+    Ok(())
 }
 
 /// The record of an empty container that this entry creates.

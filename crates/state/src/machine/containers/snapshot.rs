@@ -262,6 +262,7 @@ pub(crate) fn publish(
     }
     // Each interrupted job may have left a few open uploads.
     orphan_parts::abort_some(cx, id, &mut container)?;
+    container::block_public_acls(cx, id, &mut container)?;
     container.frozen = Frozen::Forever;
     container.modified = cx.latest_date(&container);
     kv::put(&mut cx.txn, containers::key(id), &container)?;

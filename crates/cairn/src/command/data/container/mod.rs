@@ -2,6 +2,7 @@
 
 mod du;
 mod maintenance;
+mod public;
 mod rewind;
 mod settings;
 

@@ -1,8 +1,8 @@
 //! `cairn bucket create`, `set` and `unset`.
 
-use super::show;
+use super::{public::BucketAccess, show};
 use crate::{
-    arguments::{ContainerChange, ContainerRemoval, ContainerSettings},
+    arguments::{ContainerChange, ContainerRemoval, ContainerSettings, PublicAcls},
     command::common::missing,
     command::{
         common::{batch::BatchResults, input, locks, swift_properties, unworkable},
@@ -188,12 +188,13 @@ pub async fn set(
     args: ContainerChange,
     output: Output,
 ) -> anyhow::Result<()> {
-    let ContainerChange { container, settings, change, frozen, thaw } = args;
+    let ContainerChange { container, settings, change, public, public_acls, frozen, thaw } = args;
     let properties = input::properties(&change.properties)?;
     let ValidatedSettings { policy, versioning, quota, lock } = ValidatedSettings::of(settings)?;
     let has_settings = policy.is_some() || versioning.is_some() || quota.is_some();
     let needs_update = has_settings || !properties.is_empty() || change.replace;
-    if !(needs_update || lock.is_some() || frozen || thaw) {
+    let sets_access = public || public_acls.is_some();
+    if !(needs_update || sets_access || lock.is_some() || frozen || thaw) {
         return Err(usage!("nothing to set: pass --property KEY=VALUE or a setting"));
     }
     // The protocol reads 0 as "no quota", which the user probably does not intend.
@@ -241,6 +242,15 @@ pub async fn set(
         }
         warn_if_single_clock(client, output).await;
     }
+    if sets_access {
+        let access = BucketAccess::read(client, account, &name).await?;
+        if let Some(rule) = public_acls {
+            access.block_acls(rule == PublicAcls::Block).await?;
+        }
+        if public {
+            access.publish().await?;
+        }
+    }
     if frozen {
         client.freeze_container(account, &name).await?;
     }
@@ -253,10 +263,10 @@ pub async fn unset(
     args: ContainerRemoval,
     output: Output,
 ) -> anyhow::Result<()> {
-    let ContainerRemoval { container, unset, policy, quota, versioning, retention } = args;
+    let ContainerRemoval { container, unset, policy, quota, versioning, public, retention } = args;
     let mut keys = input::keys(&unset.properties)?;
     let needs_update = !keys.is_empty() || unset.all_properties || policy || quota || versioning;
-    if !(needs_update || retention) {
+    if !(needs_update || public || retention) {
         return Err(usage!("nothing to remove: pass --property KEY or a setting"));
     }
     let name = input::container(&container)?;
@@ -280,6 +290,9 @@ pub async fn unset(
     }
     if policy {
         warn_of_policy(client, &name, None, output).await;
+    }
+    if public {
+        BucketAccess::read(client, account, &name).await?.unpublish(output).await?;
     }
     // In a container without object lock, `lock_container` would turn object lock on.
     if retention && client.show_container(account, &name).await?.lock.is_some() {

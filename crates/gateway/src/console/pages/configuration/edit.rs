@@ -41,6 +41,24 @@ pub async fn set_document(
     ask_or_save(request, bucket, kind, &change).await
 }
 
+/// Blocks or allows public ACLs, and keeps the other flags of the public access block.
+pub async fn set_public_acls(
+    request: &UserRequest,
+    bucket: &UserBucket<'_>,
+    kind: &ConfigKind,
+    is_blocked: bool,
+) -> Result<Option<Question>> {
+    bucket.require(kind.put_action(), Scope::Bucket)?;
+    if !is_blocked && !confirm::is_confirmed(request) {
+        return Ok(Some(confirm::for_public_acls()));
+    }
+    let change = match bucket.settings.public_access_block().with_acls_blocked(is_blocked) {
+        Some(block) => ConfigChange::put(bucket, S3BucketConfig::PublicAccess(block)),
+        None => ConfigChange::Delete(model::DocumentKind::PublicAccess),
+    };
+    change.save(request, bucket, kind).await.map(|()| None)
+}
+
 /// Adds the rule of a form, or replaces the one whose index is in `rule`.
 pub async fn set_rule(
     request: &UserRequest,

@@ -64,6 +64,16 @@ pub static POLICY: ConfigKind = ConfigKind {
     form: None,
 };
 
+/// Only a button of the settings page changes it.
+pub static PUBLIC_ACCESS: ConfigKind = ConfigKind {
+    name: "public-acls",
+    heading: "Public ACLs",
+    setting: BucketSetting::PublicAccess,
+    introduction: "",
+    example: "",
+    form: None,
+};
+
 pub static LIFECYCLE: ConfigKind = ConfigKind {
     name: "lifecycle",
     heading: "Lifecycle rules",

@@ -1,0 +1,115 @@
+//! `cairn bucket set --public` and `--public-acls`, and `cairn bucket unset --public`.
+
+use crate::output::Output;
+use anyhow::{Result, ensure};
+use client::Client;
+use model::{AccountName, Container, ContainerName, DocumentKind};
+use s3::{
+    access::Policy,
+    settings::{
+        BucketSettings, S3BucketConfig,
+        mirror::{is_public_in_swift, statements},
+    },
+};
+use serde_json::{Value, json};
+
+/// A bucket, and its settings that concern public access.
+pub struct BucketAccess<'a> {
+    client: &'a Client,
+    container: Container,
+    settings: BucketSettings,
+}
+
+impl<'a> BucketAccess<'a> {
+    pub async fn read(
+        client: &'a Client,
+        account: &AccountName,
+        name: &ContainerName,
+    ) -> Result<Self> {
+        let container = client.show_container(account, name).await?;
+        let mut settings = BucketSettings::default();
+        for kind in [DocumentKind::Acl, DocumentKind::Policy, DocumentKind::PublicAccess] {
+            let stored = client.document(account, name, kind).await?;
+            let is_readable = settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
+            ensure!(
+                is_readable,
+                "the {kind} of bucket {name} cannot be read: set it again through S3"
+            );
+        }
+        Ok(Self { client, container, settings })
+    }
+
+    /// Blocks or allows public ACLs, and keeps the other flags of the public access block.
+    pub async fn block_acls(&self, is_blocked: bool) -> Result<()> {
+        let block = self.settings.public_access_block().with_acls_blocked(is_blocked);
+        self.store(DocumentKind::PublicAccess, block.map(S3BucketConfig::PublicAccess)).await
+    }
+
+    /// Adds a statement for anonymous downloads to the policy.
+    pub async fn publish(&self) -> Result<()> {
+        let Container { account, name, .. } = &self.container;
+        // In any other name, characters like `*` would act as wildcards.
+        s3::route::check_bucket_name(name.as_str())?;
+        let claim = self.client.buckets().show(name).await?;
+        ensure!(
+            claim.is_some_and(|claim| claim.account == *account),
+            "the name {name} does not lead to this bucket in S3: use a bucket with another name"
+        );
+        let block = self.settings.public_access_block();
+        ensure!(
+            !block.block_policy && !block.restrict_buckets,
+            "bucket {name} blocks public policies: first lift that with aws s3api \
+             delete-public-access-block"
+        );
+        let download = json!({
+            "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
+            "Resource": format!("arn:aws:s3:::{name}/*"),
+        });
+        let mut all = self.statements();
+        if !all.contains(&download) {
+            all.push(download);
+        }
+        self.store_policy(&all).await
+    }
+
+    /// Removes the public statements of the policy.
+    pub async fn unpublish(&self, output: Output) -> Result<()> {
+        let mut all = self.statements();
+        all.retain(|statement| !is_public(statement));
+        self.store_policy(&all).await?;
+        let name = &self.container.name;
+        if !self.settings.s3_block().ignore_acls {
+            output.warning(&format!(
+                "public ACLs still count in bucket {name}: block them with `cairn bucket set BUCKET \
+                 --public-acls block`"
+            ));
+        } else if self.settings.has_default_block && is_public_in_swift(&self.container.properties)
+        {
+            output.warning(&format!("bucket {name} is still public through Swift"));
+        }
+        Ok(())
+    }
+
+    fn statements(&self) -> Vec<Value> {
+        statements::parse(self.settings.policy.as_ref().map(Policy::text))
+    }
+
+    async fn store_policy(&self, all: &[Value]) -> Result<()> {
+        let policy =
+            statements::join(all).map(|text| Policy::parse_for_bucket(&text)).transpose()?;
+        self.store(DocumentKind::Policy, policy.map(S3BucketConfig::Policy)).await
+    }
+
+    async fn store(&self, kind: DocumentKind, config: Option<S3BucketConfig>) -> Result<()> {
+        let stored = match config {
+            Some(config) => config.to_stored_form(&self.container.account)?,
+            None => None,
+        };
+        Ok(self.client.put_document(&self.container, kind, stored).await?)
+    }
+}
+
+fn is_public(statement: &Value) -> bool {
+    let alone = statements::join(std::slice::from_ref(statement)).unwrap_or_default();
+    Policy::parse_for_bucket(&alone).is_ok_and(|policy| policy.is_public())
+}
