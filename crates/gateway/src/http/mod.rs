@@ -17,6 +17,7 @@ pub mod range;
 pub mod read_ahead;
 pub mod request_info;
 pub mod request_metrics;
+pub mod security;
 pub mod server;
 pub mod time;
 pub mod tls;

@@ -15,6 +15,8 @@ pub struct RequestInfo {
     pub hides_remote: bool,
     /// Scheme and host under which the client reaches this gateway.
     pub base_url: String,
+    /// Whether the client used TLS, to this gateway or to the proxy at the public URL.
+    pub is_secure: bool,
     /// The version of TLS, if the client's own connection uses TLS and ends at this gateway.
     pub tls_version: Option<TlsVersion>,
 }
@@ -46,13 +48,9 @@ impl RequestInfo {
             remote,
             hides_remote: false,
             base_url: base,
+            is_secure: false,
             tls_version: None,
         }
-    }
-
-    /// Whether the client used TLS, to this gateway or to the proxy at the public URL.
-    pub fn is_secure(&self) -> bool {
-        self.base_url.starts_with("https:")
     }
 }
 

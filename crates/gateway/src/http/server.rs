@@ -9,6 +9,7 @@ use crate::{
         presence::{SocketState, WatchedStream},
         request_info::RequestInfo,
         request_metrics::{RequestMetrics, method_label},
+        security::ClientRoute,
         tls::TlsCertificate,
     },
 };
@@ -231,8 +232,15 @@ where
         let remote = client.or_peer(peer);
         let mut info = RequestInfo::new(request.headers(), remote, url, &settings.env);
         info.hides_remote = client.is_hidden();
+        let route = ClientRoute {
+            uses_tls: settings.tls.is_some(),
+            public_url: settings.public_url.as_deref(),
+            has_bucket_hosts: settings.protocol == Protocol::S3,
+            trusted_proxies: &settings.trusted_proxies,
+        };
+        info.is_secure = route.is_secure(peer, request.headers());
         let is_direct = remote == peer && client != ClientAddress::Missing;
-        if is_direct && info.is_secure() {
+        if is_direct && info.is_secure {
             info.tls_version = tls_version;
         }
         let id = info.transaction_id.clone();

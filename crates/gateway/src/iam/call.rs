@@ -36,7 +36,7 @@ impl QueryCall<'_> {
     pub fn context(&self) -> ConditionContext<'_> {
         let (source, now) = (Some(self.info.remote), self.gateway.env.now_seconds());
         let context =
-            ConditionContext::new(&self.caller, Protocol::S3, source, self.info.is_secure(), now);
+            ConditionContext::new(&self.caller, Protocol::S3, source, self.info.is_secure, now);
         ConditionContext { headers: &self.headers, hides_source: self.info.hides_remote, ..context }
     }
 }

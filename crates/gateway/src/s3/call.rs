@@ -64,7 +64,7 @@ impl S3Call {
 
     /// Whether the client used TLS, to this gateway or to the proxy at the public URL.
     pub fn is_secure(&self) -> bool {
-        self.info.is_secure()
+        self.info.is_secure
     }
 
     /// The bucket's URL. With a public URL it is path-style, whichever host the client used.

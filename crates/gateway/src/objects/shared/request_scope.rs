@@ -123,7 +123,7 @@ impl RequestScope {
             id: info.transaction_id.clone(),
             source: info.remote.to_canonical(),
             hides_source: info.hides_remote,
-            is_secure: info.is_secure(),
+            is_secure: info.is_secure,
             tls_version: info.tls_version,
             protocol,
             sender: OnceLock::new(),
