@@ -34,7 +34,7 @@ impl LogFile {
             (File::from(io::stdout().as_fd().try_clone_to_owned()?), false)
         } else {
             let file =
-                OpenOptions::new().read(true).append(true).create(true).mode(0o640).open(path)?;
+                OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path)?;
             let is_regular = file.metadata()?.is_file();
             (file, is_regular)
         };

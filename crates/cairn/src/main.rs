@@ -55,6 +55,12 @@ fn main() -> ExitCode {
         cli.command,
         Command::Server(_) | Command::Meta(_) | Command::Chunk(_) | Command::Gateway(_)
     );
+    if is_daemon
+        || matches!(cli.command, Command::Join(_) | Command::Restore(_) | Command::Rescue(_))
+    {
+        // The key-value engines create their files with the umask's modes.
+        rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
+    }
     if is_daemon && let Err(error) = allocator::start(config::usable_memory()) {
         return report(anyhow::Error::new(error).context("cannot start a thread"), output);
     }

@@ -127,7 +127,7 @@ pub trait File: Send + Sync {
     }
 }
 
-/// A file system. A created, renamed or removed name is durable only after [`Disk::sync_dir`] of its directory.
+/// A file system. Only the process's user has access to what it creates. A created, renamed or removed name is durable only after [`Disk::sync_dir`] of its directory.
 pub trait Disk: Send + Sync + 'static {
     /// Opens or creates a file.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>>;
@@ -159,9 +159,9 @@ pub trait Disk: Send + Sync + 'static {
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         self.create_dir_all(path)
     }
-    /// Like [`Disk::create_dir`], but only the process's user may enter a new directory.
-    fn create_private_dir(&self, path: &Path) -> io::Result<()> {
-        self.create_dir(path)
+    /// Takes all rights to a file or a directory from other users than its owner. A missing path is no error.
+    fn make_private(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
     }
     /// Creates a directory and its missing parents, each made durable in its parent.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;

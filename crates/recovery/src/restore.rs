@@ -236,7 +236,7 @@ impl Environment {
         let disk = &self.seams.disk;
         let parent = self.scratch.parent().unwrap_or(&self.scratch);
         disk.create_dir_all(parent)
-            .and_then(|()| disk.create_private_dir(&self.scratch))
+            .and_then(|()| disk.create_dir(&self.scratch))
             .map_err(cannot_write(parent))?;
         Ok(self.scratch.join(name))
     }

@@ -18,6 +18,22 @@ use transport::{Secret, SecretError};
 /// How often a daemon checks that its data directory is still at its path.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
+/// Cairn's entries in a data directory. A name that ends with `*` is a prefix.
+const OWN_ENTRIES: [&str; 7] =
+    ["meta", "meta-before-*", "buckets", "volumes", "volumes.json", "volumes.lock", "lock"];
+
+/// The same in the data directory of `cairn meta`, which has the file `node.json`.
+const META_ENTRIES: [&str; 8] = [
+    "node.json",
+    "log",
+    "snapshots",
+    "state",
+    "state.damaged-*",
+    "replaced-*",
+    "ballast",
+    "space-history.json",
+];
+
 /// A directory with its lock, which is held until this is dropped.
 pub struct DataDir {
     path: PathBuf,
@@ -33,7 +49,6 @@ impl DataDir {
             OsDisk.check_mounted(path)?;
         }
         let name = path.display();
-        // Parents get the default mode; only the directory itself is private.
         if let Some(parent) = path.parent().filter(|p| !p.as_os_str().is_empty()) {
             OsDisk.create_dir_all(parent).map_err(|error| {
                 write_error(error, format!("cannot create {}", parent.display()))
@@ -54,6 +69,7 @@ impl DataDir {
         })?;
         // Resolve symlinks and relative paths, so that printed paths work from any directory.
         let path = path.canonicalize().with_context(|| format!("cannot open {name}"))?;
+        make_private(&path);
         Ok(Self { path, _lock: lock })
     }
 
@@ -136,6 +152,25 @@ impl DataDir {
         let secret = Secret::new(rand::random());
         secret.write(&path)?;
         Ok(secret)
+    }
+}
+
+/// Closes what earlier releases have created with the umask's modes. A directory that existed before is the operator's,
+/// and may have other files, so its own mode stays.
+fn make_private(directory: &Path) {
+    let mut patterns = OWN_ENTRIES.to_vec();
+    if directory.join("node.json").exists() {
+        patterns.extend(META_ENTRIES);
+    }
+    for entry in OsDisk.read_dir(directory).unwrap_or_default() {
+        let is_own = patterns.iter().any(|pattern| match pattern.strip_suffix('*') {
+            Some(prefix) => entry.name.starts_with(prefix),
+            None => entry.name == *pattern,
+        });
+        let path = directory.join(entry.name);
+        if is_own && let Err(error) = OsDisk.make_private(&path) {
+            tracing::warn!(path = %path.display(), %error, "other users may be able to read this: change its mode with chmod");
+        }
     }
 }
 

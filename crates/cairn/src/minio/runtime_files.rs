@@ -4,7 +4,7 @@ use crate::config::ServerSettings;
 use std::{
     fs::{self, File},
     io::{self, Write},
-    os::unix::fs::symlink,
+    os::unix::fs::{PermissionsExt, symlink},
     path::{Path, PathBuf},
 };
 
@@ -24,7 +24,10 @@ pub(super) fn write(data: &Path, config: &ServerSettings) -> io::Result<()> {
     };
     let scheme = if config.gateway.tls.is_some() { "https" } else { "http" };
     // Every user may write to the directory, so an existing link must not be followed.
-    File::create_new(free_path("s3-url")?)?.write_all(format!("{scheme}://{address}\n").as_bytes())
+    let mut file = File::create_new(free_path("s3-url")?)?;
+    // A health check may run as another user.
+    file.set_permissions(fs::Permissions::from_mode(0o644))?;
+    file.write_all(format!("{scheme}://{address}\n").as_bytes())
 }
 
 /// Removes the file of an earlier start.

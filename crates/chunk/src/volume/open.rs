@@ -209,6 +209,15 @@ impl OpenContext {
     }
 }
 
+/// Closes what earlier releases have created with the umask's modes. The volume's own directory is the operator's.
+fn make_private(disk: &dyn disk::Disk, paths: &VolumePaths) {
+    for path in paths.contents().into_iter().chain([paths.identity(), paths.lock()]) {
+        if let Err(error) = disk.make_private(&path) {
+            tracing::warn!(path = %path.display(), %error, "other users may be able to read this: change its mode with chmod");
+        }
+    }
+}
+
 /// Records a start in a locked volume's state file, unless formatting has just done so.
 fn record_start(
     dependencies: &ChunkDependencies,
@@ -217,6 +226,7 @@ fn record_start(
     first_start: u64,
 ) -> Result<VolumeStateFile, VolumeOpenError> {
     let disk = &*dependencies.disk;
+    make_private(disk, paths);
     let file = paths.state_file();
     if identity.id.is_none() && !identity.is_remote() {
         match VolumeStateFile::read(disk, &file) {

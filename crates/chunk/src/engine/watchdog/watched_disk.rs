@@ -70,8 +70,8 @@ impl Disk for WatchedDisk {
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         self.change(|disk| disk.create_dir(path))
     }
-    fn create_private_dir(&self, path: &Path) -> io::Result<()> {
-        self.change(|disk| disk.create_private_dir(path))
+    fn make_private(&self, path: &Path) -> io::Result<()> {
+        self.change(|disk| disk.make_private(path))
     }
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         self.change(|disk| disk.create_dir_all(path))

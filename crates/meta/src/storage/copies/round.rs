@@ -148,7 +148,7 @@ impl VolumeCopy {
 
     /// Creates the directory, and syncs what a killed process may have left in the page cache.
     fn prepare_dir(&mut self) -> io::Result<()> {
-        self.disk.create_private_dir(&self.dir)?;
+        self.disk.create_dir(&self.dir)?;
         self.disk.sync_dir(&self.volume)?;
         if let Some(head) = &self.head {
             self.disk
