@@ -102,6 +102,20 @@ def test_a_bucket_policy_binds_a_key_and_a_password(store):
     assert b"the bucket policy" in native(owner, "object", "get", bucket, "k", "-", code=DENIED)
 
 
+def test_a_refused_upload_shows_nothing_of_the_existing_objects(store, tmp_path):
+    owner = store.user("a:owner")
+    bucket = owner.bucket()
+    etag = owner.s3.put_object(Bucket=bucket, Key="form", Body=bytes(4321))["ETag"].strip('"')
+    key = owner.with_new_key(policy=policy("s3:PutObject", f"arn:aws:s3:::{bucket}/*"))
+    file = tmp_path / "file"
+    file.write_bytes(bytes(1000))
+    exists = native(key, "object", "put", bucket, "form", str(file), "--if-absent", code=6).decode()
+    assert "condition does not hold" in exists and etag not in exists and "at version" not in exists
+    store.cairn("bucket", "set", bucket, "--quota", "5000B", "-a", "a")
+    full = native(key, "object", "put", bucket, "other", str(file), code=1).decode()
+    assert "quota" in full and "uses" not in full
+
+
 def test_expired_wrong_and_temporary_keys_say_what_to_do(store):
     owner = store.user("a:owner")
     brief = owner.with_new_key("--expires", "5s")

@@ -10,7 +10,7 @@ import pytest
 from support.console import ConsoleSession
 from support.data import unique
 from support.issuer import service
-from support.policies import document
+from support.policies import document, s3_statement
 from support.store import raises_s3_error
 from support.swift import swift
 from support.waiting import eventually_true
@@ -107,3 +107,17 @@ def test_the_range_of_a_temporary_url_admits_no_hidden_client(store, shared):
            "&temp_url_ip_range=127.0.0.0/8")
     eventually_true(lambda: store.fetch("GET", url).status == 200)
     assert store.fetch("GET", url, headers=PROXIED).status == 401
+
+
+def test_only_a_request_for_the_public_url_counts_as_secure(start):
+    store = start("--s3-url", "https://s3.example")
+    owner = store.user()
+    bucket = owner.bucket()
+    owner.s3.put_object(Bucket=bucket, Key="k")
+    plain = {"Bool": {"aws:SecureTransport": "false"}}
+    owner.s3.put_bucket_policy(Bucket=bucket, Policy=document(
+        s3_statement("GetObject", f"{bucket}/*", "Allow", Principal="*"),
+        s3_statement("GetObject", f"{bucket}/*", Principal="*", Condition=plain)))
+    for headers, status in (({}, 403), ({"host": "s3.example"}, 200),
+                            ({"host": "s3.example", "x-forwarded-proto": "http"}, 403)):
+        assert store.fetch("GET", f"{store.url}/{bucket}/k", headers=headers).status == status, headers

@@ -6,7 +6,7 @@ import pytest
 
 from support.console import ConsoleSession
 from support.store import raises_s3_error
-from support.waiting import wait_until
+from support.waiting import eventually_true
 
 FLAGS = {"BlockPublicAcls": True, "IgnorePublicAcls": True, "BlockPublicPolicy": False, "RestrictPublicBuckets": False}
 EVERYBODY = 'uri="http://acs.amazonaws.com/groups/global/AllUsers"'
@@ -74,17 +74,16 @@ def test_the_command_line_and_a_declaration_lift_the_block(store, main, bucket):
     assert b"no changes" in apply(store, declared)
     assert upload(main, "lifted") == upload(main, bucket) == (200, 200)
     store.cairn("bucket", "set", bucket, "--public-acls", "block", "-a", "main")
-    wait_until(lambda: upload(main, bucket) == (403, 403))
+    eventually_true(lambda: upload(main, bucket) == (403, 403))
 
 
 def test_the_console_lifts_the_block_after_a_question(store, main, writer, bucket):
-    link = f"settings?container={bucket}"
-    browser = ConsoleSession(store.ready["console"], main.name, main.password)
-    assert "Allow public ACLs?" in browser.post(link, {"do": "allow-acls"}).text
-    of_writer = ConsoleSession(store.ready["console"], writer.name, writer.password)
-    assert of_writer.post(f"{link}&sure=yes", {"do": "allow-acls"}).status_code == 403
+    browser, of_writer = (ConsoleSession(store, user.name, bucket, user.password) for user in (main, writer))
+    browser.params["account"] = of_writer.params["account"] = "main"
+    assert "Allow public ACLs?" in browser.post("settings", {"do": "allow-acls"}).text
+    assert of_writer.post("settings?sure=yes", {"do": "allow-acls"}).status_code == 403
     assert upload(main, bucket) == (403, 403)
-    browser.post(f"{link}&sure=yes", {"do": "allow-acls"})
+    browser.post("settings?sure=yes", {"do": "allow-acls"})
     assert upload(main, bucket) == (200, 200)
 
 

@@ -9,6 +9,10 @@
 //! - scripts recognize a missing container by "no container", as `tests/released/cluster.py` does;
 //! - gateways recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
 //!
+//! A caller who may write or delete need not be allowed to read. So a message about an object or a quota has only what
+//! the request has named, and the rule that rejects it: no ETag, size, version, usage or other name. Older arguments of
+//! that kind stay, because they are recorded.
+//!
 //! Below feature level 12 the message itself is recorded, and comes from `compat::messages`.
 
 use crate::{
@@ -46,6 +50,7 @@ macro_rules! reasons {
             pub(crate) fn to_error(&self) -> Error {
                 match self {
                     $(Self::$name $({ $($field),* })? => {
+                        $($(let _ = $field;)*)?
                         Error::new(ErrorKind::$kind, Subject::$subject, $message)
                     })*
                 }
@@ -186,10 +191,7 @@ reasons! {
     NoSuchAccount { account: AccountName } => NotFound, Account,
         format!("there is no account {account}");
     AccountNotEmpty { account: AccountName, containers: u64 } => Conflict, Account,
-        format!(
-            "account {account} still has {}: it must be empty to be deleted",
-            count(containers, "bucket")
-        );
+        format!("account {account} still has buckets: it must be empty to be deleted");
     AccountQuotaExceeded {
         account: AccountName, quota: Quota, before: Usage, after: Usage
     } => Exhausted, Account,
@@ -205,10 +207,7 @@ reasons! {
             "bucket {container} was deleted and created again during the request: start over"
         );
     ContainerHasVersions { container: ContainerName, versions: u64 } => Conflict, Container,
-        format!(
-            "bucket {container} is not empty: it holds {}; empty it first",
-            count(versions, "version")
-        );
+        format!("bucket {container} is not empty: delete its objects and their versions first");
     ContainerNotEmpty { container: ContainerName } => Conflict, Container,
         format!(
             "bucket {container} is not empty: delete its versions and delete markers first"
@@ -234,10 +233,9 @@ reasons! {
         container: ContainerName, quota: u64, used: u64, size: u64
     } => Exhausted, Container,
         format!(
-            "bucket {container} has a quota of {} and uses {used}, so a write of {} does not \
-             fit: delete objects, abort open uploads, or have the quota raised",
-            count(quota, "byte"),
-            count(size, "byte")
+            "bucket {container} has a quota of {}, and the write does not fit: delete objects, \
+             abort open uploads, or have the quota raised",
+            count(quota, "byte")
         );
     ContainerQuotaExceeded {
         container: ContainerName, quota: Quota, before: Usage, after: Usage
@@ -304,11 +302,11 @@ reasons! {
     AppendNotAllowed => Invalid, Request,
         "this command cannot append to an object: only `Commit` can";
     AppendChangesContentId { object: ObjectName, content: ContentId } => Conflict, Object,
-        format!("object {object} has the content id {content}, and an append cannot change it");
+        format!("object {object} has another content id, and an append cannot change it");
     DuplicateContentId {
         object: ObjectName, version: Version, content: ContentId
     } => Conflict, Object,
-        format!("version {version} of object {object} already has the content id {content}");
+        format!("another version in the bucket already has the content id {content}");
     ReplacedBySmallObject { object: ObjectName } => Conflict, Object,
         format!("object {object} was replaced by a small object during the request: try again");
     MultipartNotResizable { object: ObjectName } => Invalid, Object,
@@ -319,17 +317,11 @@ reasons! {
     EncryptedNotResizable { object: ObjectName } => Invalid, Object,
         format!("object {object} is encrypted, so its size cannot change: upload it again");
     TruncateBeyondEnd { object: ObjectName, size: u64, requested: u64 } => Invalid, Object,
-        format!(
-            "cannot truncate object {object} to {}: its size is only {size}",
-            count(requested, "byte")
-        );
+        format!("cannot truncate object {object} to {}: it is shorter", count(requested, "byte"));
     ObjectChanged { object: ObjectName } => Conflict, Object,
         format!("object {object} changed during the request: try again");
     TruncateSizeMismatch { kept: u64, tail: u64, size: u64 } => Invalid, Request,
-        format!(
-            "the kept bytes ({kept}) and the rewritten bytes ({tail}) do not add up to the new \
-             size ({size})"
-        );
+        format!("the kept and the rewritten bytes do not add up to the new size ({size})");
     InvalidTruncatePoint { extent: u32, metachunks: u32 } => Invalid, Request,
         format!(
             "cannot keep {} of extent {extent}: the object has no such range",
@@ -340,17 +332,11 @@ reasons! {
     ConditionOnMissingObject { object: ObjectName } => Precondition, Object,
         format!("the request's condition does not hold: object {object} does not exist");
     ConditionOnDeletedObject { object: ObjectName, version: Version } => Precondition, Object,
-        format!(
-            "the request's condition does not hold: object {object} was deleted at version \
-             {version}"
-        );
+        format!("the request's condition does not hold: object {object} does not exist");
     ConditionOnEtag { object: ObjectName, version: Version, etag: String } => Precondition, Object,
-        format!(
-            "the request's condition does not hold: object {object} is at version {version} \
-             with ETag {etag}"
-        );
+        format!("the request's condition does not hold for the existing object {object}");
     ConditionOnVersion { object: ObjectName, version: Version } => Precondition, Object,
-        format!("the request's condition does not hold: object {object} is at version {version}");
+        format!("the request's condition does not hold for the existing object {object}");
     VersionNotCurrent { version: Version } => Invalid, Request,
         format!(
             "version {version} is not current, so it cannot get a time at which it stops being \
@@ -372,16 +358,11 @@ reasons! {
 
     // Object lock
     LegalHold { object: ObjectName, version: Version } => Denied, Object,
-        format!(
-            "version {version} of object {object} is under a legal hold: release the hold first"
-        );
+        format!("this version of object {object} is under a legal hold: release the hold first");
     UnderRetention {
         object: ObjectName, version: Version, mode: LockMode, seconds: u64
     } => Denied, Object,
-        format!(
-            "version {version} of object {object} is locked in {mode} mode for another {}",
-            retention(*mode, *seconds)
-        );
+        format!("this version of object {object} is locked in {mode} mode: {}", remedy(*mode));
     ObjectLockOff { container: ContainerName } => Invalid, Container,
         format!("bucket {container} has no object lock: turn it on first");
     LockNeedsVersioning { container: ContainerName } => Conflict, Container,
@@ -489,10 +470,8 @@ reasons! {
         );
     TooManyExtents { extents: usize, metachunks: u32 } => Exhausted, Object,
         format!(
-            "the object would have {} and {}, but the limits are {MAX_EXTENTS} and {MAX_METACHUNKS}: \
-             upload it again with larger chunks",
-            count(extents, "extent"),
-            count(metachunks, "metachunk")
+            "the object would have more than {MAX_EXTENTS} extents or {MAX_METACHUNKS} metachunks: \
+             upload it again with larger chunks"
         );
     NothingStaged { blob: BlobId } => Conflict, Object,
         format!("no chunk map is staged for blob {blob}, or it has expired");
@@ -552,7 +531,7 @@ reasons! {
     // Re-encoding and redundancy goals
     WeakensLockedVersion { object: ObjectName, version: Version, policy: PolicyName } => Denied, Object,
         format!(
-            "version {version} of object {object} is locked, and policy {policy} has less parity: \
+            "this version of object {object} is locked, and policy {policy} has less parity: \
              choose a policy with at least as much, or wait until the lock ends"
         );
     ExtentChanged { blob: BlobId } => Conflict, Object,
@@ -704,7 +683,7 @@ reasons! {
     // Jumps of the clock
     RetentionEndedInJump { object: ObjectName, version: Version, seconds: u64 } => Denied, Object,
         format!(
-            "version {version} of object {object} is locked for up to another {seconds} s: its \
+            "this version of object {object} is still locked: its \
              retention has ended only by a downtime or a jump of the clock, so the clock may be \
              wrong. If it is right, an operator can run `cairn cluster set --confirm-clock`, \
              or start the server with --trust-clock"
@@ -787,15 +766,10 @@ fn message_of(check: Result<(), Error>) -> String {
     check.map_or_else(|error| error.message, |()| "the request was rejected".to_owned())
 }
 
-/// The remaining time of a retention, and what the caller can do about it.
-fn retention(mode: LockMode, seconds: u64) -> String {
-    let remaining = match seconds {
-        ..=7200 => format!("{seconds} s"),
-        7201..=172_800 => count(seconds.div_ceil(3600), "hour"),
-        _ => count(seconds.div_ceil(86_400), "day"),
-    };
+/// What the caller can do about a retention.
+fn remedy(mode: LockMode) -> &'static str {
     match mode {
-        LockMode::Governance => format!("{remaining}: wait, or have an admin bypass the retention"),
-        LockMode::Compliance => format!("{remaining}: nobody can shorten this retention"),
+        LockMode::Governance => "wait until the retention ends, or have an admin bypass it",
+        LockMode::Compliance => "nobody can shorten this retention",
     }
 }

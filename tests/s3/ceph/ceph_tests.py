@@ -138,6 +138,8 @@ def check(selection, arguments):
     began = time.monotonic()
     # Some tests wait two days for a rule of one. Rounding up to midnight can take all of that, so days are shorter.
     options = ["--lifecycle-day", f"{DAY_SECONDS - 1}s"] if selection in ("lifecycle", "transition") else []
+    # The suite publishes by ACLs, and expects a new bucket to have no public access block.
+    options.append("--allow-public-acls")
     set_up = importlib.import_module(SET_UPS[selection]) if selection in SET_UPS else None
     with contextlib.ExitStack() as stack:
         if hasattr(set_up, "server_options"):

@@ -64,15 +64,13 @@ impl Quota {
         before: Usage,
         after: Usage,
     ) -> Result<(), Error> {
-        let (unit, used, total, limit) = if after.bytes > self.0.bytes.max(before.bytes) {
-            ("byte", before.bytes, after.bytes, self.0.bytes)
+        if after.bytes > self.0.bytes.max(before.bytes) {
+            Err(exceeded((subject, name), self.0.bytes, "byte"))
         } else if after.objects > self.0.objects.max(before.objects) {
-            ("object", before.objects, after.objects, self.0.objects)
+            Err(exceeded((subject, name), self.0.objects, "object"))
         } else {
-            return Ok(());
-        };
-        let usage = format_args!("uses {used}, and the write adds {}", total - used);
-        Err(exceeded((subject, name), limit, unit, &usage))
+            Ok(())
+        }
     }
 
     /// Checks the start of an upload of unknown size that replaces `freed_bytes`. Such an upload may not reduce the
@@ -89,7 +87,7 @@ impl Quota {
         if used_bytes.saturating_sub(freed_bytes) <= self.0.bytes {
             return Ok(());
         }
-        Err(exceeded(owner, self.0.bytes, "byte", &format_args!("uses {used_bytes}")))
+        Err(exceeded(owner, self.0.bytes, "byte"))
     }
 
     /// Whether an error came from one of these checks.
@@ -98,16 +96,12 @@ impl Quota {
     }
 }
 
-fn exceeded(
-    (subject, name): (Subject, &dyn Display),
-    limit: u64,
-    unit: &str,
-    usage: &dyn Display,
-) -> Error {
+/// The message has no usage, which the writer may not be allowed to read.
+fn exceeded((subject, name): (Subject, &dyn Display), limit: u64, unit: &str) -> Error {
     let kind = if subject == Subject::Account { "account" } else { "container" };
     let plural = if limit == 1 { "" } else { "s" };
     let details = format!(
-        "{kind} {name} has a limit of {limit} {unit}{plural} and {usage}; delete objects, abort \
+        "{kind} {name} has a limit of {limit} {unit}{plural}; delete objects, abort \
          open uploads, or have the quota raised"
     );
     error_condition::quota_exceeded(subject, &details)
@@ -118,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rejected_upload_of_unknown_size_is_told_the_real_usage() {
+    fn a_rejected_upload_of_unknown_size_is_told_only_the_limit() {
         let quota = Quota(Usage { bytes: 100, objects: u64::MAX });
         let check =
             |used, freed| quota.check_unknown_size((Subject::Account, &"acme"), used, freed);
@@ -126,6 +120,6 @@ mod tests {
         let error = check(130, 29).unwrap_err();
         assert!(Quota::is_exceeded_error(&error));
         let text = error.to_string();
-        assert!(text.contains("account acme has a limit of 100 bytes and uses 130; "), "{text}");
+        assert!(text.contains("account acme has a limit of 100 bytes; "), "{text}");
     }
 }

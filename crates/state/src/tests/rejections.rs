@@ -142,13 +142,26 @@ fn clients_recognize_a_frozen_container_at_every_level() {
 }
 
 #[test]
-fn messages_have_correct_plurals_and_the_numbers_of_a_quota() {
+fn messages_show_nothing_that_only_a_read_would() {
     let error = new_partition(level::REASON_CODES)
         .expect_error(Command::DeleteContainer { container: container() });
-    assert_eq!(error.message, "bucket c is not empty: it holds 1 version; empty it first");
+    assert!(!error.message.contains('1'), "{error}");
+    let object = || "o".parse().unwrap();
+    let version = model::Version(777);
+    let mode = model::LockMode::Compliance;
+    for reason in [
+        Reason::ConditionOnEtag { object: object(), version, etag: "777".to_owned() },
+        Reason::ConditionOnVersion { object: object(), version },
+        Reason::ConditionOnDeletedObject { object: object(), version },
+        Reason::TruncateBeyondEnd { object: object(), size: 777, requested: 1000 },
+        Reason::LegalHold { object: object(), version },
+        Reason::UnderRetention { object: object(), version, mode, seconds: 777 },
+        Reason::RetentionEndedInJump { object: object(), version, seconds: 777 },
+    ] {
+        assert!(!reason.to_error().message.contains("777"), "{reason:?}");
+    }
     let reason =
         Reason::ByteLimitExceeded { container: "c".parse().unwrap(), quota: 10, used: 8, size: 5 };
-    let expected =
-        "bucket c has a quota of 10 bytes and uses 8, so a write of 5 bytes does not fit";
+    let expected = "bucket c has a quota of 10 bytes, and the write does not fit";
     assert!(reason.to_error().message.starts_with(expected));
 }

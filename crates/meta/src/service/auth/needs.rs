@@ -123,6 +123,7 @@ impl<'a> Needs<'a> {
         if !is_exception && rpc.action.is_of(Service::S3) {
             needs.add(rpc.action, scope_of_s3_action(rpc, request));
         }
+        needs.add_for_conditions(request);
         let is_in_account = rpc.right.is_of_account() || rpc.action.fits_bucket_policy();
         if is_in_account && rpc.action.is_of(Service::Cairn) && !needs.has(rpc.action) {
             needs.add(rpc.action, scope_of_cairn_action(rpc, request));

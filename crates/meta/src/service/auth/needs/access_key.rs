@@ -1,4 +1,5 @@
-//! The further actions that a call with an access key needs, because the S3 request with the same effect needs them.
+//! The further actions that a call needs because the S3 request with the same effect needs them: those of conditions, and
+//! those of a call with an access key.
 
 use super::{Need, Needs, Scope};
 use model::Action;
@@ -16,8 +17,8 @@ pub(super) fn compares_object(condition: &v1::Condition) -> bool {
 }
 
 impl<'a> Needs<'a> {
-    pub(in crate::service::auth) fn add_for_access_key(&mut self, request: &'a dyn Any) {
-        self.note_key_write(request);
+    /// Whether a condition holds tells the caller about the object, so one that compares it needs the right to read.
+    pub(super) fn add_for_conditions(&mut self, request: &'a dyn Any) {
         if let Some(batch) = request.downcast_ref::<v1::RemoveObjectsRequest>() {
             for need in std::mem::take(&mut self.actions) {
                 self.actions.push(need);
@@ -27,8 +28,14 @@ impl<'a> Needs<'a> {
                         .push(Need { item: need.item, ..Need::new(Action::GetObject, need.scope) });
                 }
             }
-            return;
+        } else if let Some(scope @ Scope::Object(..)) = self.actions.first().map(|need| need.scope)
+        {
+            self.add_if(self.compares_object, &[Action::GetObject], scope);
         }
+    }
+
+    pub(in crate::service::auth) fn add_for_access_key(&mut self, request: &'a dyn Any) {
+        self.note_key_write(request);
         let Some(scope @ Scope::Object(..)) = self.actions.first().map(|need| need.scope) else {
             return;
         };
@@ -36,7 +43,7 @@ impl<'a> Needs<'a> {
         let is_update =
             request.is::<v1::UpdateObjectRequest>() || request.is::<v1::DescribeObjectRequest>();
         let changes_metadata = is_update && self.has(Action::PutObject);
-        self.add_if(self.compares_object || changes_metadata, &[Action::GetObject], scope);
+        self.add_if(changes_metadata && !self.compares_object, &[Action::GetObject], scope);
         if changes_metadata {
             self.actions
                 .push(Need { if_versioned: true, ..Need::new(Action::DeleteObjectVersion, scope) });

@@ -1,6 +1,6 @@
 //! What a write with an access key asks for beyond its actions. `authorize/key_writes.rs` decides it.
 
-use super::{Needs, Scope, access_key::compares_object};
+use super::{Needs, Scope};
 use crate::service::auth::match_message;
 use http::HeaderValue;
 use model::{Action, Header, Notes, Properties, Version, Which, redirects_of};
@@ -119,7 +119,6 @@ impl<'a> Needs<'a> {
             },
             LockObjectRequest => {
                 self.rules = rules_from(m.rules).unwrap_or_default();
-                self.compares_object |= m.conditions.iter().any(compares_object);
             },
             TruncateObjectRequest => {
                 self.add_for_read(&m.object);

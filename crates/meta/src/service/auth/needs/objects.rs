@@ -265,6 +265,7 @@ impl<'a> Needs<'a> {
             self.actions.push(Need { right, ..Need::new(Action::PutObjectLegalHold, scope) });
         }
         self.add_if(m.bypass, &[Action::BypassGovernanceRetention], scope);
+        self.compares_object |= m.conditions.iter().any(compares_object);
         let retention = m.retention.and_then(|change| change.to);
         self.data.lock = lock_from(Some(v1::Lock { retention, hold: m.hold == Some(true) })).ok();
     }
