@@ -3,6 +3,7 @@
 
 mod bounds;
 mod built_in;
+mod console;
 mod name;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ pub use bounds::{
     MAX_TAGS,
 };
 pub use built_in::{BUILT_IN_POLICIES, built_in_policy};
+pub use console::{ConsoleLogin, ShareLink};
 pub use name::{AccountNumber, IdentityKind, IdentityName};
 
 use crate::{AccessKeyId, Role, Suspension, User, UserName};
@@ -139,7 +141,7 @@ pub struct Session {
     pub subject: String,
     /// The issuer of that token, without the scheme.
     pub issuer: Option<String>,
-    /// The token's claims that policies name.
+    /// The token's claims that policies name, and Cairn's own: see [`Self::parent_secret`] and [`Self::share_link`].
     pub claims: BTreeMap<String, Vec<String>>,
     /// The session policy, which narrows the rights.
     pub policy: Option<String>,
@@ -287,7 +289,35 @@ impl Principal {
     }
 }
 
+// The encoding of a session is released, so later fields are claims. Their names have spaces, unlike condition keys.
+const PARENT_SECRET_CLAIM: &str = "cairn parent secret";
+const SHARE_LINK_CLAIM: &str = "cairn share link";
+
 impl Session {
+    /// The fingerprint of the secret that [`Self::parent_key`] had when it requested the session.
+    pub fn parent_secret(&self) -> Option<&str> {
+        self.claims.get(PARENT_SECRET_CLAIM)?.first().map(String::as_str)
+    }
+
+    /// Makes the session end when its parent key gets another secret.
+    pub fn set_parent_secret(&mut self, fingerprint: &str) {
+        self.claims.insert(PARENT_SECRET_CLAIM.to_owned(), vec![fingerprint.to_owned()]);
+    }
+
+    /// The [`ShareLink::id`] of the link that this session has signed.
+    pub fn share_link(&self) -> Option<&str> {
+        self.claims.get(SHARE_LINK_CLAIM)?.first().map(String::as_str)
+    }
+
+    /// Makes the session end with the record of a share link.
+    pub fn set_share_link(&mut self, id: &AccessKeyId) {
+        self.claims.insert(SHARE_LINK_CLAIM.to_owned(), vec![id.to_string()]);
+    }
+
+    fn max_seconds(&self) -> u64 {
+        if self.share_link().is_some() { ShareLink::MAX_SECONDS } else { Self::MAX_SECONDS }
+    }
+
     /// The user's name, or for an IAM role `ACCOUNT:assumed-role/ROLE/SESSION`, which no new user may take.
     pub fn user_name(&self) -> UserName {
         let IdentityName { account, name: role, .. } = &self.principal;
@@ -302,7 +332,7 @@ impl Session {
     /// clock that was ahead, and has ended too.
     pub fn is_expired(&self, now: u64) -> bool {
         const CLOCK_SKEW: u64 = 15 * 60;
-        self.expires <= now || self.expires - now > Self::MAX_SECONDS + CLOCK_SKEW
+        self.expires <= now || self.expires - now > self.max_seconds() + CLOCK_SKEW
     }
 
     /// The time that `aws:TokenIssueTime` has at `now`. [`Self::issued`] is ahead if the parent key was created while log
@@ -312,7 +342,7 @@ impl Session {
             self.issued.saturating_mul(1_000_000),
             now.saturating_mul(1_000_000),
         ) {
-            self.expires.saturating_sub(Self::MAX_SECONDS)
+            self.expires.saturating_sub(self.max_seconds())
         } else {
             self.issued
         }

@@ -200,3 +200,7 @@ pub const REVOKED_GRANTS: u32 = 15;
 
 /// The feature level from which a new container blocks public ACLs.
 pub const DEFAULT_BLOCKS: u32 = 15;
+
+/// The feature level from which a console login and a share link can be ended singly, a revocation of sessions ends a
+/// user's logins, and single-use tokens end with an operator's credentials.
+pub const ENDED_LOGINS: u32 = 15;

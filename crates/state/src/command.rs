@@ -435,6 +435,16 @@ pub enum Command {
     MarkQuotas(MarkQuotas),
     /// Makes a policy the default, unless an operator has chosen one. Returns `Done`.
     FitDefaultPolicy(model::PolicyName),
+    /// Records a logout from the console. Returns `Done`.
+    EndLogin(Box<model::iam::ConsoleLogin>),
+    /// Stores a share link. Returns `Done`.
+    PutShareLink(Box<model::iam::ShareLink>),
+    /// Ends a share link, if it exists. Returns `Done`.
+    DeleteShareLink {
+        /// The user or IAM role that has the link.
+        principal: IdentityName,
+        id: AccessKeyId,
+    },
 }
 
 impl From<Conversion> for Command {

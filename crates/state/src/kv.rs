@@ -217,6 +217,9 @@ kinds! {
     MarkedPartition = 0xA0,
     /// Whether an operator has chosen the default policy.
     DefaultChoice = 0xA1,
+    /// The console logins of a user or IAM role that have ended before their expiry.
+    Logouts = 0xA8,
+    ShareLink = 0xA9,
 }
 
 /// A type that is stored as the value of a key.

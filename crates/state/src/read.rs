@@ -61,8 +61,8 @@ pub use container::{
 pub use expiry::{ExpiryCursor, ExpiryPage, delayed_expiry, expired, expiry_entries};
 pub use iam::{
     account_of, collect_object_grantees, find_identity, find_kms_key, holder_names, holders,
-    identity_names, list_identities, list_kms_keys, numbered_accounts, policies_bind,
-    resolve_principal,
+    identity_names, is_logged_out, list_identities, list_kms_keys, numbered_accounts,
+    policies_bind, resolve_principal, share_links,
 };
 pub use job::{EventQueue, due_jobs, event_queue, events, jobs, jobs_of};
 pub use members::{invalid_token, members, set_layout, token};

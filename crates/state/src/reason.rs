@@ -741,6 +741,8 @@ reasons! {
             "this site has only a copy of account {account}, and takes only restrictions, such as a \
              suspension or a Deny: make the change at the source, which takes the account's writes"
         );
+    TooManyShareLinks { max: usize } => Conflict, User,
+        format!("the limit of {max} share links is reached: end some under Access, or wait until they expire");
 }
 
 impl Reason {

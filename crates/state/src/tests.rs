@@ -11,6 +11,7 @@ mod classes;
 mod cluster;
 mod commits;
 mod conditions;
+mod console;
 mod containers;
 mod dates;
 mod deletes;

@@ -51,6 +51,12 @@ pub fn narrower_policy(new_text: Option<&str>, old_text: Option<&str>) -> Option
     if kept == new { new_text.map(str::to_owned) } else { join(&kept) }
 }
 
+/// Whether the policy `new_text` may refuse a request that `old_text` allows.
+pub fn takes_rights(old_text: Option<&str>, new_text: Option<&str>) -> bool {
+    let old = parse(old_text);
+    narrower(&old, parse(new_text)) != old
+}
+
 /// The Denies of either list, and what both are known to allow.
 pub fn narrower(new: &[Value], old: Vec<Value>) -> Vec<Value> {
     let mut kept = Vec::new();

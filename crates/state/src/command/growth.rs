@@ -43,6 +43,8 @@ impl Command {
                 | Self::PutExpiringKey(_)
                 | Self::RecordKeyUses(_)
                 | Self::SetSuspended(_)
+                | Self::EndLogin(_)
+                | Self::DeleteShareLink { .. }
                 | Self::SuspendUnusedGrants(_)
                 | Self::DeleteAccessKey(_)
                 | Self::ReleaseBucket { .. }

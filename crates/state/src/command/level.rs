@@ -164,6 +164,9 @@ impl Command {
             Self::PutAccessKey(PutAccessKey::Own { .. }) => level::QUOTAS,
             Self::PutAccessKey(PutAccessKey::Secret { .. }) => level::KEY_ROTATION,
             Self::PutExpiringKey(_) => level::KEY_EXPIRY,
+            Self::EndLogin(_) | Self::PutShareLink(_) | Self::DeleteShareLink { .. } => {
+                level::ENDED_LOGINS
+            }
             Self::RecordKeyUses(_) => level::KEY_USE,
             Self::ChangeSets(_) => level::SETS,
             Self::NoteRecovery(_) => level::RECOVERY_STEPS,

@@ -579,6 +579,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::MirrorChanged
         | Reason::AccountSwitching { .. }
         | Reason::AccountIsCopy { .. }
+        | Reason::TooManyShareLinks { .. }
         | Reason::RemoteInUse { .. }
         | Reason::TooManySites { .. }
         | Reason::NoSuchSet { .. }

@@ -3,6 +3,7 @@
 pub(crate) mod access_key;
 pub(crate) mod class;
 pub(crate) mod cluster;
+pub(crate) mod console;
 pub(crate) mod goal;
 pub(crate) mod iam;
 pub(crate) mod members;

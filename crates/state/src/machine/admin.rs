@@ -4,6 +4,7 @@ pub(crate) mod access_key;
 mod account_number;
 pub(crate) mod class;
 pub(crate) mod cluster;
+pub(crate) mod console;
 mod deleted_key;
 pub(crate) mod goal;
 pub(crate) mod iam_usage;

@@ -1,8 +1,10 @@
 //! Identities, account numbers and KMS keys.
 
+mod console;
 mod grantees;
 mod names;
 
+pub use console::{is_logged_out, share_links};
 pub use grantees::collect_object_grantees;
 pub use names::{holder_names, identity_names};
 

@@ -88,7 +88,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..115).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..118).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -335,6 +335,8 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::suspension::SuspensionRecord>(key, value);
     let _ = kv::decode::<kv::admin::access_key::DeletedKey>(key, value);
     let _ = kv::decode::<kv::admin::access_key::KeyUse>(key, value);
+    let _ = kv::decode::<kv::admin::console::Logouts>(key, value);
+    let _ = kv::decode::<kv::admin::console::ShareLinkRecord>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::IrreversibleChanges>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::ContainerDeletion>(key, value);
     let _ = kv::decode::<kv::admin::sets::SetRecord>(key, value);

@@ -6,7 +6,7 @@
 use super::{
     KeyActor, cluster, deleted_key,
     iam_usage::{self, StorageLimit},
-    identity,
+    identity, members,
 };
 use crate::{
     AccessKeyRef, CommandResponse, Fatal, PutAccessKey, PutExpiringKey, PutMasterKey,
@@ -43,6 +43,10 @@ pub(crate) fn put_master(
     }
     if read::master_key(&cx.txn)? != *expected {
         return Err(Reason::MasterKeyChanged.into());
+    }
+    // A join token from before a rotation would fetch the new cluster secret.
+    if !expected.is_empty() && cx.partition.feature_level >= level::ENDED_LOGINS {
+        members::drop_all_tokens(cx)?;
     }
     kv::put(&mut cx.txn, access_key::master_key(), &MasterKey(seals.clone()))?;
     Ok(CommandResponse::Done)

@@ -4,7 +4,7 @@
 //! identity. A user that was created outside IAM has no identity record until its identity is first changed.
 
 use super::{
-    account_number, cluster, has_records,
+    account_number, cluster, console, has_records,
     iam_usage::{self, StorageLimit},
     user,
 };
@@ -80,6 +80,13 @@ fn replace(cx: &mut ApplyContext, mut identity: Identity) -> Result<CommandRespo
         return Err(Reason::IdentityChanged { name: name.clone() }.into());
     }
     identity.created = before.created;
+    let revokes_sessions = identity.session_generation > before.session_generation;
+    if revokes_sessions && cx.partition.feature_level >= level::ENDED_LOGINS {
+        console::remove_all(cx, name)?;
+        if let Some(user) = name.user_name() {
+            user::end_logins(cx, &user)?;
+        }
+    }
 
     let bytes_before = remove_record(cx, name)?;
     let bytes = iam_usage::of_identity(&identity);
@@ -153,6 +160,7 @@ pub(crate) fn delete(
 
 /// Removes the record of an identity, and subtracts its bytes from the account's usage.
 pub(super) fn remove(cx: &mut ApplyContext, name: &IdentityName) -> Result<(), ApplyError> {
+    console::remove_all(cx, name)?;
     let bytes = remove_record(cx, name)?;
     Ok(iam_usage::release(cx, name.account.as_ref(), bytes)?)
 }

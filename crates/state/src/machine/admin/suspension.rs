@@ -28,6 +28,7 @@ pub(crate) fn set(
             let record = user::existing(cx, name)?;
             if command.suspended {
                 user::check_not_last_operator(cx, name, &record)?;
+                user::end_tokens(cx, &record)?;
             }
             suspension::user_key(name)
         }

@@ -1,6 +1,6 @@
 //! Users.
 
-use super::{access_key, account_number, cluster, has_records, identity};
+use super::{access_key, account_number, cluster, has_records, identity, members};
 use crate::{
     CommandResponse, Fatal, PutUser,
     error::ApplyError,
@@ -57,8 +57,26 @@ fn update(cx: &mut ApplyContext, command: &PutUser) -> Result<(), ApplyError> {
     if role == before.role && key_hash == before.key_hash {
         return Ok(());
     }
+    end_tokens(cx, &before)?;
     let record = UserRecord { role, key_hash, revision: cx.index, changed: cx.date(), ..before };
     save(cx, name, &record)
+}
+
+/// Ends the logins and the login links of a user, whose password stays.
+pub(super) fn end_logins(cx: &mut ApplyContext, name: &UserName) -> Result<(), ApplyError> {
+    let before = existing(cx, name)?;
+    end_tokens(cx, &before)?;
+    let record = UserRecord { revision: cx.index, ..before };
+    save(cx, name, &record)
+}
+
+/// Ends the join tokens and login links that a revoked user may have created. Only operators create them, and a token
+/// does not record which operator.
+pub(super) fn end_tokens(cx: &mut ApplyContext, revoked: &UserRecord) -> Result<(), Fatal> {
+    if revoked.role == Role::Operator && cx.partition.feature_level >= level::ENDED_LOGINS {
+        members::drop_all_tokens(cx)?;
+    }
+    Ok(())
 }
 
 /// Writes a user's record, if the role is possible for a user of this name.
@@ -74,7 +92,9 @@ pub(crate) fn delete(
     cx: &mut ApplyContext,
     name: &UserName,
 ) -> Result<CommandResponse, ApplyError> {
-    check_not_last_operator(cx, name, &existing(cx, name)?)?;
+    let record = existing(cx, name)?;
+    check_not_last_operator(cx, name, &record)?;
+    end_tokens(cx, &record)?;
     if cx.partition.feature_level >= level::SUSPENSIONS {
         cx.txn.delete(suspension::user_key(name).into_bytes());
     }

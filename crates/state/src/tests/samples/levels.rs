@@ -56,6 +56,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
     if level == level::SUSPENSIONS {
         super::tenants::prepare(&mut partition);
     }
+    if level == level::ENDED_LOGINS {
+        partition.apply_ok(users::create("a:s", model::Role::Writer));
+    }
     partition
 }
 
@@ -104,7 +107,11 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::sites::commands_of_one_writer(),
         ]
         .concat(),
-        15 => vec![Command::FitDefaultPolicy("TWOCOPIES".parse().unwrap())],
+        15 => [
+            vec![Command::FitDefaultPolicy("TWOCOPIES".parse().unwrap())],
+            crate::tests::console::samples(),
+        ]
+        .concat(),
         _ => panic!("level {level} needs samples"),
     }
 }
