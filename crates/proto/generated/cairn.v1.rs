@@ -6601,6 +6601,10 @@ pub struct LoginRequest {
     pub source: ::prost::alloc::string::String,
     #[prost(string, tag = "4")]
     pub protocol: ::prost::alloc::string::String,
+    /// From a gateway: `key` is the secret of this access key of the user, as the gateway has
+    /// verified. The login is still limited and audited. Ignored like `source`.
+    #[prost(string, tag = "5")]
+    pub access_key: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeyProofRequest {
@@ -7223,6 +7227,26 @@ pub struct CheckSecretKeyResponse {
     pub matches: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CheckPasswordRequest {
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    /// Compared besides the secrets of the keys that operators have created for the user.
+    #[prost(string, repeated, tag = "2")]
+    pub secrets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Empty if there is no such user.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CheckPasswordResponse {
+    #[prost(bool, tag = "1")]
+    pub is_secret_key: bool,
+    /// The stored key that has this secret.
+    #[prost(string, optional, tag = "2")]
+    pub access_key: ::core::option::Option<::prost::alloc::string::String>,
+    /// Whether the user still has its first password, and that was not generated.
+    #[prost(bool, tag = "3")]
+    pub is_first_and_chosen: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct SetSecretKeyRequest {
     #[prost(bytes = "vec", tag = "1")]
@@ -7347,6 +7371,17 @@ pub mod keys_client {
                 request.into_request(),
             )
         }
+        /// Tells whether a user's password is also a secret key.
+        pub fn check_password(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CheckPasswordRequest>,
+        ) -> UnaryCall<'_, super::CheckPasswordResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/CheckPassword",
+                request.into_request(),
+            )
+        }
         /// Replaces a key's secret, and keeps its restrictions. From feature level 12 on.
         pub fn set_secret_key(
             &mut self,
@@ -7431,6 +7466,11 @@ pub mod keys_server {
             &self,
             request: tonic::Request<super::CheckSecretKeyRequest>,
         ) -> tonic::Result<tonic::Response<super::CheckSecretKeyResponse>>;
+        /// Tells whether a user's password is also a secret key.
+        async fn check_password(
+            &self,
+            request: tonic::Request<super::CheckPasswordRequest>,
+        ) -> tonic::Result<tonic::Response<super::CheckPasswordResponse>>;
         /// Replaces a key's secret, and keeps its restrictions. From feature level 12 on.
         async fn set_secret_key(
             &self,
@@ -7510,6 +7550,9 @@ pub mod keys_server {
                 }
                 "/cairn.v1.Keys/CheckSecretKey" => {
                     call.unary(|service, request| service.check_secret_key(request))
+                }
+                "/cairn.v1.Keys/CheckPassword" => {
+                    call.unary(|service, request| service.check_password(request))
                 }
                 "/cairn.v1.Keys/SetSecretKey" => {
                     call.unary(|service, request| service.set_secret_key(request))
@@ -10218,6 +10261,77 @@ pub mod recoveries_server {
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConsoleLogin {
+    #[prost(message, optional, tag = "1")]
+    pub principal: ::core::option::Option<IdentityName>,
+    /// The hash of the cookie.
+    #[prost(bytes = "vec", tag = "2")]
+    pub id: ::prost::alloc::vec::Vec<u8>,
+    /// Seconds since 1970.
+    #[prost(uint64, tag = "3")]
+    pub expires: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndLoginRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    pub request_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(message, optional, tag = "2")]
+    pub login: ::core::option::Option<ConsoleLogin>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IsLoggedOutResponse {
+    #[prost(bool, tag = "1")]
+    pub is_logged_out: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShareLink {
+    #[prost(message, optional, tag = "1")]
+    pub principal: ::core::option::Option<IdentityName>,
+    /// The ID of the temporary key that has signed the link.
+    #[prost(string, tag = "2")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub creator: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub account: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub container: ::prost::alloc::string::String,
+    #[prost(string, tag = "6")]
+    pub object: ::prost::alloc::string::String,
+    /// Seconds since 1970.
+    #[prost(uint64, tag = "7")]
+    pub expires: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PutShareLinkRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    pub request_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(message, optional, tag = "2")]
+    pub link: ::core::option::Option<ShareLink>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteShareLinkRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    pub request_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(message, optional, tag = "2")]
+    pub principal: ::core::option::Option<IdentityName>,
+    #[prost(string, tag = "3")]
+    pub id: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListShareLinksRequest {
+    #[prost(message, optional, tag = "1")]
+    pub principal: ::core::option::Option<IdentityName>,
+    /// Only the link with this ID.
+    #[prost(string, optional, tag = "2")]
+    pub id: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ShareLinks {
+    #[prost(message, repeated, tag = "1")]
+    pub links: ::prost::alloc::vec::Vec<ShareLink>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct IdentityName {
     #[prost(string, optional, tag = "1")]
     pub account: ::core::option::Option<::prost::alloc::string::String>,
@@ -10747,6 +10861,57 @@ pub mod iam_client {
                 request.into_request(),
             )
         }
+        /// The console's logouts and share links, for gateways. They need feature level 15.
+        pub fn end_login(
+            &mut self,
+            request: impl tonic::IntoRequest<super::EndLoginRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/EndLogin",
+                request.into_request(),
+            )
+        }
+        pub fn is_logged_out(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ConsoleLogin>,
+        ) -> UnaryCall<'_, super::IsLoggedOutResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/IsLoggedOut",
+                request.into_request(),
+            )
+        }
+        pub fn put_share_link(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PutShareLinkRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/PutShareLink",
+                request.into_request(),
+            )
+        }
+        pub fn delete_share_link(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteShareLinkRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/DeleteShareLink",
+                request.into_request(),
+            )
+        }
+        pub fn list_share_links(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListShareLinksRequest>,
+        ) -> UnaryCall<'_, super::ShareLinks> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListShareLinks",
+                request.into_request(),
+            )
+        }
     }
 }
 pub mod iam_server {
@@ -10829,6 +10994,27 @@ pub mod iam_server {
             &self,
             request: tonic::Request<super::DeleteKmsKeyRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// The console's logouts and share links, for gateways. They need feature level 15.
+        async fn end_login(
+            &self,
+            request: tonic::Request<super::EndLoginRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
+        async fn is_logged_out(
+            &self,
+            request: tonic::Request<super::ConsoleLogin>,
+        ) -> tonic::Result<tonic::Response<super::IsLoggedOutResponse>>;
+        async fn put_share_link(
+            &self,
+            request: tonic::Request<super::PutShareLinkRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
+        async fn delete_share_link(
+            &self,
+            request: tonic::Request<super::DeleteShareLinkRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
+        async fn list_share_links(
+            &self,
+            request: tonic::Request<super::ListShareLinksRequest>,
+        ) -> tonic::Result<tonic::Response<super::ShareLinks>>;
     }
     /// The calls with RIGHT_KNOWN serve operators. Other users reach only their own account, and need the
     /// actions of IAM (`crates/meta/src/service/auth/service_needs.rs`).
@@ -10916,6 +11102,21 @@ pub mod iam_server {
                 }
                 "/cairn.v1.Iam/DeleteKmsKey" => {
                     call.unary(|service, request| service.delete_kms_key(request))
+                }
+                "/cairn.v1.Iam/EndLogin" => {
+                    call.unary(|service, request| service.end_login(request))
+                }
+                "/cairn.v1.Iam/IsLoggedOut" => {
+                    call.unary(|service, request| service.is_logged_out(request))
+                }
+                "/cairn.v1.Iam/PutShareLink" => {
+                    call.unary(|service, request| service.put_share_link(request))
+                }
+                "/cairn.v1.Iam/DeleteShareLink" => {
+                    call.unary(|service, request| service.delete_share_link(request))
+                }
+                "/cairn.v1.Iam/ListShareLinks" => {
+                    call.unary(|service, request| service.list_share_links(request))
                 }
                 _ => call.unimplemented(),
             }
@@ -12776,6 +12977,8 @@ crate::rpc::impl_payload!(CheckFilesRequest);
 crate::rpc::impl_payload!(CheckFilesResponse);
 crate::rpc::impl_payload!(CheckFootersRequest);
 crate::rpc::impl_payload!(CheckFootersResponse);
+crate::rpc::impl_payload!(CheckPasswordRequest);
+crate::rpc::impl_payload!(CheckPasswordResponse);
 crate::rpc::impl_payload!(CheckSecretKeyRequest);
 crate::rpc::impl_payload!(CheckSecretKeyResponse);
 crate::rpc::impl_payload!(Claim);
@@ -12786,6 +12989,7 @@ crate::rpc::impl_payload!(CommitRequest);
 crate::rpc::impl_payload!(CommitResponse);
 crate::rpc::impl_payload!(CompleteUploadRequest);
 crate::rpc::impl_payload!(ConfirmClockRequest);
+crate::rpc::impl_payload!(ConsoleLogin);
 crate::rpc::impl_payload!(Container);
 crate::rpc::impl_payload!(ContainerRequest);
 crate::rpc::impl_payload!(CreateAccessKeyRequest);
@@ -12811,6 +13015,7 @@ crate::rpc::impl_payload!(DeleteObjectRequest);
 crate::rpc::impl_payload!(DeleteObjectResponse);
 crate::rpc::impl_payload!(DeleteObjectsRequest);
 crate::rpc::impl_payload!(DeleteObjectsResponse);
+crate::rpc::impl_payload!(DeleteShareLinkRequest);
 crate::rpc::impl_payload!(DeleteUserRequest);
 crate::rpc::impl_payload!(DescribeChunkResponse);
 crate::rpc::impl_payload!(DescribeObjectRequest);
@@ -12822,6 +13027,7 @@ crate::rpc::impl_payload!(DropLostRequest);
 crate::rpc::impl_payload!(DropLostResponse);
 crate::rpc::impl_payload!(DueJobsRequest);
 crate::rpc::impl_payload!(Empty);
+crate::rpc::impl_payload!(EndLoginRequest);
 crate::rpc::impl_payload!(Era);
 crate::rpc::impl_payload!(EventsDoneRequest);
 crate::rpc::impl_payload!(ExportPart);
@@ -12862,6 +13068,7 @@ crate::rpc::impl_payload!(ImportSmallRequest);
 crate::rpc::impl_payload!(ImportVersionRequest);
 crate::rpc::impl_payload!(IsAccountSuspendedRequest);
 crate::rpc::impl_payload!(IsAccountSuspendedResponse);
+crate::rpc::impl_payload!(IsLoggedOutResponse);
 crate::rpc::impl_payload!(Job);
 crate::rpc::impl_payload!(Jobs);
 crate::rpc::impl_payload!(JoinRequest);
@@ -12898,6 +13105,7 @@ crate::rpc::impl_payload!(ListObjectsResponse);
 crate::rpc::impl_payload!(ListPartsRequest);
 crate::rpc::impl_payload!(ListPartsResponse);
 crate::rpc::impl_payload!(ListReplicationsRequest);
+crate::rpc::impl_payload!(ListShareLinksRequest);
 crate::rpc::impl_payload!(ListSharedRequest);
 crate::rpc::impl_payload!(ListSitesRequest);
 crate::rpc::impl_payload!(ListSnapshotRequest);
@@ -12946,6 +13154,7 @@ crate::rpc::impl_payload!(PutDocumentRequest);
 crate::rpc::impl_payload!(PutIdentityRequest);
 crate::rpc::impl_payload!(PutKmsKeyRequest);
 crate::rpc::impl_payload!(PutMasterKeyRequest);
+crate::rpc::impl_payload!(PutShareLinkRequest);
 crate::rpc::impl_payload!(PutUserRequest);
 crate::rpc::impl_payload!(RaftMessage);
 crate::rpc::impl_payload!(RaiseLevelRequest);
@@ -13004,6 +13213,7 @@ crate::rpc::impl_payload!(SetVolumeRequest);
 crate::rpc::impl_payload!(SetWorkerRequest);
 crate::rpc::impl_payload!(SetWorkerResponse);
 crate::rpc::impl_payload!(SetsReport);
+crate::rpc::impl_payload!(ShareLinks);
 crate::rpc::impl_payload!(SharedRequest);
 crate::rpc::impl_payload!(ShowBucketSiteRequest);
 crate::rpc::impl_payload!(ShowClaimRequest);

@@ -847,6 +847,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::CheckSecretKeyRequest>,
             },
             Rpc {
+                name: "CheckPassword",
+                right: Right::Cluster,
+                action: Action::CairnCheckSecretKey,
+                effect: Effect::Read,
+                decode: decode::<crate::v1::CheckPasswordRequest>,
+            },
+            Rpc {
                 name: "SetSecretKey",
                 right: Right::Cluster,
                 action: Action::CairnSetSecretKey,
@@ -1340,6 +1347,41 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 effect: Effect::Rights,
                 decode: decode::<crate::v1::DeleteKmsKeyRequest>,
             },
+            Rpc {
+                name: "EndLogin",
+                right: Right::Daemon,
+                action: Action::CairnDaemon,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::EndLoginRequest>,
+            },
+            Rpc {
+                name: "IsLoggedOut",
+                right: Right::Daemon,
+                action: Action::CairnDaemon,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ConsoleLogin>,
+            },
+            Rpc {
+                name: "PutShareLink",
+                right: Right::Daemon,
+                action: Action::CairnDaemon,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::PutShareLinkRequest>,
+            },
+            Rpc {
+                name: "DeleteShareLink",
+                right: Right::Daemon,
+                action: Action::CairnDaemon,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::DeleteShareLinkRequest>,
+            },
+            Rpc {
+                name: "ListShareLinks",
+                right: Right::Daemon,
+                action: Action::CairnDaemon,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::ListShareLinksRequest>,
+            },
         ],
     ),
     (
@@ -1650,6 +1692,7 @@ impl ResourceNames for crate::v1::CheckChunksRequest {
 }
 impl ResourceNames for crate::v1::CheckFilesRequest {}
 impl ResourceNames for crate::v1::CheckFootersRequest {}
+impl ResourceNames for crate::v1::CheckPasswordRequest {}
 impl ResourceNames for crate::v1::CheckSecretKeyRequest {}
 impl ResourceNames for crate::v1::ClaimBucketRequest {
     fn account(&self) -> Option<&str> {
@@ -1687,6 +1730,7 @@ impl ResourceNames for crate::v1::CompleteUploadRequest {
     }
 }
 impl ResourceNames for crate::v1::ConfirmClockRequest {}
+impl ResourceNames for crate::v1::ConsoleLogin {}
 impl ResourceNames for crate::v1::ContainerRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1773,6 +1817,7 @@ impl ResourceNames for crate::v1::DeleteObjectsRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::DeleteShareLinkRequest {}
 impl ResourceNames for crate::v1::DeleteUserRequest {}
 impl ResourceNames for crate::v1::DescribeObjectRequest {
     fn account(&self) -> Option<&str> {
@@ -1815,6 +1860,7 @@ impl ResourceNames for crate::v1::DropImportedRequest {
 impl ResourceNames for crate::v1::DropLostRequest {}
 impl ResourceNames for crate::v1::DueJobsRequest {}
 impl ResourceNames for crate::v1::Empty {}
+impl ResourceNames for crate::v1::EndLoginRequest {}
 impl ResourceNames for crate::v1::Era {}
 impl ResourceNames for crate::v1::EventsDoneRequest {
     fn account(&self) -> Option<&str> {
@@ -1964,6 +2010,7 @@ impl ResourceNames for crate::v1::ListPartsRequest {
     }
 }
 impl ResourceNames for crate::v1::ListReplicationsRequest {}
+impl ResourceNames for crate::v1::ListShareLinksRequest {}
 impl ResourceNames for crate::v1::ListSharedRequest {}
 impl ResourceNames for crate::v1::ListSitesRequest {}
 impl ResourceNames for crate::v1::ListSnapshotRequest {
@@ -2095,6 +2142,7 @@ impl ResourceNames for crate::v1::PutDocumentRequest {
 impl ResourceNames for crate::v1::PutIdentityRequest {}
 impl ResourceNames for crate::v1::PutKmsKeyRequest {}
 impl ResourceNames for crate::v1::PutMasterKeyRequest {}
+impl ResourceNames for crate::v1::PutShareLinkRequest {}
 impl ResourceNames for crate::v1::PutUserRequest {}
 impl ResourceNames for crate::v1::RaftMessage {}
 impl ResourceNames for crate::v1::RaiseLevelRequest {}
@@ -2328,12 +2376,13 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ChangePoliciesRequest {} impl $name for $crate::v1::ChangeSetsRequest
         {} impl $name for $crate::v1::CheckAccessRequest {} impl $name for
         $crate::v1::CheckFilesRequest {} impl $name for $crate::v1::CheckFootersRequest
-        {} impl $name for $crate::v1::CheckSecretKeyRequest {} impl $name for
+        {} impl $name for $crate::v1::CheckPasswordRequest {} impl $name for
+        $crate::v1::CheckSecretKeyRequest {} impl $name for
         $crate::v1::ClaimBucketRequest {} impl $name for
         $crate::v1::ClaimRecoveredRequest {} impl $name for $crate::v1::CommitRequest {}
         impl $name for $crate::v1::ConfirmClockRequest {} impl $name for
-        $crate::v1::CreateAccessKeyRequest {} impl $name for
-        $crate::v1::CreateTokenRequest {} impl $name for
+        $crate::v1::ConsoleLogin {} impl $name for $crate::v1::CreateAccessKeyRequest {}
+        impl $name for $crate::v1::CreateTokenRequest {} impl $name for
         $crate::v1::DeleteAccessKeyRequest {} impl $name for
         $crate::v1::DeleteAccountRequest {} impl $name for
         $crate::v1::DeleteChunksRequest {} impl $name for
@@ -2342,14 +2391,15 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::DeleteIdentityRequest {} impl $name for
         $crate::v1::DeleteKmsKeyRequest {} impl $name for $crate::v1::DeleteObjectRequest
         {} impl $name for $crate::v1::DeleteObjectsRequest {} impl $name for
+        $crate::v1::DeleteShareLinkRequest {} impl $name for
         $crate::v1::DeleteUserRequest {} impl $name for
         $crate::v1::DiscardSnapshotRequest {} impl $name for
         $crate::v1::DrainObjectRequest {} impl $name for $crate::v1::DropImportedRequest
         {} impl $name for $crate::v1::DropLostRequest {} impl $name for
         $crate::v1::DueJobsRequest {} impl $name for $crate::v1::Empty {} impl $name for
-        $crate::v1::Era {} impl $name for $crate::v1::EventsDoneRequest {} impl $name for
-        $crate::v1::FindAccessKeyRequest {} impl $name for
-        $crate::v1::FindContainersRequest {} impl $name for
+        $crate::v1::EndLoginRequest {} impl $name for $crate::v1::Era {} impl $name for
+        $crate::v1::EventsDoneRequest {} impl $name for $crate::v1::FindAccessKeyRequest
+        {} impl $name for $crate::v1::FindContainersRequest {} impl $name for
         $crate::v1::FindDeletionRequest {} impl $name for
         $crate::v1::FinishRecoveryRequest {} impl $name for
         $crate::v1::FlushContainerRequest {} impl $name for $crate::v1::GatewayStatus {}
@@ -2379,8 +2429,9 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ListNumberedAccountsRequest {} impl $name for
         $crate::v1::ListObjectsRequest {} impl $name for $crate::v1::ListPartsRequest {}
         impl $name for $crate::v1::ListReplicationsRequest {} impl $name for
-        $crate::v1::ListSharedRequest {} impl $name for $crate::v1::ListSitesRequest {}
-        impl $name for $crate::v1::ListSnapshotRequest {} impl $name for
+        $crate::v1::ListShareLinksRequest {} impl $name for $crate::v1::ListSharedRequest
+        {} impl $name for $crate::v1::ListSitesRequest {} impl $name for
+        $crate::v1::ListSnapshotRequest {} impl $name for
         $crate::v1::ListSuspendedAccountsRequest {} impl $name for
         $crate::v1::ListUnclaimedRequest {} impl $name for $crate::v1::ListUploadsRequest
         {} impl $name for $crate::v1::ListUsersRequest {} impl $name for
@@ -2398,10 +2449,11 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::PurgeContainerRequest {} impl $name for
         $crate::v1::PutDocumentRequest {} impl $name for $crate::v1::PutIdentityRequest
         {} impl $name for $crate::v1::PutKmsKeyRequest {} impl $name for
-        $crate::v1::PutMasterKeyRequest {} impl $name for $crate::v1::PutUserRequest {}
-        impl $name for $crate::v1::RaftMessage {} impl $name for
-        $crate::v1::RaiseLevelRequest {} impl $name for $crate::v1::ReadIndexRequest {}
-        impl $name for $crate::v1::ReadPartitionsRequest {} impl $name for
+        $crate::v1::PutMasterKeyRequest {} impl $name for $crate::v1::PutShareLinkRequest
+        {} impl $name for $crate::v1::PutUserRequest {} impl $name for
+        $crate::v1::RaftMessage {} impl $name for $crate::v1::RaiseLevelRequest {} impl
+        $name for $crate::v1::ReadIndexRequest {} impl $name for
+        $crate::v1::ReadPartitionsRequest {} impl $name for
         $crate::v1::RebuildChunkRequest {} impl $name for
         $crate::v1::RecordDataCheckRequest {} impl $name for $crate::v1::RecordJobRequest
         {} impl $name for $crate::v1::RecordMirrorHashRequest {} impl $name for

@@ -142,6 +142,14 @@ pub struct SupervisedCall {
     pub trace: Option<TraceId>,
 }
 
+impl SupervisedCall {
+    /// The access key with which the caller logged in, here or at the console.
+    pub fn key(&self) -> Option<&AccessKeyId> {
+        let of_session = || self.origin.session.as_ref()?.parent_key.as_ref();
+        self.caller.access_key().or_else(of_session)
+    }
+}
+
 /// Authorizes and audits calls at a server that accepts users' tokens.
 pub trait UserSupervisor: Supervisor {
     /// Whether the user or the access key of a token is known to have been changed or deleted since the login.

@@ -22,6 +22,18 @@ pub struct AccessKeys {
     metadata: Arc<MetadataRpc>,
 }
 
+/// What [`AccessKeys::check_password`] has found.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct PasswordCheck {
+    /// Whether the password is one of the secret keys.
+    pub is_secret_key: bool,
+    /// The stored key that has this secret.
+    pub access_key: Option<String>,
+    /// Whether the user still has its first password, and that was not generated.
+    pub is_first_and_chosen: bool,
+}
+
 impl Client {
     /// The API for the keys with which S3 clients sign requests.
     pub fn access_keys(&self) -> AccessKeys {
@@ -217,6 +229,28 @@ impl AccessKeys {
             level::KEY_ROTATION
         );
         Ok(response.await?.matches)
+    }
+
+    /// Compares a user's password with `secrets`, and with those of the keys that operators have created for the user.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn check_password(
+        &self,
+        user: &UserName,
+        secrets: Vec<String>,
+    ) -> Result<PasswordCheck, Error> {
+        let request = v1::CheckPasswordRequest { user: user.to_string(), secrets };
+        let response = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            KeysClient::check_password,
+            request,
+            level::ENDED_LOGINS
+        );
+        let v1::CheckPasswordResponse { is_secret_key, access_key, is_first_and_chosen } =
+            response.await?;
+        Ok(PasswordCheck { is_secret_key, access_key, is_first_and_chosen })
     }
 
     /// Replaces the secret of a user's key atomically. The key keeps its policy, and stays enabled or disabled. For

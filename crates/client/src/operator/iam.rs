@@ -203,7 +203,7 @@ impl Iam {
         Err(Error::unavailable(format!("{kind} {name} keeps changing: try again")))
     }
 
-    /// Ends all sessions of a user or IAM role.
+    /// Ends all sessions and share links of a user or IAM role, and from feature level 15 on the logins of a user.
     #[boxed]
     pub async fn revoke_sessions(&self, name: &IdentityName) -> Result<(), Error> {
         self.update(name, &|identity| identity.session_generation += 1).await.map(drop)

@@ -7,6 +7,7 @@ pub(crate) mod activity_reporter;
 pub(crate) mod availability;
 mod clock;
 pub(crate) mod cluster;
+mod console;
 mod copies;
 pub(crate) mod gateway_workers;
 pub(crate) mod goal;

@@ -217,6 +217,7 @@ pub(crate) async fn log_in(
                 .map(|ip| ip.to_string())
                 .unwrap_or_default(),
             protocol: origin.map_or("", |(_, protocol)| protocol.as_str()).to_owned(),
+            access_key: String::new(),
         };
         let send = |channel| {
             let request = request.clone();

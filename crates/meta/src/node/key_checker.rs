@@ -164,6 +164,11 @@ pub(crate) fn is_usual_hash(hash: &KeyHash) -> bool {
     }
 }
 
+/// Whether the hash is that of a key that a person has chosen.
+pub(crate) fn is_chosen(hash: &KeyHash) -> bool {
+    matches!(StoredHash::parse(hash), Some(StoredHash::Stretched { .. }))
+}
+
 /// The account in a user's name, or else the name.
 pub(super) fn account_of(user: &str) -> &str {
     user.split_once(':').map_or(user, |(account, _)| account)

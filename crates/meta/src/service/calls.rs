@@ -262,6 +262,7 @@ calls! {
     delete_access_key: DeleteAccessKeyRequest => Empty with restricted_to;
     #[lists] list_access_keys: ListAccessKeysRequest => ListAccessKeysResponse with restricted_to;
     check_secret_key: CheckSecretKeyRequest => CheckSecretKeyResponse;
+    check_password: CheckPasswordRequest => CheckPasswordResponse;
     set_secret_key: SetSecretKeyRequest => Empty;
     find_access_key: FindAccessKeyRequest => FindAccessKeyResponse;
     report_key_uses: ReportKeyUsesRequest => Empty;
@@ -286,6 +287,11 @@ calls! {
     #[lists] list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
     delete_kms_key: DeleteKmsKeyRequest => Empty;
     put_kms_key: PutKmsKeyRequest => KmsKey;
+    end_login: EndLoginRequest => Empty;
+    is_logged_out: ConsoleLogin => IsLoggedOutResponse;
+    put_share_link: PutShareLinkRequest => Empty;
+    delete_share_link: DeleteShareLinkRequest => Empty;
+    #[lists] list_share_links: ListShareLinksRequest => ShareLinks;
 }
 
 calls! {

@@ -5,6 +5,7 @@ use crate::{
     service::{Services, auth::policy_checks, unexpected_result},
 };
 use kvstore::Read;
+use model::sites::statements::takes_rights;
 use model::{AccountName, Error, Identity, IdentityName, KmsKey, KmsKeyRef, PoliciesBind, UserKey};
 use proto::{Message, v1};
 use state::{Command, CommandResponse, Failure, PutIdentity, read};
@@ -95,12 +96,14 @@ impl Services {
         message: v1::PutIdentityRequest,
     ) -> Result<v1::Identity, RequestError> {
         let sent = message.identity.unwrap_or_default();
-        let identity = Identity::try_from(sent.clone())?;
+        let mut identity = Identity::try_from(sent.clone())?;
         // The state machine repeats this check, but its rejection does not name the field.
         identity.check()?;
         let level = policy_checks::confirmed_level(self.node.directory()).await?;
         policy_checks::check_identity_policies(level, &identity)?;
         self.check_trust_policy(&identity).await?;
+        self.end_untrusted_sessions(&mut identity).await?;
+        let session_generation = identity.session_generation;
         let mut new_user = None;
         if message.create_user {
             // The new user gets a random key that nobody learns, and so cannot log in until a key is set.
@@ -120,10 +123,25 @@ impl Services {
         let command = Command::PutIdentity(put);
         match self.propose(self.node.directory(), &message.request_id, command).await? {
             CommandResponse::Written { id, revision, created } => {
-                Ok(v1::Identity { id, revision, created, ..sent })
+                Ok(v1::Identity { id, revision, created, session_generation, ..sent })
             }
             other => Err(unexpected_result(other)),
         }
+    }
+
+    /// Revokes the sessions of an IAM role if its new trust policy may refuse one of their holders.
+    async fn end_untrusted_sessions(&self, role: &mut Identity) -> Result<(), RequestError> {
+        if role.name.kind != model::IdentityKind::Role {
+            return Ok(());
+        }
+        let view = self.node.directory().linearizable_view().await?;
+        if let Some(before) = read::find_identity(&*view, &role.name)?
+            && before.session_generation == role.session_generation
+            && takes_rights(before.trust_policy.as_deref(), role.trust_policy.as_deref())
+        {
+            role.session_generation += 1;
+        }
+        Ok(())
     }
 
     pub(crate) async fn delete_identity(

@@ -4,7 +4,7 @@ use super::compat;
 use model::level;
 use std::sync::Arc;
 use tonic::{Request, metadata::MetadataMap};
-use transport::{AdmittedCall, Caller, Claims};
+use transport::{AdmittedCall, Caller, Claims, SupervisedCall};
 
 /// Who sent a call. It becomes a [`model::Writer`] only if the call writes, so that reads allocate nothing.
 #[derive(Clone)]
@@ -20,7 +20,13 @@ pub(super) enum Sender {
 impl Sender {
     pub(super) fn of<T>(request: &Request<T>) -> Self {
         match request.extensions().get::<AdmittedCall>().map(|admitted| &admitted.caller) {
-            Some(Caller::User(claims)) => Self::User(claims.clone()),
+            Some(Caller::User(claims)) => {
+                let call = request.extensions().get::<Arc<SupervisedCall>>();
+                match call.and_then(|call| call.origin.session.as_ref()?.parent_key.as_ref()) {
+                    Some(key) => Self::Named(model::Writer::of(&claims.user, Some(key))),
+                    None => Self::User(claims.clone()),
+                }
+            }
             Some(Caller::Daemon) => Self::of_daemon(request.metadata()),
             Some(Caller::Anonymous) | None => Self::Unknown,
         }

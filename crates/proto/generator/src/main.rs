@@ -62,6 +62,7 @@ fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
         // Keys, tokens and object data are never printed.
         .skip_debug([
             ".cairn.v1.AccessKeyLoginRequest",
+            ".cairn.v1.CheckPasswordRequest",
             ".cairn.v1.CheckSecretKeyRequest",
             ".cairn.v1.SetSecretKeyRequest",
             ".cairn.v1.CreateAccessKeyRequest",

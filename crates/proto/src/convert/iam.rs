@@ -9,6 +9,7 @@ use crate::v1;
 use model::{
     EffectivePolicy, Error, Identity, IdentityKind, IdentityName, KmsKey, Limits, PolicyVersion,
     Principal, Sealed,
+    iam::{ConsoleLogin, ShareLink},
 };
 
 fn kind_from(number: i32) -> Result<IdentityKind, Error> {
@@ -21,6 +22,10 @@ fn kind_to(kind: IdentityKind) -> i32 {
 }
 
 convert!(IdentityName <=> v1::IdentityName { account, kind: (kind_from, kind_to), name });
+convert!(ConsoleLogin <=> v1::ConsoleLogin { principal: Required("principal"), id, expires });
+convert!(ShareLink <=> v1::ShareLink {
+    principal: Required("principal"), id, creator, account, container, object, expires,
+});
 
 convert_non_exhaustive!(Limits::default() <=> v1::identity::Limits { requests, bytes, transfers });
 convert_infallible!(PolicyVersion <=> v1::identity::Version { document, created });

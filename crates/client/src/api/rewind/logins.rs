@@ -2,7 +2,7 @@
 
 use model::{AccessKeyId, AuthoredEntry, Writer, WriterKind};
 
-/// The user of `CAIRN_S3_ACCESS_KEY`. The secret of that key is also this user's login key.
+/// The user of `CAIRN_S3_ACCESS_KEY`. Until release 0.5, the secret of that key was also this user's password.
 const SHARED_SECRET_USER: &str = "default:s3-admin";
 
 /// What a set of revisions shows about that user's logins, and about the key's owner.

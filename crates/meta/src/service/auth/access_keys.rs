@@ -52,6 +52,7 @@ impl Services {
         let id = message.id.parse()?;
         let user = parse_permitted_user(&message.user, restricted_to)?;
         let secret = message.secret.parse()?;
+        self.reject_password(&user, &secret).await?;
         let policy = message.policy;
         let master = self.master_key().await?;
         let secret = master.seal_secret(self.node.seams.random_bytes(), &id, &user, &secret);
@@ -164,6 +165,7 @@ impl Services {
         let id = message.id.parse()?;
         let user = message.user.parse()?;
         let secret = message.secret.parse()?;
+        self.reject_password(&user, &secret).await?;
         let master = self.master_key().await?;
         let secret = master.seal_secret(self.node.seams.random_bytes(), &id, &user, &secret);
         let command = Command::PutAccessKey(PutAccessKey::Secret { id, user, secret });

@@ -193,7 +193,7 @@ impl<'a> AuditedCall<'a> {
             action: rpc.action.name(),
             request: trace.as_ref().map(|trace| trace.as_str()),
             user: self.redeemed_by.as_ref(),
-            key: caller.access_key().map(model::AccessKeyId::as_str),
+            key: self.call.key().map(model::AccessKeyId::as_str),
             subject: origin.session.as_ref().map(|session| session.subject.as_str()),
             source: origin.source,
             account: self.request.account(),
@@ -220,6 +220,7 @@ impl<'a> AuditedCall<'a> {
             LoginRequest => {
                 let (source, protocol) = login_origin(self.call, m);
                 login_user = m.user.parse().ok();
+                event.key = super::users::verified_key(self.call, m);
                 event = Event { user: login_user.as_ref(), source, api: protocol.as_str(), ..event };
             },
             RedeemTokenRequest => if m.console {

@@ -260,17 +260,22 @@ impl<'a> UserCall<'a> {
         let resolved = self.cache.user(self.node, self.claims, session, max_age).await?;
         let user = AuthorizedUser::new(self.call.clone(), resolved, self.node.time() / 1_000_000);
         access_key::check_limits(&user)?;
+        let has_session = user.resolved.caller.session().is_some();
         // Only the base role allows this call, and a session or access key with a policy has less than its base role.
         if self.needs.base_role && user.resolved.caller.is_narrowed() {
-            let holder = if session.is_some() { "session" } else { "access key" };
+            let holder = if has_session { "session" } else { "access key" };
             let reason = format!("the {holder}'s policy does not allow it");
             return Err(denial(rpc.action, reason).into());
         }
         // Below the role operator, the RPCs with an action of IAM manage the user's own access keys.
         let is_operator = self.claims.role.reach() >= Right::Cluster;
         if rpc.action.is_of(Service::Iam) && !is_operator {
-            if session.is_some() {
+            if has_session {
                 return Err(denial(rpc.action, "a session has no access keys").into());
+            }
+            if user.resolved.has_limited_parent && rpc.effect == proto::Effect::Rights {
+                let reason = "an access key with an expiry or limits cannot change access keys";
+                return Err(denial(rpc.action, reason).into());
             }
             user.check_not_denied(rpc.action, self.claims.user.account(), &user.resolved.resource)?;
         }

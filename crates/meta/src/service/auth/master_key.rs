@@ -34,7 +34,7 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    fn sealing_key(&self) -> SealingKey {
+    pub(super) fn sealing_key(&self) -> SealingKey {
         self.node.keys.gateway.sealing_key()
     }
 

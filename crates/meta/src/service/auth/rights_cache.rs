@@ -63,6 +63,8 @@ struct CachedBucket {
 struct SessionParent {
     key: AccessKey,
     user: Arc<ParsedPrincipal>,
+    /// Whether the key has an expiry or limits.
+    is_limited: bool,
 }
 
 /// The rights of a token.
@@ -73,6 +75,8 @@ pub(super) struct ResolvedUser {
     pub(super) limits: Limits,
     /// The limits of the access key that logged in.
     pub(super) key_limits: Limits,
+    /// Whether a key with an expiry or limits has logged in to the console.
+    pub(super) has_limited_parent: bool,
 }
 
 /// A user or IAM role, as the directory had it.
@@ -206,7 +210,10 @@ impl RightsCache {
         let key_limits =
             own_key.as_ref().and_then(|key| principal.identity.key_limits.get(&key.id));
         let parse = |text: &str| self.parsed_policy(&name, text);
+        // The console's login with an access key travels as a user's session, and has the rights of that key.
+        let session = session.filter(|session| session.principal.kind == model::IdentityKind::Role);
         Ok(Some(ResolvedUser {
+            has_limited_parent: parent.as_ref().is_some_and(|parent| parent.is_limited),
             caller: S3Caller::with_requester(
                 &principal,
                 own_key.as_ref().or(parent.as_ref().map(|parent| &parent.key)),
@@ -237,6 +244,7 @@ impl RightsCache {
         if details.denial(now).is_some() || is_newer_than_session {
             return Ok(None);
         }
+        let has_expiry = details.expires.is_some();
         let key = details.key;
         let Some(user) = self.principal(node, &IdentityName::of_user(&key.user))? else {
             return Ok(None);
@@ -244,7 +252,8 @@ impl RightsCache {
         if user.principal.identity.session_generation > session.parent_generation {
             return Ok(None);
         }
-        Ok(Some(SessionParent { key, user: user.principal }))
+        let is_limited = has_expiry || user.principal.identity.key_limits.contains_key(&key.id);
+        Ok(Some(SessionParent { key, user: user.principal, is_limited }))
     }
 
     /// A user or IAM role in the local replica of the directory.

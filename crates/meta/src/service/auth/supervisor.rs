@@ -63,7 +63,7 @@ impl Supervisor for NodeSupervisor {
         let call = request.extensions().get::<Arc<SupervisedCall>>().cloned();
         let call = &call.ok_or_else(|| error_status(denied()))?;
         if call.rpc.effect == Effect::Status {
-            if let Err(error) = self.check_status_call(call, request.extensions_mut()) {
+            if let Err(error) = self.check_status_call(call, request.extensions_mut()).await {
                 self.record_rejection(call, &error).await;
                 return Err(error_status(error));
             }
@@ -116,9 +116,9 @@ impl NodeSupervisor {
         self.limits.admit(&claims.user, None, limit)
     }
 
-    /// Rejects a status call that a policy denies. Such a call must work without a quorum, so the local replica
+    /// Rejects a status call that a policy denies. An operator's call must work without a quorum, so the local replica
     /// decides, whatever its age.
-    fn check_status_call(
+    async fn check_status_call(
         &self,
         call: &Arc<SupervisedCall>,
         extensions: &mut Extensions,
@@ -127,6 +127,9 @@ impl NodeSupervisor {
         // Every client needs the cluster map, so no policy can deny the calls that are open to all users.
         if call.rpc.right == Right::Known {
             return Ok(());
+        }
+        if claims.role.reach() < Right::Cluster {
+            self.cache.confirm(&self.node, self.node.directory(), MAX_AGE).await?;
         }
         let resolved = self.cache.resolve(&self.node, claims, call.origin.session.as_ref())?;
         let Some(resolved) = resolved else {

@@ -34,6 +34,15 @@ pub(super) fn login_origin(call: &SupervisedCall, message: &v1::LoginRequest) ->
     }
 }
 
+/// The access key whose secret a gateway has verified for a login.
+pub(super) fn verified_key<'a>(
+    call: &SupervisedCall,
+    message: &'a v1::LoginRequest,
+) -> Option<&'a str> {
+    let is_named = call.caller == Caller::Daemon && !message.access_key.is_empty();
+    is_named.then_some(message.access_key.as_str())
+}
+
 pub(crate) fn supervised_call<T>(request: &Request<T>) -> Option<Arc<SupervisedCall>> {
     request.extensions().get().cloned()
 }
@@ -71,8 +80,9 @@ impl Services {
         // The key checker tracks attempts by user name. An invalid name, whose length is unbounded, is replaced by the
         // empty string.
         let user_name = name.map(|name| name.to_string()).unwrap_or_default();
-        let is_valid =
-            self.check_key(user_name, &key, key_hash, login_origin(call, &message)).await?;
+        let is_verified = verified_key(call, &message).is_some();
+        let origin = login_origin(call, &message);
+        let is_valid = self.check_key(user_name, &key, key_hash, origin, is_verified).await?;
         let outcome = if is_valid { "ok" } else { "refused" };
         metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
         let (user, _) = record.filter(|_| is_valid).ok_or_else(rejected)?;
@@ -104,17 +114,22 @@ impl Services {
 
     /// Whether `key` matches the `stored` hash of a user's key. A key that a person chose can be guessed, unlike a
     /// generated one, so failed attempts with such keys are throttled.
+    ///
+    /// A secret key that `is_verified` is not compared, but waits for the wrong guesses before it.
     async fn check_key(
         &self,
         name: String,
         key: &UserKey,
         stored: Option<&KeyHash>,
         (source, protocol): LoginOrigin,
+        is_verified: bool,
     ) -> Result<bool, Error> {
         let checker = &self.node.key_checker;
         let logins = &self.node.logins;
         if key.is_generated() {
-            return checker.check(&name, key, stored, ClientKind::Stranger).await;
+            return Ok(
+                is_verified || checker.check(&name, key, stored, ClientKind::Stranger).await?
+            );
         }
         let client = (name, source.map(transport::network));
         let fingerprint = checker.fingerprint(key, stored);
@@ -128,7 +143,7 @@ impl Services {
             error_condition::login_throttled(kind, wait)
         })?;
         let (name, _network) = &client;
-        let is_valid = checker.check(name, key, stored, client_kind).await?;
+        let is_valid = is_verified || checker.check(name, key, stored, client_kind).await?;
         logins.end(&client, fingerprint, is_valid);
         Ok(is_valid)
     }
@@ -152,6 +167,9 @@ impl Services {
             Some(key) => {
                 let key: UserKey = key.parse()?;
                 key.check_new()?;
+                if !message.create {
+                    self.reject_secret_key(&name, &key).await?;
+                }
                 Some(self.hash_key(&name, &key, &message.request_id).await?)
             }
             None => None,

@@ -1,0 +1,101 @@
+//! The console's logins and share links, for gateways.
+
+use crate::{
+    Client, Error,
+    rpc::metadata::{DIRECTORY, call},
+};
+use boxed::boxed;
+use model::{
+    AccessKey, AccessKeyId, IdentityName, Protocol, SecretKey,
+    iam::{ConsoleLogin, ShareLink},
+    level,
+};
+use proto::v1::{self, iam_client::IamClient, users_client::UsersClient};
+use std::net::IpAddr;
+
+/// Sends a call of the service, and awaits the response.
+macro_rules! send {
+    ($client:expr, $effect:ident, $method:ident, $request:expr) => {{
+        let metadata = &$client.inner.metadata;
+        call!(metadata, DIRECTORY, $effect, IamClient::$method, $request, level::ENDED_LOGINS).await
+    }};
+}
+
+#[doc(hidden)]
+impl Client {
+    /// Passes a login with a verified secret key through the limit on failed logins and the audit log.
+    ///
+    /// # Errors
+    /// As [`crate::Users::authenticate_from`].
+    #[boxed]
+    pub async fn admit_console_key(
+        &self,
+        key: &AccessKey,
+        secret: &SecretKey,
+        source: Option<IpAddr>,
+    ) -> Result<(), Error> {
+        let request = v1::LoginRequest {
+            user: key.user.to_string(),
+            key: secret.reveal().to_owned(),
+            source: source.map(|ip| ip.to_string()).unwrap_or_default(),
+            protocol: Protocol::Console.as_str().to_owned(),
+            access_key: key.id.to_string(),
+        };
+        call!(self.inner.metadata, DIRECTORY, Read, UsersClient::login, request).await?;
+        Ok(())
+    }
+
+    /// Records a logout.
+    #[boxed]
+    pub async fn end_login(&self, login: &ConsoleLogin) -> Result<(), Error> {
+        let request_id = self.inner.metadata.request_id();
+        let request = v1::EndLoginRequest { request_id, login: Some(login.clone().into()) };
+        send!(self, Write, end_login, request)?;
+        Ok(())
+    }
+
+    /// Whether a logout has ended a login.
+    #[boxed]
+    pub async fn is_logged_out(&self, login: &ConsoleLogin) -> Result<bool, Error> {
+        let request = v1::ConsoleLogin::from(login.clone());
+        Ok(send!(self, Read, is_logged_out, request)?.is_logged_out)
+    }
+
+    /// Stores a share link, which makes it work.
+    #[boxed]
+    pub async fn put_share_link(&self, link: &ShareLink) -> Result<(), Error> {
+        let request_id = self.inner.metadata.request_id();
+        let request = v1::PutShareLinkRequest { request_id, link: Some(link.clone().into()) };
+        send!(self, Write, put_share_link, request)?;
+        Ok(())
+    }
+
+    /// Ends a share link, if it exists.
+    #[boxed]
+    pub async fn delete_share_link(
+        &self,
+        principal: &IdentityName,
+        id: &AccessKeyId,
+    ) -> Result<(), Error> {
+        let request = v1::DeleteShareLinkRequest {
+            request_id: self.inner.metadata.request_id(),
+            principal: Some(principal.clone().into()),
+            id: id.to_string(),
+        };
+        send!(self, Write, delete_share_link, request)?;
+        Ok(())
+    }
+
+    /// The share links of a user or IAM role, or the one with an ID. They may have expired.
+    #[boxed]
+    pub async fn share_links(
+        &self,
+        principal: &IdentityName,
+        id: Option<&str>,
+    ) -> Result<Vec<ShareLink>, Error> {
+        let principal = Some(principal.clone().into());
+        let request = v1::ListShareLinksRequest { principal, id: id.map(str::to_owned) };
+        let links = send!(self, Read, list_share_links, request)?.links;
+        Ok(links.into_iter().map(ShareLink::try_from).collect::<Result<_, _>>()?)
+    }
+}
