@@ -8,7 +8,7 @@ pub use remote::{RemoteConfig, ReplicationTuning};
 
 use crate::http::{outbound::OutboundNetwork, tls::TlsCertificate};
 use audit::AuditLog;
-use client::{AccountName, UserKey, UserName};
+use client::{AccessKeyId, AccountName, SecretKey, UserName};
 use model::Limits;
 use parking_lot::Mutex;
 use s3::{
@@ -62,15 +62,19 @@ pub struct Config {
     pub operator_pair: Option<Arc<Mutex<OperatorPair>>>,
 }
 
+/// The user of the access key in a daemon's variables.
+pub const DECLARED_USER: &str = "default:s3-admin";
+
+/// The property of the system account that has the ID of that key. No other access key logs in to the console.
+pub const CONSOLE_KEY_PROPERTY: &str = "console-key";
+
 /// A key pair of the daemon's own settings, whose holder enters the console as an operator.
 #[derive(Debug, Clone)]
 pub struct OperatorPair {
     /// The access key ID.
-    pub access_key: String,
-    /// The secret key, which is also the login key of `user`.
-    pub secret: UserKey,
-    /// The user who has the access key.
-    pub user: UserName,
+    pub access_key: AccessKeyId,
+    /// The secret key.
+    pub secret: SecretKey,
     /// The user whose session begins.
     pub operator: UserName,
 }

@@ -42,8 +42,9 @@ pub use crate::http::{
 };
 pub use ::s3::access::CidrRange;
 pub use config::{
-    CdnConfig, Config, ConsoleConfig, OidcConfig, OperatorPair, RateLimits, RemoteConfig,
-    ReplicationTuning, S3Config, SingleSignOnConfig, VaultConfig, WebhookConfig,
+    CONSOLE_KEY_PROPERTY, CdnConfig, Config, ConsoleConfig, DECLARED_USER, OidcConfig,
+    OperatorPair, RateLimits, RemoteConfig, ReplicationTuning, S3Config, SingleSignOnConfig,
+    VaultConfig, WebhookConfig,
 };
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};

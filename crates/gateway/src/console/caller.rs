@@ -1,8 +1,9 @@
-//! The logged-in user: a user with a password, or the session of an IAM role after a single sign-on.
+//! The logged-in user: a user with a password or with the declared access key, or the session of an IAM role after a
+//! single sign-on.
 
-use crate::objects::{error::Error, gateway::Gateway};
+use crate::objects::{error::Error, gateway::Gateway, shared::access_key::CachedAccessKey};
 use client::{Role, UserName};
-use model::{IdentityName, Session};
+use model::{IdentityKind, IdentityName, Session};
 use s3::access::S3Caller;
 
 /// The sender of a request.
@@ -12,14 +13,16 @@ pub struct ConsoleUser {
     pub name: UserName,
     /// The base role.
     pub role: Role,
-    /// The user's credential generation; 0 for a session.
+    /// The user's credential generation; 0 for an IAM role.
     pub revision: u64,
-    /// The caller with its policies.
+    /// The session of the IAM role, or the one that ties the login to its access key; `None` after a password.
+    pub session: Option<Session>,
+    /// The caller with its policies. It has a session only after a single sign-on.
     pub caller: S3Caller,
 }
 
 impl ConsoleUser {
-    /// Looks up the rights of a verified login. `None` if the login has ended.
+    /// Looks up the rights of a verified login. `None` if its user, role or key was revoked.
     pub async fn identify(
         gateway: &Gateway,
         name: &UserName,
@@ -27,44 +30,68 @@ impl ConsoleUser {
         session: Option<&Session>,
     ) -> Result<Option<Self>, Error> {
         let (caller, revision) = match session {
-            Some(session) => (gateway.identify_session(session).await?, 0),
-            None => {
-                let name = IdentityName::of_user(name);
-                let user = match gateway.principal(&name).await? {
-                    Some(user) if user.credential_generation >= revision => Some(user),
-                    // The login may be newer than the cached user.
-                    _ => Box::pin(gateway.principal_uncached(&name)).await?,
-                };
-                let user = user.filter(|user| {
-                    user.credential_generation == revision && user.identity.suspension.is_none()
-                });
-                (user.map(|user| gateway.set_sender(S3Caller::logged_in(&user), user)), revision)
+            Some(session) if session.principal.kind == IdentityKind::Role => {
+                (gateway.identify_session(session).await?, 0)
             }
+            _ => (identify_user(gateway, name, revision, session).await?, revision),
         };
         Ok(caller.and_then(|caller| {
-            Some(Self { name: name.clone(), role: caller.signer()?.role, revision, caller })
+            let role = caller.signer()?.role;
+            Some(Self { name: name.clone(), role, revision, session: session.cloned(), caller })
         }))
     }
 
-    /// Looks up the operator for a login of the configured key pair. `revision` is the later credential generation of
-    /// the pair's user and the operator, so a change of either ends the login.
-    pub async fn identify_pair(gateway: &Gateway, revision: u64) -> Result<Option<Self>, Error> {
-        let Some(pair) = &gateway.config.operator_pair else { return Ok(None) };
-        let pair = pair.lock().clone();
-        let user = gateway.principal_uncached(&IdentityName::of_user(&pair.user)).await?;
-        let operator = gateway.principal_uncached(&IdentityName::of_user(&pair.operator)).await?;
-        let Some((user, operator)) = user.zip(operator) else { return Ok(None) };
-        let latest = user.credential_generation.max(operator.credential_generation);
-        if latest != revision || user.identity.suspension.is_some() {
-            return Ok(None);
-        }
-        Self::identify(gateway, &pair.operator, operator.credential_generation, None).await
+    /// The user or IAM role whose rights the login has.
+    pub fn principal(&self) -> IdentityName {
+        principal_of(&self.name, self.session.as_ref())
     }
 
-    /// The caller with its present policies; fails once the login has ended. Requests that handle many files call this
-    /// for each.
+    /// The caller with its present policies; fails after a revocation. Requests that handle many files call this for
+    /// each.
     pub async fn current(&self, gateway: &Gateway) -> Result<S3Caller, Error> {
-        let user = Self::identify(gateway, &self.name, self.revision, self.caller.session());
+        let user = Self::identify(gateway, &self.name, self.revision, self.session.as_ref());
         Ok(Box::pin(user).await?.ok_or(Error::Denied)?.caller)
     }
+}
+
+/// The user or IAM role whose rights a login has.
+pub fn principal_of(name: &UserName, session: Option<&Session>) -> IdentityName {
+    session.map_or_else(|| IdentityName::of_user(name), |session| session.principal.clone())
+}
+
+async fn identify_user(
+    gateway: &Gateway,
+    name: &UserName,
+    revision: u64,
+    key_login: Option<&Session>,
+) -> Result<Option<S3Caller>, Error> {
+    let identity = IdentityName::of_user(name);
+    let user = match gateway.principal(&identity).await? {
+        Some(user) if user.credential_generation >= revision => Some(user),
+        // The login may be newer than the cached user.
+        _ => Box::pin(gateway.principal_uncached(&identity)).await?,
+    };
+    let user = user.filter(|user| {
+        user.credential_generation == revision && user.identity.suspension.is_none()
+    });
+    let Some(user) = user else { return Ok(None) };
+    let Some(session) = key_login else {
+        return Ok(Some(gateway.set_sender(S3Caller::logged_in(&user), user)));
+    };
+    let caller = Box::pin(gateway.identify_key_login(session)).await?;
+    if user.base_role != Role::Operator {
+        return Ok(caller);
+    }
+    let Some(id) = &session.parent_key else { return Ok(None) };
+    let operator = gateway.access_key(id).await?.and_then(|key| operator_of(gateway, &key));
+    Ok(caller.filter(|_| operator.as_ref() == Some(name)))
+}
+
+/// The operator as whom a key enters the console, with `console_key_is_operator`. The secret must be the configured one,
+/// and an operator could lift any restriction of the key.
+pub fn operator_of(gateway: &Gateway, key: &CachedAccessKey) -> Option<UserName> {
+    let pair = gateway.config.operator_pair.as_ref()?.lock().clone();
+    let is_pair = key.details.key.id == pair.access_key && key.has_secret(&pair.secret);
+    let is_restricted = key.details.key.policy.is_some() || key.details.expires.is_some();
+    (is_pair && !is_restricted).then_some(pair.operator)
 }

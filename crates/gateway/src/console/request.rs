@@ -14,7 +14,7 @@ use crate::{
     },
 };
 use audit::{Event, Outcome};
-use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, ObjectName, UserName};
+use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, ObjectName};
 use http::{HeaderMap, Uri};
 use model::{Action, ClusterFeatures, DEFAULT_ACCOUNT, Right};
 use s3::{
@@ -38,13 +38,13 @@ const REPORT_ACTIONS: [Action; 2] = [Action::CairnGetStatus, Action::CairnGetUpk
 pub struct ConsoleState {
     /// The cached cluster report.
     pub(super) health_cache: Arc<HealthCache>,
-    /// Each operator's credential generation, and when the metadata last confirmed it.
-    pub(super) operators: Arc<Cache<UserName, u64>>,
+    /// The logins of operators that the metadata has confirmed recently.
+    pub(super) operators: Arc<Cache<model::Hash, ()>>,
 }
 
 impl Default for ConsoleState {
     fn default() -> Self {
-        let charge = |name: &UserName, _: &u64| (AccountTag::default(), name.to_string().len());
+        let charge = |_: &model::Hash, _: &()| (AccountTag::default(), 0);
         let operators = Cache::new("console_operators", 1 << 20, OUTAGE_GRACE, charge);
         Self { health_cache: Arc::default(), operators: Arc::new(operators) }
     }
@@ -172,7 +172,7 @@ impl UserRequest {
             expires: now + TOKEN_SECONDS,
             access_key: None,
         };
-        let (tokens, session) = (&request.settings.keys.tokens, user.caller.session().cloned());
+        let (tokens, session) = (&request.settings.keys.tokens, user.session.clone());
         let token = match features.level >= model::level::IAM || session.is_some() {
             true => tokens.mint_delegated(
                 &claims,

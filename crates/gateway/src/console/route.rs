@@ -56,6 +56,7 @@ routes! {
     POST "object" User object::change,
     GET "share" User share::show,
     POST "share" User share::sign,
+    POST "end-link" User share::links::end,
     GET "delete" User delete::ask,
     POST "delete" User delete::delete,
     GET "settings" User settings::show,

@@ -78,7 +78,7 @@ async fn respond(
             (Ok(reply), None)
         }
         Ok(AdmissionResult::User(route, user)) => {
-            let mut user_request = UserRequest::new(request, body, user);
+            let mut user_request = UserRequest::new(request, body, *user);
             let outcome = match route {
                 Route::Open(handler) => handler(&user_request).await,
                 Route::User(handler) => handler(&user_request).await,
@@ -174,7 +174,7 @@ fn log_failure(failure: &ConsoleError) {
 
 enum AdmissionResult {
     Handled(Reply),
-    User(Route, ConsoleUser),
+    User(Route, Box<ConsoleUser>),
 }
 
 /// Parses the parameters and checks the session. Responds directly if the route needs no session, or if the request

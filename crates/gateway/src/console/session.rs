@@ -1,10 +1,10 @@
 //! Sessions. The cookie is a signed token with the version of the user's credentials (`revision`). Any gateway can
-//! verify it, none stores it, and a new key or role invalidates it. After a single sign-on, the token holds the session
-//! of an IAM role.
+//! verify it, and a new password or role invalidates it. After a single sign-on or a login with an access key, the token
+//! holds a session that ends with the IAM role or the key. Only logouts are stored.
 
 use crate::{
     console::{
-        caller::ConsoleUser,
+        caller::{ConsoleUser, principal_of},
         failure::{ConsoleError, Result},
         reply::{self, HandlerResult},
         request::ConsoleRequest,
@@ -14,12 +14,13 @@ use crate::{
 use audit::Event;
 use client::{Role, User};
 use http::{Response, header};
-use model::{Protocol, Session};
-use std::time::Duration;
+use model::{Protocol, Session, iam::ConsoleLogin};
+use std::{net::IpAddr, time::Duration};
 use tokio::time::timeout;
 use transport::{Body, Claims, Delegation};
 
-const SESSION_SECONDS: u64 = 12 * 3600;
+/// The lifetime of a login with a password or an access key.
+pub const SESSION_SECONDS: u64 = 12 * 3600;
 
 /// Browsers drop a cookie of more than 4,096 bytes, including its name.
 const MAX_TOKEN_BYTES: usize = 4000;
@@ -30,12 +31,19 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The sender of a request.
 pub enum SessionState {
-    /// The request has no valid cookie.
+    /// The request has no valid cookie, or its user has logged out.
     Anonymous,
-    /// The user was deleted, or has a new key or role; or the role's sessions were revoked.
+    /// The user, the access key or the IAM role was changed or revoked.
     Outdated,
     /// A logged-in user.
-    Valid(ConsoleUser),
+    Valid(Box<ConsoleUser>),
+}
+
+/// The content of a valid cookie.
+struct Cookie {
+    claims: Claims,
+    session: Option<Session>,
+    login: ConsoleLogin,
 }
 
 /// Runs a call that needs the cluster partition, with a timeout.
@@ -45,44 +53,39 @@ pub async fn with_timeout<T>(work: impl Future<Output = Result<T>>) -> Result<T>
 
 /// Identifies the sender of a request by its session cookie.
 pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
-    let Some((claims, delegation)) = claims(request)? else { return Ok(SessionState::Anonymous) };
-    let (gateway, session) = (&request.gateway, delegation.and_then(|login| login.session));
-    let found = with_timeout(async {
-        gateway.check_s3_level().await?;
-        let user = if is_of_pair(&claims) {
-            Box::pin(ConsoleUser::identify_pair(gateway, claims.revision)).await?
-        } else {
-            Box::pin(ConsoleUser::identify(
-                gateway,
-                &claims.user,
-                claims.revision,
-                session.as_ref(),
-            ))
-            .await?
-        };
-        // The request is decided by the feature level, which travels with the map.
-        gateway.map().await?;
-        Ok(user)
-    });
-    let Some(user) = found.await? else {
-        request
-            .deny(Event { user: Some(&claims.user), ..Event::default() }, "the login was revoked");
-        // An old cookie must not remove the entry of a newer login.
-        if request.state.operators.get(&claims.user) == Some(claims.revision) {
-            request.state.operators.remove(&claims.user);
+    let Some(cookie) = cookie(request)? else { return Ok(SessionState::Anonymous) };
+    let state = with_timeout(Box::pin(look_up(request, &cookie))).await?;
+    match &state {
+        SessionState::Valid(user) if user.role == Role::Operator => {
+            request.state.operators.insert(cookie.login.id, ());
         }
-        return Ok(SessionState::Outdated);
-    };
-    if user.role == Role::Operator {
-        request.state.operators.insert(claims.user, claims.revision);
+        SessionState::Valid(_) => {}
+        SessionState::Anonymous | SessionState::Outdated => {
+            let event = Event { user: Some(&cookie.claims.user), ..Event::default() };
+            request.deny(event, "the login was revoked");
+            request.state.operators.remove(&cookie.login.id);
+        }
     }
-    Ok(SessionState::Valid(user))
+    Ok(state)
+}
+
+async fn look_up(request: &ConsoleRequest, cookie: &Cookie) -> Result<SessionState> {
+    let Cookie { claims, session, login } = cookie;
+    let gateway = &request.gateway;
+    gateway.check_s3_level().await?;
+    // Not cached, so that a logout holds at every gateway at once.
+    if gateway.records_logouts().await? && request.gateway_client().is_logged_out(login).await? {
+        return Ok(SessionState::Anonymous);
+    }
+    let user = ConsoleUser::identify(gateway, &claims.user, claims.revision, session.as_ref());
+    let user = Box::pin(user).await?.map(Box::new);
+    Ok(user.map_or(SessionState::Outdated, SessionState::Valid))
 }
 
 /// Whether the cookie belongs to an operator whom the metadata confirmed recently.
 pub fn is_recent_operator(request: &ConsoleRequest) -> bool {
-    let Ok(Some((claims, _))) = claims(request) else { return false };
-    request.state.operators.get(&claims.user) == Some(claims.revision)
+    let Ok(Some(cookie)) = cookie(request) else { return false };
+    request.state.operators.get(&cookie.login.id).is_some()
 }
 
 /// The names and values of the request's cookies.
@@ -92,20 +95,33 @@ pub fn cookies(request: &ConsoleRequest) -> impl Iterator<Item = (&str, &str)> {
     pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='))
 }
 
-/// Returns the claims of the valid session cookie. Cookies of other clusters on this host fail the signature check.
-fn claims(request: &ConsoleRequest) -> Result<Option<(Claims, Option<Delegation>)>> {
-    let now = request.gateway.env.now_seconds();
+/// Returns the valid session cookie. Cookies of other clusters on this host fail the signature check.
+fn cookie(request: &ConsoleRequest) -> Result<Option<Cookie>> {
     let cairn_cookies = cookies(request).filter(|(name, _)| name.starts_with("cairn-"));
-    let mut valid = cairn_cookies
-        .filter_map(|(_, token)| request.settings.keys.console.verify_delegated(token, now))
-        .filter(|(claims, _)| !claims.outlasts(now, SESSION_SECONDS));
+    let mut valid = cairn_cookies.filter_map(|(_, token)| verify(request, token));
     // A page on another port cannot replace the cookie, but it can add another user's cookie.
     let message = "the browser sent two sessions, so another site on this host has planted one: delete \
      this host's cookies";
     match (valid.next(), valid.next()) {
         (_, Some(_)) => Err(request.deny(Event::default(), message)),
-        (claims, None) => Ok(claims),
+        (cookie, None) => Ok(cookie),
     }
+}
+
+fn verify(request: &ConsoleRequest, token: &str) -> Option<Cookie> {
+    let now = request.gateway.env.now_seconds();
+    let (claims, delegation) = request.settings.keys.console.verify_delegated(token, now)?;
+    if claims.outlasts(now, SESSION_SECONDS) {
+        return None;
+    }
+    let session = delegation.and_then(|delegation| delegation.session);
+    let login = ConsoleLogin {
+        principal: principal_of(&claims.user, session.as_ref()),
+        // A token is hexadecimal, and valid in either case.
+        id: model::Hash(blake3::hash(token.to_ascii_lowercase().as_bytes()).into()),
+        expires: claims.expires,
+    };
+    Some(Cookie { claims, session, login })
 }
 
 /// Sets a session cookie, and redirects to a page.
@@ -118,67 +134,79 @@ pub async fn begin(request: &ConsoleRequest, user: User, link: &str) -> HandlerR
         revision: user.revision,
         access_key: None,
     };
-    set_cookie(request, &request.settings.keys.console.mint(&claims), SESSION_SECONDS, link)
-        .await
-        .map(Into::into)
+    issue_cookie(request, &claims, None, link).await.map(Into::into)
 }
 
-/// Begins an operator's session for the `user` of the configured key pair.
-pub async fn begin_with_pair(
-    request: &ConsoleRequest,
-    user: User,
-    operator: &User,
-) -> HandlerResult {
-    let revision = user.revision.max(operator.revision);
-    begin(request, User { role: Role::Operator, revision, ..user }, "./").await
-}
-
-/// A user of an account cannot be an operator, so only [`begin_with_pair`] signs such claims.
-fn is_of_pair(claims: &Claims) -> bool {
-    claims.role == Role::Operator && claims.user.account().is_some()
-}
-
-/// Sets the cookie of a role's session, and redirects to the first page.
-pub async fn begin_with_role(
+/// Sets the cookie of a session, and redirects to the first page. `revision` is the credential generation of the
+/// session's user; an IAM role has none.
+pub async fn begin_with_session(
     request: &ConsoleRequest,
     session: &Session,
+    revision: u64,
 ) -> Result<Response<Body>> {
-    // The rights are looked up at each request. `revision` only tells two logins of one name apart.
-    let Session { expires, issued, .. } = *session;
+    // The rights are looked up at each request.
     let claims = Claims {
         user: session.user_name(),
         role: Role::Member,
-        expires,
-        revision: issued,
+        expires: session.expires,
+        revision,
         access_key: None,
     };
-    let session = Some(session.clone());
+    issue_cookie(request, &claims, Some(session.clone()), "./").await
+}
+
+async fn issue_cookie(
+    request: &ConsoleRequest,
+    claims: &Claims,
+    session: Option<Session>,
+    link: &str,
+) -> Result<Response<Body>> {
+    let env = &request.gateway.env;
+    // Two logins within a second need different cookies. No reader of a cookie uses the address, so it is the salt.
+    let salt = IpAddr::from(env.random_bytes::<16>());
     let login = Delegation {
         protocol: Protocol::Console,
-        source: None,
+        source: Some(salt),
         hides_source: false,
         secure: false,
         tls_version: None,
         session,
     };
-    let token = request.settings.keys.console.mint_delegated(&claims, &login);
+    let token = request.settings.keys.console.mint_delegated(claims, &login);
     if token.len() > MAX_TOKEN_BYTES {
         let message = "the claims that the role's policies name do not fit into a cookie";
         return Err(ConsoleError::invalid(message));
     }
-    set_cookie(request, &token, expires - issued, "./").await
+    set_cookie(request, &token, claims.expires.saturating_sub(env.now_seconds()), link).await
 }
 
-/// Clears the session cookie.
+/// Ends the session, and clears its cookie. If only the latter succeeds, the login page says so.
 pub async fn end(request: &ConsoleRequest) -> HandlerResult {
-    if let Ok(Some((claims, _))) = claims(request) {
-        request.gateway.audit(Event {
-            action: "cairn:Logout",
-            user: Some(&claims.user),
-            ..Event::default()
-        });
+    let mut link = "login";
+    if let Ok(Some(Cookie { claims, login, .. })) = cookie(request) {
+        request.state.operators.remove(&login.id);
+        let mut event =
+            Event { action: "cairn:Logout", user: Some(&claims.user), ..Event::default() };
+        if !matches!(with_timeout(Box::pin(record_logout(request, &login))).await, Ok(true)) {
+            event.outcome = audit::Outcome::Failed;
+            link = "login?unrecorded";
+        }
+        request.gateway.audit(event);
     }
-    set_cookie(request, "", 0, "login").await.map(Into::into)
+    set_cookie(request, "", 0, link).await.map(Into::into)
+}
+
+/// Returns false if the cluster's feature level is too low.
+async fn record_logout(request: &ConsoleRequest, login: &ConsoleLogin) -> Result<bool> {
+    if !request.gateway.records_logouts().await? {
+        return Ok(false);
+    }
+    // The logout counts even if the browser does not wait for it. A repeated one adds nothing to the log.
+    let client = request.gateway_client().without_caller();
+    if !client.is_logged_out(login).await? {
+        client.end_login(login).await?;
+    }
+    Ok(true)
 }
 
 async fn set_cookie(

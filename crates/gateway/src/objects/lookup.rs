@@ -219,10 +219,19 @@ impl Gateway {
         if let Some(value) = self.caches.access_keys.get(id) {
             return Ok(Some(value));
         }
+        Box::pin(self.access_key_uncached(id)).await
+    }
+
+    /// Looks up an access key and its secret, bypassing the cache.
+    pub(crate) async fn access_key_uncached(
+        &self,
+        id: &AccessKeyId,
+    ) -> Result<Option<Arc<CachedAccessKey>>, Error> {
         let master = self.master_key().await?;
         let start = self.caches.access_keys.begin().earlier_by(self.lookup_age);
         let value = Box::pin(self.client.access_keys().open_details(id, master)).await?;
-        let value = value.map(|(details, secret)| Arc::new(CachedAccessKey::new(details, secret)));
+        let value =
+            value.map(|(details, secret)| Arc::new(CachedAccessKey::new(details, secret, master)));
         self.caches.access_keys.update(start, id.clone(), value.clone());
         match &value {
             Some(key) => self.caches.key_users.insert(id.clone(), key.identity.clone()),
@@ -276,6 +285,25 @@ impl Gateway {
         let source = self.scope.as_ref().map(|scope| scope.source);
         let protocol = self.scope.as_ref().map_or(Protocol::Swift, |scope| scope.protocol);
         self.client.users().authenticate_from(user, key, source, protocol).await
+    }
+
+    /// Like `authenticate`, for the console's login with an access key, whose secret was verified.
+    pub(crate) async fn admit_console_key(
+        &self,
+        key: &model::AccessKey,
+        secret: &model::SecretKey,
+    ) -> Result<(), ClientError> {
+        let source = self.scope.as_ref().map(|scope| scope.source);
+        self.client.admit_console_key(key, secret, source).await
+    }
+
+    /// Whether the cluster records logouts and share links. Only a yes is cached, because an upgrade takes effect at once.
+    pub(crate) async fn records_logouts(&self) -> Result<bool, Error> {
+        let cluster = self.client.cluster();
+        if cluster.cached_features().level >= model::level::ENDED_LOGINS {
+            return Ok(true);
+        }
+        Ok(Box::pin(cluster.features()).await?.level >= model::level::ENDED_LOGINS)
     }
 
     /// Evicts a changed account from the cache.

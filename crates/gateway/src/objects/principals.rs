@@ -127,7 +127,29 @@ impl Gateway {
         &self,
         session: &Session,
     ) -> Result<Option<S3Caller>, Error> {
+        self.identify_holder(session, Some(session)).await
+    }
+
+    /// Like `identify_session`, for the console's login with an access key. The sender is that key, not a session.
+    pub(crate) async fn identify_key_login(
+        &self,
+        session: &Session,
+    ) -> Result<Option<S3Caller>, Error> {
+        self.identify_holder(session, None).await
+    }
+
+    /// `of_caller` is the session that policies and the audit log see.
+    async fn identify_holder(
+        &self,
+        session: &Session,
+        of_caller: Option<&Session>,
+    ) -> Result<Option<S3Caller>, Error> {
         if session.is_expired(self.env.now_seconds()) {
+            return Ok(None);
+        }
+        if let Some(id) = session.share_link()
+            && self.client.share_links(&session.principal, Some(id)).await?.is_empty()
+        {
             return Ok(None);
         }
         let is_valid = |principal: &Arc<ParsedPrincipal>| principal.has_session(session);
@@ -139,12 +161,19 @@ impl Gateway {
         }
         let Some(principal) = principal else { return Ok(None) };
         let Some(id) = &session.parent_key else {
-            return self.set_signer(principal, None, Some(session), None).map(Some);
+            return self.set_signer(principal, None, of_caller, None).map(Some);
         };
-        // A later key with the same id does not revive the sessions of a deleted one.
-        let is_parent =
-            |key: &Arc<CachedAccessKey>| key.details.key.created / 1_000_000 <= session.issued;
-        let Some(key) = self.access_key(id).await?.filter(is_parent) else { return Ok(None) };
+        // Neither a new secret nor a later key with the same id keeps the sessions of the former one.
+        let is_parent = |key: &Arc<CachedAccessKey>| {
+            key.details.key.created / 1_000_000 <= session.issued
+                && session.parent_secret().is_none_or(|secret| secret == key.fingerprint)
+        };
+        let mut key = self.caches.access_keys.get(id).filter(is_parent);
+        if key.is_none() {
+            // The session may be newer than the cached key.
+            key = Box::pin(self.access_key_uncached(id)).await?.filter(is_parent);
+        }
+        let Some(key) = key else { return Ok(None) };
         let Some(user) = self.user_of_key(&key).await? else { return Ok(None) };
         // The cached user may be older than the session.
         if user.identity.session_generation > session.parent_generation {
@@ -152,7 +181,7 @@ impl Gateway {
         }
         self.key_uses.note(&key.details, self.env.now_seconds());
         let requester = (session.principal.kind == IdentityKind::Role).then_some(user);
-        self.set_signer(principal, Some(&key.details.key), Some(session), requester).map(Some)
+        self.set_signer(principal, Some(&key.details.key), of_caller, requester).map(Some)
     }
 
     /// Attributes this request's audit lines, limits and memory to a caller, unless it has a sender already.

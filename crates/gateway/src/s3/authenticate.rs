@@ -95,7 +95,7 @@ pub async fn verify(
             }
             false => (
                 Code::InvalidToken,
-                "The session was revoked, its user or account was suspended, or the key that requested it is disabled or has expired.",
+                "The session was revoked or the link was ended, its user or account was suspended, or the key that requested it was changed, is disabled or has expired.",
                 "the session was revoked",
             ),
         };

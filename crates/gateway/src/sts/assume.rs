@@ -1,7 +1,11 @@
 //! Starts sessions. All look-ups bypass the caches, because a session outlives them by hours.
 
 use crate::{
-    objects::{cluster_access::ClusterAccess, gateway::Gateway, shared::oidc::OidcProvider},
+    objects::{
+        cluster_access::ClusterAccess,
+        gateway::Gateway,
+        shared::{access_key::CachedAccessKey, oidc::OidcProvider},
+    },
     s3::error::{Result, S3Error},
 };
 use model::{IdentityKind, IdentityName, Session};
@@ -84,14 +88,7 @@ impl SessionRequest {
             return Err(self.deny(suspension.reason()));
         }
         let session = self.session(&principal, key.details.key.user.to_string(), context.now)?;
-        Ok(Session {
-            expires: session.expires.min(key.details.expires.unwrap_or(u64::MAX)),
-            parent_key: Some(id.clone()),
-            parent_generation: user.identity.session_generation,
-            // A session that seems older than its key is invalid.
-            issued: context.now.max(s3::time::seconds(key.details.key.created)),
-            ..session
-        })
+        Ok(with_parent(session, &key, &user))
     }
 
     /// Starts a session of `role` for the holder of a token. Also returns the audience that was accepted.
@@ -189,6 +186,24 @@ impl SessionRequest {
         self.denial = Some(reason.to_owned());
         Code::AccessDenied.because(HIDDEN_CAUSE).into()
     }
+}
+
+/// Makes a session end with the access key of `user` that has requested it.
+pub fn with_parent(mut session: Session, key: &CachedAccessKey, user: &ParsedPrincipal) -> Session {
+    session.expires = session.expires.min(key.details.expires.unwrap_or(u64::MAX));
+    session.parent_key = Some(key.details.key.id.clone());
+    session.parent_generation = user.identity.session_generation;
+    // A session that seems older than its key is invalid.
+    session.issued = session.issued.max(s3::time::seconds(key.details.key.created));
+    session.set_parent_secret(&key.fingerprint);
+    session
+}
+
+/// A session that the console starts with the rights of a user.
+pub fn console_session(user: &ParsedPrincipal, now: u64, seconds: u64) -> Result<Session> {
+    let request = SessionRequest { name: "console".to_owned(), ..SessionRequest::default() };
+    let session = request.session(user, user.identity.name.to_string(), now)?;
+    Ok(Session { expires: now + seconds, ..session })
 }
 
 /// Creates credentials with which S3 clients use a session.

@@ -9,6 +9,7 @@ use crate::{
         links::link,
         markup::{Markup, name, prose},
         navigation::Section,
+        pages::share,
         reply::{self, HandlerResult},
         request::UserRequest,
     },
@@ -31,6 +32,7 @@ const PAGE_SIZE: u32 = 200;
 struct AccessPage {
     /// The user's access keys; `None` after a single sign-on.
     keys: Option<Markup>,
+    links: Markup,
     has_iam: bool,
     /// All users; `None` unless the viewer is an operator.
     users: Option<Vec<UserRow>>,
@@ -127,6 +129,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     };
     let mut access = AccessPage {
         keys,
+        links: share::links::render(request, &request.user.name).await?,
         has_iam: request.has_iam_level()
             && (request.may(Right::Cluster) || request.user.caller.has_policies()),
         users: None,
@@ -172,7 +175,7 @@ pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<M
 }
 
 /// Creates an access key.
-pub async fn create_access_key(
+async fn create_access_key(
     request: &UserRequest,
     user: &UserName,
 ) -> Result<(AccessKeyId, SecretKey)> {

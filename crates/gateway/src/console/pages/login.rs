@@ -1,20 +1,27 @@
-//! Logging in with a single-use login URL, or with a name and password.
+//! Logging in with a single-use login URL, with a name and password, or with the declared access key.
 
-use crate::console::{
-    failure::{self, ConsoleError},
-    links::link,
-    navigation::Section,
-    reply::{self, HandlerResult},
-    request::{ConsoleRequest, UserRequest},
-    session::{self, with_timeout},
+use crate::{
+    config::{CONSOLE_KEY_PROPERTY, DECLARED_USER},
+    console::{
+        caller::operator_of,
+        failure::{self, ConsoleError},
+        links::link,
+        navigation::Section,
+        reply::{self, HandlerResult},
+        request::{ConsoleRequest, UserRequest},
+        session::{self, SESSION_SECONDS, with_timeout},
+    },
+    objects::shared::access_key::CachedAccessKey,
+    sts::assume,
 };
 use askama::Template;
 use audit::Event;
-use client::{Error, ErrorKind, Role, User, UserKey, UserName};
+use client::{Error, ErrorKind, Role, SYSTEM_ACCOUNT, SecretKey, User, UserKey, UserName};
 use http::{StatusCode, Uri};
 use model::IdentityName;
 use percent_encoding::percent_decode_str;
-use std::net::IpAddr;
+use s3::access::ParsedPrincipal;
+use std::{net::IpAddr, sync::Arc};
 
 #[derive(Template)]
 #[template(path = "login.html")]
@@ -36,9 +43,17 @@ pub async fn home(request: &UserRequest) -> HandlerResult {
 
 /// Renders the login form.
 pub async fn show(request: &ConsoleRequest) -> HandlerResult {
-    let outdated = "Your session has ended because your password or role was changed or revoked, or your user \
-     was deleted or suspended. Log in again, or ask an operator for your current password.";
-    form(request, if request.query.has("outdated") { outdated } else { "" })
+    let message = if request.query.has("outdated") {
+        "Your session has ended because your password, access key or role was changed or revoked, or your user \
+         was deleted or suspended. Log in again, or ask an operator for your current password."
+    } else if request.query.has("unrecorded") {
+        "This browser is logged out, but the store could not record that: it is unavailable, or its upgrade is \
+         not finished. A copy of the session's cookie works until it expires, or until an operator revokes your \
+         sessions."
+    } else {
+        ""
+    };
+    form(request, message)
 }
 
 /// Renders the form below a message that is about none of its fields. No provider is contacted.
@@ -68,28 +83,39 @@ const NOT_ACCEPTED: &str = "No user has this name and password. Enter the name a
      an account. The secret key of an S3 access key is not a password: enter the password of the key's user, or \
      run `cairn console` on the server for a login link.";
 
-/// Checks the user name and password. The metadata nodes rate-limit failed attempts.
+/// Who has typed a valid name and secret.
+enum Holder {
+    Password(User),
+    AccessKey(Arc<CachedAccessKey>),
+}
+
+/// Checks the user name and password, or the declared key pair. The metadata nodes rate-limit failed attempts.
 pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
     let refuse = |error| form(request, "").map(|page| page.with_refusal(error));
     let wrong_credentials = || refuse(ConsoleError::invalid(NOT_ACCEPTED).at("key"));
-    let (name, key) = (request.text("user").trim(), request.text("key").trim());
-    let (Ok(name), Ok(key)) = (name.parse::<UserName>(), key.parse::<UserKey>()) else {
-        return wrong_credentials();
-    };
-    let user = with_timeout(async {
-        let name = Box::pin(user_of_access_key(request, &name)).await.unwrap_or(name);
-        match Box::pin(request.gateway.authenticate(&name, &key)).await {
+    let holder = with_timeout(async {
+        let gateway = &request.gateway;
+        let result = if let Some((key, secret)) = Box::pin(declared_key(request)).await? {
+            let admitted = gateway.admit_console_key(&key.details.key, &secret).await;
+            admitted.map(|()| Holder::AccessKey(key))
+        } else {
+            let name = request.text("user").trim().parse::<UserName>();
+            let password = request.text("key").trim().parse::<UserKey>();
+            let (Ok(name), Ok(password)) = (name, password) else {
+                return Err(ConsoleError::new(ErrorKind::Denied, NOT_ACCEPTED));
+            };
+            let name = Box::pin(user_of_access_key(request, &name)).await.unwrap_or(name);
+            Box::pin(gateway.authenticate(&name, &password)).await.map(Holder::Password)
+        };
+        match result {
             Err(error) if !error.is_suspended() => Err(error.into()),
             result => Ok(result),
         }
     });
-    match user.await {
-        Ok(Ok(user)) => {
-            let operator = with_timeout(Box::pin(operator_of_pair(request, &user, &key))).await?;
-            match operator {
-                Some(operator) => session::begin_with_pair(request, user, &operator).await,
-                None => session::begin(request, user, "./").await,
-            }
+    match Box::pin(holder).await {
+        Ok(Ok(Holder::Password(user))) => session::begin(request, user, "./").await,
+        Ok(Ok(Holder::AccessKey(key))) => {
+            with_timeout(Box::pin(begin_with_key(request, &key))).await
         }
         Ok(Err(suspended)) => refuse(ConsoleError::invalid(suspended).at("user")),
         Err(ConsoleError { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => {
@@ -103,36 +129,60 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
     }
 }
 
-/// The operator, if the authenticated `user` has typed the configured pair. The user's name is not enough: an admin of
-/// the account can change that user's password.
-async fn operator_of_pair(
+/// The access key of the daemons' variables, if the form has its ID and its secret, and the key works. No other key
+/// logs in, because the console can create keys and S3 cannot.
+async fn declared_key(
     request: &ConsoleRequest,
-    user: &User,
-    key: &UserKey,
-) -> failure::Result<Option<User>> {
+) -> failure::Result<Option<(Arc<CachedAccessKey>, SecretKey)>> {
     let gateway = &request.gateway;
-    let Some(pair) = &gateway.config.operator_pair else { return Ok(None) };
-    let pair = pair.lock().clone();
-    // Hashes are compared in constant time.
-    let hash = |key: &UserKey| blake3::hash(key.reveal().as_bytes());
-    let is_pair = request.text("user").trim() == pair.access_key && hash(key) == hash(&pair.secret);
-    if !is_pair || user.name != pair.user {
+    let Ok(id) = request.text("user").trim().parse::<client::AccessKeyId>() else {
+        return Ok(None);
+    };
+    let Ok(secret) = request.text("key").trim().parse::<SecretKey>() else { return Ok(None) };
+    // A password must work without access keys, as when their master key is lost.
+    let Ok(Some(key)) = gateway.access_key_uncached(&id).await else { return Ok(None) };
+    if key.details.key.user.to_string() != DECLARED_USER {
         return Ok(None);
     }
-    let Some(operator) = gateway.user_uncached(&pair.operator).await? else { return Ok(None) };
-    let principal = gateway.principal_uncached(&IdentityName::of_user(&pair.operator)).await?;
-    let is_active = principal.is_some_and(|principal| principal.identity.suspension.is_none());
-    if !is_active || operator.role != Role::Operator {
-        return Ok(None);
-    }
-    gateway.audit(Event {
-        action: "cairn:Login",
-        user: Some(&pair.operator),
-        key: Some(pair.access_key.as_str()),
-        reason: Some("console_key_is_operator is set"),
-        ..Event::default()
+    let system = gateway.account_uncached(&SYSTEM_ACCOUNT.parse()?).await?;
+    let declared = system.as_ref().and_then(|system| system.properties.get(CONSOLE_KEY_PROPERTY));
+    let is_declared = declared.is_some_and(|declared| declared == id.as_str());
+    let works = key.details.denial(gateway.env.now_seconds()).is_none();
+    Ok((is_declared && works && key.has_secret(&secret)).then_some((key, secret)))
+}
+
+/// Begins a session that has the restrictions of the key, and ends with it.
+async fn begin_with_key(request: &ConsoleRequest, key: &CachedAccessKey) -> HandlerResult {
+    let gateway = &request.gateway;
+    let owner = gateway.principal_uncached(&key.identity).await?;
+    let owner = owner.ok_or_else(|| ConsoleError::new(ErrorKind::Denied, NOT_ACCEPTED))?;
+    let user = operator_of_key(request, key).await?.unwrap_or_else(|| owner.clone());
+    let session = assume::console_session(&user, gateway.env.now_seconds(), SESSION_SECONDS)?;
+    let session = assume::with_parent(session, key, &owner);
+    session::begin_with_session(request, &session, user.credential_generation).await.map(Into::into)
+}
+
+/// The operator, if the key enters as one, and that user is active.
+async fn operator_of_key(
+    request: &ConsoleRequest,
+    key: &CachedAccessKey,
+) -> failure::Result<Option<Arc<ParsedPrincipal>>> {
+    let gateway = &request.gateway;
+    let Some(name) = operator_of(gateway, key) else { return Ok(None) };
+    let operator = gateway.principal_uncached(&IdentityName::of_user(&name)).await?;
+    let operator = operator.filter(|operator| {
+        operator.identity.suspension.is_none() && operator.base_role == Role::Operator
     });
-    Ok(Some((*operator).clone()))
+    if operator.is_some() {
+        gateway.audit(Event {
+            action: "cairn:Login",
+            user: Some(&name),
+            key: Some(key.details.key.id.as_str()),
+            reason: Some("console_key_is_operator is set"),
+            ..Event::default()
+        });
+    }
+    Ok(operator)
 }
 
 /// The user that `name` stands for, if `name` is an access key ID and not a user's name. The login still needs that

@@ -1,4 +1,6 @@
-//! Sharing an object by a presigned S3 URL, signed with one of the user's access keys or by the user's session.
+//! Sharing an object by a presigned S3 URL. Each link has its own temporary key, so it can be ended alone.
+
+pub mod links;
 
 use crate::{
     console::{
@@ -8,7 +10,7 @@ use crate::{
         links::Folder,
         markup::{Markup, name},
         navigation::Section,
-        pages::{access, components::crumbs},
+        pages::components::crumbs,
         reply::{self, HandlerResult},
         request::UserRequest,
     },
@@ -17,16 +19,14 @@ use crate::{
 };
 use askama::Template;
 use audit::Event;
-use client::{AccessKeyId, Container, ErrorKind, ObjectName, SecretKey, Which};
+use client::{AccessKeyId, Container, ErrorKind, ObjectName, Which};
 use http::Uri;
-use model::Action;
+use model::{Action, Session, iam::ShareLink};
 use s3::{
     query::{escape, escape_path},
     signature::presign_session,
+    sts::SessionKey,
 };
-
-/// The maximum lifetime of a presigned URL.
-const MAX_LIFETIME_SECONDS: u64 = 7 * 24 * 3600;
 
 #[derive(Template)]
 #[template(path = "share.html")]
@@ -35,41 +35,29 @@ struct SharePage {
     title: Markup,
     action: String,
     host: String,
-    has_key: bool,
     signed: Option<PresignedLink>,
 }
 
 struct PresignedLink {
     link: String,
     until: String,
-    /// The access key; `None` if the session signed.
-    key: Option<AccessKeyId>,
+    /// The action of the form that ends the link; `None` if the cluster cannot record links yet.
+    end: Option<String>,
 }
 
 /// Renders the form, in which the user can correct the S3 address before it is signed.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     check_bucket_name(&request.folder()?)?;
-    let has_key =
-        request.user.caller.session().is_some() || find_signing_key(request).await?.is_some();
-    page(request, request.s3_url().unwrap_or_default(), has_key, None)
+    page(request, request.s3_url().unwrap_or_default(), None)
 }
 
-fn page(
-    request: &UserRequest,
-    host: String,
-    has_key: bool,
-    signed: Option<PresignedLink>,
-) -> HandlerResult {
+fn page(request: &UserRequest, host: String, signed: Option<PresignedLink>) -> HandlerResult {
     let object: ObjectName = request.required("name")?;
     let folder = request.folder()?.parent_of(object.as_str());
     let (crumbs, title) =
         (crumbs(folder.breadcrumbs()), name(&object.as_str()[folder.prefix.len()..]));
     let action = folder.with_prefix("").link("share", &[("name", object.as_str())]);
-    reply::page(
-        Section::Files,
-        "Share",
-        &SharePage { crumbs, title, action, host, has_key, signed },
-    )
+    reply::page(Section::Files, "Share", &SharePage { crumbs, title, action, host, signed })
 }
 
 /// Creates a presigned URL.
@@ -101,7 +89,7 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
         )
     })?;
     let lifetime = Some(request.required("seconds")?)
-        .filter(|lifetime| (1..=MAX_LIFETIME_SECONDS).contains(lifetime));
+        .filter(|lifetime| (1..=ShareLink::MAX_SECONDS).contains(lifetime));
     let lifetime = lifetime.ok_or_else(|| {
         ConsoleError::invalid("a link can be valid for at most 7 days").at("seconds")
     })?;
@@ -109,26 +97,64 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
     bucket.require(Action::CairnCreateShareLink, Scope::Object(&object, Which::Current))?;
     Box::pin(check_reachable(request, &bucket)).await?;
     let now = request.gateway.env.now_seconds();
-    let (key, secret, token, lifetime) = match request.user.caller.session() {
-        Some(session) => {
-            let key = assume::temporary_key(&request.gateway, session).await?;
-            (key.id, key.secret, Some(key.token), lifetime.min(session.expires.saturating_sub(now)))
-        }
-        None => {
-            let (key, secret) = match find_signing_key(request).await? {
-                Some(pair) => pair,
-                None => access::create_access_key(request, &request.user.name).await?,
-            };
-            (key, secret, None, lifetime)
-        }
-    };
-    let link = presign_session((&origin, &path), (&key, &secret), token.as_deref(), now, lifetime)?;
+    let salt = request.gateway.env.random_bytes();
+    let id = AccessKeyId::generate(salt);
+    let mut session = Box::pin(signing_session(request, now, lifetime)).await?;
+    let is_recorded = request.gateway.records_logouts().await?;
+    if is_recorded {
+        session.set_share_link(&id);
+    } else {
+        session.expires = session.expires.min(now + Session::MAX_SECONDS);
+    }
+    let lifetime = session.expires.saturating_sub(now);
+    let key =
+        SessionKey::new(request.gateway.master_key().await?.reveal()).issue(&session, salt)?;
+    let link = presign_session(
+        (&origin, &path),
+        (&id, &key.secret),
+        Some(key.token.as_str()),
+        now,
+        lifetime,
+    )?;
+    if is_recorded {
+        let record = ShareLink {
+            principal: session.principal.clone(),
+            id: id.clone(),
+            creator: request.user.name.clone(),
+            account: account.clone(),
+            container: container.clone(),
+            object: object.clone(),
+            expires: session.expires,
+        };
+        request.gateway_client().put_share_link(&record).await?;
+    }
     let event =
         event_on(Action::CairnCreateShareLink, Some(account), Some(container), Some(&object));
     let valid = format!("valid for {lifetime} s");
-    request.gateway.audit(Event { key: Some(key.as_str()), target: Some(&valid), ..event });
-    let (until, key) = (timestamp_seconds(now + lifetime), token.is_none().then_some(key));
-    page(request, origin, true, Some(PresignedLink { link, until, key }))
+    request.gateway.audit(Event { key: Some(id.as_str()), target: Some(&valid), ..event });
+    let end = is_recorded.then(|| links::end_action(&request.user.name, &id));
+    page(
+        request,
+        origin,
+        Some(PresignedLink { link, until: timestamp_seconds(session.expires), end }),
+    )
+}
+
+/// A session with the user's rights for a link. It ends with the single sign-on or the access key of the login.
+async fn signing_session(request: &UserRequest, now: u64, lifetime: u64) -> Result<Session> {
+    let gateway = &request.gateway;
+    let revoked = || ConsoleError::new(ErrorKind::Unauthenticated, "the session has ended");
+    let Some(login) = &request.user.session else {
+        let user = gateway.principal_uncached(&request.user.principal()).await?;
+        let user = user.filter(|user| user.credential_generation == request.user.revision);
+        let user = user.ok_or_else(revoked)?;
+        return Ok(assume::console_session(&user, now, lifetime)?);
+    };
+    let limit = match &login.parent_key {
+        Some(id) => gateway.access_key(id).await?.ok_or_else(revoked)?.details.expires,
+        None => Some(login.expires),
+    };
+    Ok(Session { expires: (now + lifetime).min(limit.unwrap_or(u64::MAX)), ..login.clone() })
 }
 
 fn check_bucket_name(folder: &Folder) -> Result<()> {
@@ -138,23 +164,6 @@ fn check_bucket_name(folder: &Folder) -> Result<()> {
             reason.message
         ))
     })
-}
-
-/// Finds an enabled access key of the user that no policy restricts, and that does not expire.
-async fn find_signing_key(request: &UserRequest) -> Result<Option<(AccessKeyId, SecretKey)>> {
-    let keys =
-        Box::pin(request.client().access_keys().list_details(Some(&request.user.name))).await?;
-    let mut lasting =
-        keys.into_iter().filter(|key| key.expires.is_none()).map(|details| details.key);
-    let Some(key) = lasting.find(|key| key.enabled && key.policy.is_none()) else {
-        return Ok(None);
-    };
-    let (gateway_access, master) =
-        (ClusterAccess::of_gateway(&request.gateway), request.gateway.master_key().await?);
-    let opened = Box::pin(gateway_access.client().access_keys().open(&key.id, master)).await?;
-    Ok(opened
-        .filter(|(key, _)| key.user == request.user.name)
-        .map(|(key, secret)| (key.id, secret)))
 }
 
 /// Checks that the bucket name resolves to this container for the signer. S3 looks in the signer's own account
@@ -167,7 +176,7 @@ async fn check_reachable(request: &UserRequest, container: &Container) -> Result
     {
         return Ok(());
     }
-    let reason = "with your access key, this name refers to a bucket of another account: ask a user of \
+    let reason = "for you, this name in S3 refers to a bucket of another account: ask a user of \
      this bucket's account to share the object";
     Err(ConsoleError::new(ErrorKind::Conflict, reason))
 }

@@ -193,7 +193,7 @@ async fn sessions(
 async fn enter(request: &ConsoleRequest, session: &Session) -> HandlerResult {
     let caller = Box::pin(request.gateway.identify_session(session)).await?;
     caller.ok_or_else(|| denied("the role's sessions were revoked"))?;
-    let mut response = session::begin_with_role(request, session).await?;
+    let mut response = session::begin_with_session(request, session, 0).await?;
     session::add_cookie(request, &mut response, (COOKIE, ""), 0);
     let role = session.principal.to_string();
     request.gateway.audit(Event {

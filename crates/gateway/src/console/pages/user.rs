@@ -4,7 +4,10 @@ use crate::console::{
     failure::{AtField, ConsoleError},
     markup::{Markup, name},
     navigation::Section,
-    pages::access::{render_key_list, roles, suspension_label, user_link},
+    pages::{
+        access::{render_key_list, roles, suspension_label, user_link},
+        share,
+    },
     reply::{self, HandlerResult},
     request::UserRequest,
 };
@@ -21,6 +24,7 @@ struct UserPage {
     suspension: Option<&'static str>,
     is_self: bool,
     keys: Markup,
+    links: Markup,
 }
 
 #[derive(Template)]
@@ -46,6 +50,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         suspension: suspension.map(suspension_label),
         is_self: user.name == request.user.name,
         keys: render_key_list(request, &user.name).await?,
+        links: share::links::render(request, &user.name).await?,
     };
     reply::page(Section::Access, &user.name.to_string(), &page)
 }

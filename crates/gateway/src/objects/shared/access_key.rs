@@ -3,6 +3,7 @@
 use client::{AccessKeyDetails, SecretKey};
 use model::IdentityName;
 use s3::signature::SignatureVerifier;
+use transport::SealingKey;
 
 /// An access key that was looked up.
 pub struct CachedAccessKey {
@@ -12,14 +13,27 @@ pub struct CachedAccessKey {
     pub verifier: SignatureVerifier,
     /// The key's user.
     pub identity: IdentityName,
+    /// Changes when the key gets another secret, or is created again. It is no help in guessing the secret.
+    pub fingerprint: String,
+    secret_hash: blake3::Hash,
 }
 
 impl CachedAccessKey {
     /// Wraps a key and its secret.
-    pub fn new(details: AccessKeyDetails, secret: SecretKey) -> Self {
+    pub fn new(details: AccessKeyDetails, secret: SecretKey, master: &SealingKey) -> Self {
         let identity = IdentityName::of_user(&details.key.user);
+        let secret_hash = blake3::hash(secret.reveal().as_bytes());
+        let mut hasher = blake3::Hasher::new_derive_key("cairn fingerprint of a secret key v1");
+        hasher.update(master.reveal()).update(secret_hash.as_bytes());
+        hasher.update(&details.key.created.to_be_bytes());
+        let fingerprint = hex::encode(&hasher.finalize().as_bytes()[..12]);
         let verifier = SignatureVerifier::new(secret);
-        Self { details, verifier, identity }
+        Self { details, verifier, identity, fingerprint, secret_hash }
+    }
+
+    /// Compares the secret in constant time.
+    pub fn has_secret(&self, secret: &SecretKey) -> bool {
+        self.secret_hash == blake3::hash(secret.reveal().as_bytes())
     }
 }
 
