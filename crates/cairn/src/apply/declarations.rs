@@ -26,6 +26,15 @@ pub struct Declarations {
     pub identities: Vec<DeclaredIdentity>,
     /// The files from which a file of declarations has taken secrets.
     pub secret_files: Vec<PathBuf>,
+    pub ignored_passwords: Vec<IgnoredPassword>,
+}
+
+/// A declared password that is also a declared secret key. It is not stored, because it would outlast that key.
+#[derive(Debug, Clone)]
+pub struct IgnoredPassword {
+    pub user: UserName,
+    pub password: UserKey,
+    pub warning: String,
 }
 
 #[derive(Debug, Clone)]
@@ -247,8 +256,32 @@ impl Declarations {
         self.validated(problems)
     }
 
+    /// No error, because the file of an earlier release must not keep a server from starting.
+    fn ignore_secret_keys_as_passwords(&mut self) {
+        let keys = self.users.iter().flat_map(|user| &user.keys);
+        let secrets: BTreeMap<String, AccessKeyId> = keys
+            .filter_map(|key| Some((key.secret.as_ref()?.reveal().to_owned(), key.id.clone())))
+            .collect();
+        for user in &mut self.users {
+            let Some(password) = user.password.clone() else { continue };
+            let Some(id) = secrets.get(password.reveal()) else { continue };
+            let warning = format!(
+                "{}: the password of {} is ignored, because it is the secret key of {id}: give the \
+                 password its own secret, or remove it",
+                user.origin, user.name
+            );
+            user.password = None;
+            self.ignored_passwords.push(IgnoredPassword {
+                user: user.name.clone(),
+                password,
+                warning,
+            });
+        }
+    }
+
     /// Rejects declarations that contradict each other, together with the `problems` found so far.
-    pub(super) fn validated(self, mut problems: Problems) -> anyhow::Result<Self> {
+    pub(super) fn validated(mut self, mut problems: Problems) -> anyhow::Result<Self> {
+        self.ignore_secret_keys_as_passwords();
         let keys = self.users.iter().flat_map(|user| &user.keys);
         let names = keys
             .map(|key| (format!("access key {}", key.id), &key.origin))

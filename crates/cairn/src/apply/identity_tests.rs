@@ -29,7 +29,7 @@ fn store_with(fields: &str) -> ObservedState {
 
 #[test]
 fn restrictions_precede_credentials_and_promotions() {
-    let credentials = r#"password.env = "SECRET", keys.BOB = { secret.env = "SECRET", limits.requests = 5 }, groups"#;
+    let credentials = r#"password.env = "PASSWORD", keys.BOB = { secret.env = "SECRET", limits.requests = 5 }, groups"#;
     assert_eq!(
         plan_in(&store_with(""), &TEAM.replace("groups", credentials)).unwrap(),
         [

@@ -29,7 +29,7 @@ pub use declarations::{Declarations, DeclaredBucket};
 pub use file::read_file;
 pub use input::{Environment, read_text};
 pub use planner::PlanOptions;
-pub use start::{Review, StartRun};
+pub use start::{Review, StartRun, shared_passwords};
 pub use step::Step;
 pub use variables::{
     KeyVariables, PublicRead, VariableSource, default_bucket, minio_warnings, read_variables,

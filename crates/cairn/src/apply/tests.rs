@@ -34,7 +34,10 @@ pub(super) fn parse(text: &str) -> anyhow::Result<Declarations> {
     fs::write(directory.path().join("read.json"), read).unwrap();
     let path = directory.path().join("store.toml");
     fs::write(&path, text).unwrap();
-    read_file(&path, &environment(&[("SECRET", SECRET), ("EMPTY", "")]))
+    read_file(
+        &path,
+        &environment(&[("SECRET", SECRET), ("PASSWORD", "another secret"), ("EMPTY", "")]),
+    )
 }
 
 pub(super) fn bucket(fields: &str) -> anyhow::Result<Declarations> {
@@ -170,6 +173,21 @@ fn secrets_are_never_printed() {
         planner::plan(&declarations, &ObservedState::default(), &PlanOptions::default()).unwrap();
     let json = serde_json::to_string(&steps).unwrap();
     assert!(!format!("{declarations:?} {steps:?} {json}").contains(SECRET));
+}
+
+#[test]
+fn no_secret_key_is_declared_as_a_password() {
+    assert!(variables(&PAIR).unwrap().users[0].password.is_none());
+    let ann = |fields: &str| parse(&format!("[account.default.user.ann]\n{fields}")).unwrap();
+    let own_key = ann("password.env = 'SECRET'\nkeys.ANN.secret.env = 'SECRET'");
+    let key_of_variables = ann("password.env = 'SECRET'").with_variables(variables(&PAIR).unwrap());
+    for declarations in [own_key, key_of_variables.unwrap()] {
+        assert!(declarations.users[0].password.is_none());
+        let warning = &declarations.ignored_passwords[0].warning;
+        assert!(warning.contains("default:ann is ignored") && !warning.contains(SECRET));
+    }
+    let separate = ann("password.env = 'PASSWORD'\nkeys.ANN.secret.env = 'SECRET'");
+    assert!(separate.users[0].password.is_some() && separate.ignored_passwords.is_empty());
 }
 
 #[test]

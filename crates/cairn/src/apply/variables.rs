@@ -9,7 +9,7 @@ use super::{
 };
 use crate::config::cleaned;
 use anyhow::{Result, anyhow, bail};
-use model::{AccountName, DocumentKind, Role, SecretKey, UserName};
+use model::{AccountName, DocumentKind, Role, SecretKey};
 use std::{path::Path, str::FromStr};
 
 const ACCESS_KEY: &str = "CAIRN_S3_ACCESS_KEY";
@@ -17,8 +17,6 @@ const SECRET_KEY: &str = "CAIRN_S3_SECRET_KEY";
 const BUCKETS: &str = "CAIRN_S3_BUCKETS";
 
 const ACCOUNT: &str = "default";
-/// The key's user. The name is fixed, so that a changed key ID finds the key that it replaces.
-const USER: &str = "s3-admin";
 
 /// The variables of MinIO's images, with their counterparts.
 const MINIO_VARIABLES: [(&str, &str); 5] = [
@@ -88,11 +86,11 @@ pub fn read_variables(environment: Environment, source: &VariableSource) -> Resu
         if let Some((id, secret)) = id.zip(secret) {
             declarations.users.push(DeclaredUser {
                 origin: key.id.to_owned(),
-                name: UserName::new(Some(account.clone()), USER)?,
+                // The name is fixed, so that a changed key ID finds the key that it replaces.
+                name: gateway::DECLARED_USER.parse()?,
                 is_absent: false,
                 role: Some(Role::Admin),
-                // With this password, the same pair logs in to the console.
-                password: Some(secret.reveal().parse()?),
+                password: None,
                 keys: vec![DeclaredKey {
                     origin: key.id.to_owned(),
                     id,

@@ -50,7 +50,8 @@ Examples:
     Check(CheckArgs),
     /// End all temporary keys and single sign-on sessions of a user or IAM role
     #[command(after_help = "\
-The sessions end within five seconds. Access keys and passwords stay valid.
+Logins, temporary keys and share links end within five seconds. Access keys and passwords stay
+valid.
 
 Example: cairn iam revoke acme:analyst --role")]
     Revoke(PrincipalArgs),

@@ -27,6 +27,9 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
     for warning in unworkable_values(&client, &declarations).await? {
         output.warning(&warning);
     }
+    for ignored in &declarations.ignored_passwords {
+        output.warning(&ignored.warning);
+    }
     let mut count = 0;
     let mut print = |step: &Step| {
         count += 1;
@@ -36,6 +39,7 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
         steps.iter().try_for_each(&mut print)?;
     } else {
         check_confirmed(&steps)?;
+        remove_shared_passwords(&client, &declarations, output).await?;
         check_confirmed(
             &apply::converge(&client, &declarations, &options, steps, &mut print).await?,
         )?;
@@ -46,6 +50,22 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
             (_, true) => format!("{} planned", words::format_count(count, "change")),
             (_, false) => format!("{} made", words::format_count(count, "change")),
         })?;
+    }
+    Ok(())
+}
+
+async fn remove_shared_passwords(
+    client: &Client,
+    declarations: &Declarations,
+    output: Output,
+) -> anyhow::Result<()> {
+    for user in apply::shared_passwords::suspects(declarations) {
+        match apply::shared_passwords::remove(client, declarations, &user).await {
+            Ok(true) => output.warning(&apply::shared_passwords::notice(&user)),
+            Ok(false) => {}
+            Err(error) if error.condition() == Some(model::ErrorCondition::NeedsLevel) => break,
+            Err(error) => return Err(error.into()),
+        }
     }
     Ok(())
 }

@@ -29,6 +29,9 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a start waits for its report to be stored.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// How long a start waits for the check of the passwords.
+const PASSWORDS_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// The pause before the first check whether the reported declarations are in effect by now. It doubles each time.
 const FIRST_CHECK: Duration = Duration::from_secs(2);
 
@@ -51,6 +54,8 @@ pub struct Declared {
     operator_pair: OnceLock<Arc<Mutex<OperatorPair>>>,
     /// The run of the start, once that has ended.
     started: OnceLock<StartRun>,
+    /// Set while the passwords are not checked yet, as under a leader of an older release.
+    unchecked_passwords: Mutex<Option<Client>>,
     pub key_variables: KeyVariables,
     /// Whether an access key is declared, which is of no use without S3.
     pub has_s3_key: bool,
@@ -94,6 +99,7 @@ impl Declared {
             renewal_lines: Mutex::default(),
             operator_pair: OnceLock::new(),
             started: OnceLock::new(),
+            unchecked_passwords: Mutex::default(),
             key_variables: source.key,
             unfinished: Mutex::default(),
             is_unfinished: Notify::new(),
@@ -118,11 +124,10 @@ impl Declared {
                  CAIRN_S3_ACCESS_KEY and CAIRN_S3_SECRET_KEY"
             )
         };
-        let user = key_pair.users.first().ok_or_else(missing)?;
+        let key = key_pair.users.first().and_then(|user| user.keys.first()).ok_or_else(missing)?;
         Ok(OperatorPair {
-            access_key: user.keys.first().ok_or_else(missing)?.id.as_str().to_owned(),
-            secret: user.password.clone().ok_or_else(missing)?,
-            user: user.name.clone(),
+            access_key: key.id.clone(),
+            secret: key.secret.clone().ok_or_else(missing)?,
             operator: super::operator::NAME.parse()?,
         })
     }
@@ -135,6 +140,12 @@ impl Declared {
         gateway: &gateway::Config,
         is_new_store: bool,
     ) -> anyhow::Result<()> {
+        for ignored in &self.all.lock().await.ignored_passwords {
+            tracing::warn!("{}", ignored.warning);
+        }
+        if !is_new_store && let Err(error) = self.remove_shared_passwords(client).await {
+            tracing::info!(%error, "cannot check yet whether a secret key is also a password");
+        }
         if self.all.lock().await.is_empty() {
             self.publish(client, &[]).await;
             return Ok(());
@@ -181,6 +192,15 @@ impl Declared {
             self.is_unfinished.notify_one();
         }
         Ok(())
+    }
+
+    /// After a failure, the next renewal of the secrets tries again.
+    async fn remove_shared_passwords(&self, client: &Client) -> Result<(), client::Error> {
+        let all = self.all.lock().await;
+        let bounded = client.until(Instant::now() + PASSWORDS_TIMEOUT);
+        let result = Box::pin(apply::shared_passwords::remove_at_start(&bounded, &all)).await;
+        *self.unchecked_passwords.lock() = result.is_err().then(|| client.clone());
+        result
     }
 
     /// A start neither waits long for these warnings nor fails without them.

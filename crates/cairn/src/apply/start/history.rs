@@ -37,15 +37,25 @@ pub struct History {
     /// Whether every declared value counts as one that was in effect, which makes an admin the author of every
     /// difference. Releases without a history applied all declarations at each start.
     assumes_applied: bool,
+    /// The ID of the variables' access key, which logs in to the console.
+    pub console_key: Option<String>,
+    stored_console_key: Option<String>,
 }
 
 impl History {
     pub fn new(mut stored: Properties, cluster_key: &str, role: &str) -> Self {
+        let stored_console_key = stored.get(gateway::CONSOLE_KEY_PROPERTY).cloned();
         stored.retain(|key, _| key.starts_with(PREFIX));
         let secrets_key = blake3::derive_key("cairn declared secrets", cluster_key.as_bytes());
         let mark = unrecorded(role);
-        let mut history =
-            Self { stored, next: BTreeMap::new(), secrets_key, assumes_applied: false };
+        let mut history = Self {
+            stored,
+            next: BTreeMap::new(),
+            secrets_key,
+            assumes_applied: false,
+            console_key: stored_console_key.clone(),
+            stored_console_key,
+        };
         history.assumes_applied = history.was_in_effect(&mark, true);
         history.begin(&mark);
         history
@@ -62,6 +72,16 @@ impl History {
         let setting = format!("daemon {daemon}");
         self.assumes_applied |= !self.was_in_effect(&setting, true);
         self.note_in_effect(&setting, true);
+    }
+
+    /// Whether the properties of the system account show that a start has declared a setting.
+    pub fn was_declared(stored: &Properties, setting: &str) -> bool {
+        stored.contains_key(&key(setting))
+    }
+
+    /// The console's key, unless it is stored already.
+    pub fn new_console_key(&self) -> Option<&String> {
+        self.console_key.as_ref().filter(|_| self.console_key != self.stored_console_key)
     }
 
     pub fn assumes_applied(&self) -> bool {

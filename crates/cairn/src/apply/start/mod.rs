@@ -9,6 +9,7 @@ mod history;
 mod renewal;
 mod restrictions;
 mod safeguards;
+pub mod shared_passwords;
 mod user_safeguards;
 
 use super::{
@@ -51,6 +52,17 @@ impl Review {
     pub fn is_first(&self) -> bool {
         self.guarded.history.assumes_applied()
     }
+
+    /// Lets the key of the variables log in to the console, once it exists.
+    fn note_console_key(&mut self, declarations: &Declarations) {
+        for user in &declarations.users {
+            for key in user.keys.iter().filter(|key| key.replaces_older) {
+                if self.state.keys.get(&key.id).is_some_and(|stored| stored.user == user.name) {
+                    self.guarded.history.console_key = Some(key.id.to_string());
+                }
+            }
+        }
+    }
 }
 
 impl StartRun {
@@ -59,7 +71,9 @@ impl StartRun {
         let history = self.history().await?;
         let state = Box::pin(ObservedState::read(&self.client, declarations)).await?;
         let guarded = safeguards::keep(declarations, &state, history);
-        Ok(Review { state, guarded })
+        let mut review = Review { state, guarded };
+        review.note_console_key(declarations);
+        Ok(review)
     }
 
     async fn history(&self) -> Result<History> {
@@ -152,13 +166,18 @@ impl StartRun {
 
     /// Stores which declarations are in effect, for the next start.
     pub async fn remember(&self, review: &Review) -> Result<()> {
-        let changes = review.guarded.history.changes();
-        if changes.is_empty() {
+        let history = &review.guarded.history;
+        let changes = history.changes();
+        let console_key = history.new_console_key();
+        if changes.is_empty() && console_key.is_none() {
             return Ok(());
         }
         let system: AccountName = SYSTEM_ACCOUNT.parse()?;
         self.client.create_account(&system).await?;
         let mut update = self.client.update_account(&system);
+        if let Some(id) = console_key {
+            update = update.set(gateway::CONSOLE_KEY_PROPERTY, id);
+        }
         for (key, value) in changes {
             update = match value {
                 Some(value) => update.set(key, value),

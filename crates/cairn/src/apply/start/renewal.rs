@@ -31,6 +31,7 @@ impl StartRun {
         }
 
         let mut review = self.review(&renewed).await?;
+        review.note_console_key(changed);
         for user in &renewed.users {
             let replaced = earlier(user).map(|old| replaced_secrets(user, old)).unwrap_or_default();
             review.guarded.history.keep_other_secrets(&format!("user {}", user.name), &replaced);

@@ -54,19 +54,17 @@ impl Guard<'_> {
     fn user(&mut self, user: &mut DeclaredUser) -> bool {
         let name = format!("user {}", user.name);
         let current = self.state.users.get(&user.name).copied();
-        let mut may_be_rotated = false;
         if let Some(password) = &user.password {
             let is_valid = self.state.matching_passwords.contains(&user.name);
             if self.history.is_revoked(&name, "password", password.reveal(), is_valid) {
                 user.password = None;
                 if current.is_some() {
                     user.password = self.replacement();
-                    may_be_rotated = user.password.is_some();
                     self.report_changed(&user.origin, format!("the password of {name}"));
                 }
             }
         }
-        user.keys.retain_mut(|key| key.is_absent || self.key(&user.name, key, may_be_rotated));
+        user.keys.retain_mut(|key| key.is_absent || self.key(&user.name, key));
         let has_new_secret =
             user.password.is_some() || user.keys.iter().any(|key| key.secret.is_some());
         if self.history.is_gone(&name, "exists", current.is_some()) && !has_new_secret {
@@ -77,9 +75,8 @@ impl Guard<'_> {
         true
     }
 
-    /// Returns false if an admin has deleted the key. A new secret creates the key again. If the user's secrets
-    /// `may_be_rotated`, the key of the variables still ends the keys that it replaces.
-    fn key(&mut self, user: &UserName, key: &mut DeclaredKey, may_be_rotated: bool) -> bool {
+    /// Returns false if an admin has deleted the key. A new secret creates the key again.
+    fn key(&mut self, user: &UserName, key: &mut DeclaredKey) -> bool {
         let name = format!("access key {}", key.id);
         let owner = format!("user {user}");
         // Another user's key with this ID is replaced, and its settings say nothing about the declared key.
@@ -89,7 +86,11 @@ impl Guard<'_> {
         if secret
             .is_some_and(|secret| self.history.is_revoked(&owner, &name, secret.reveal(), is_valid))
         {
-            let ends_older_keys = may_be_rotated && key.replaces_older;
+            // Without a history, the variables may have changed since the former key was declared, which must end.
+            let former = self.history.console_key.as_deref();
+            let has_former = self.state.keys.keys().any(|id| Some(id.as_str()) == former);
+            let ends_older_keys =
+                self.history.assumes_applied() && has_former && key.replaces_older;
             if current.is_none() && !ends_older_keys {
                 self.report(&key.origin, format!("{name} was deleted"));
                 return false;

@@ -80,6 +80,12 @@ impl Declared {
         let mut reported_at = Instant::now();
         loop {
             timer.tick().await;
+            let unchecked = self.unchecked_passwords.lock().clone();
+            if let Some(client) = unchecked
+                && let Err(error) = self.remove_shared_passwords(&client).await
+            {
+                tracing::debug!(%error, "cannot check yet whether a secret key is also a password");
+            }
             let Some(run) = self.started.get() else { continue };
             let error = self.renew_secrets(run, &mut skipped).await.err();
             let failure =
