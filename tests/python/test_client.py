@@ -86,7 +86,7 @@ def test_account_lifecycle(client):
     assert account.name not in client.accounts()
 
 
-@pytest.mark.parametrize("versioning", ["disabled", "suspended", "unlimited", "paused", 3, cairn.Newest(2)])
+@pytest.mark.parametrize("versioning", ["disabled", "off", "unlimited", "paused", 3, cairn.Newest(2)])
 def test_versioning_is_shown_as_it_was_set(box, versioning):
     box.configure(versioning=versioning)
     assert box.show().versioning == versioning

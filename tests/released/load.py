@@ -70,7 +70,7 @@ class NativeWriter(MixedWriter):
 
     def __init__(self, container: str, versioned: bool, store: Store) -> None:
         super().__init__(container, versioned, CommandLine(store, ("-a", ACCOUNT)))
-        versioning = "unlimited" if versioned else "suspended"
+        versioning = "unlimited" if versioned else "1"
         store.cli("container", "create", container, "--versioning", versioning, "-a", ACCOUNT)
 
     def delete(self, number: int) -> None:

@@ -152,7 +152,7 @@ def draw(store: Store, seed: str) -> None:
     random.seed(seed)
     c, a = store.cli, ("--account", "beta")
     c("account", "create", "beta")
-    for n, versioning in enumerate(("suspended", "unlimited", "3")):
+    for n, versioning in enumerate(("1", "unlimited", "3")):
         c("container", "create", f"c{n}", "--versioning", versioning, *a)
     for step in range(300):
         container, name = f"c{random.randrange(3)}", f"o{random.randrange(12)}"

@@ -24,6 +24,8 @@ def _time(microseconds: int) -> datetime:
 def _versioning(value: Any) -> Versioning:
     if isinstance(value, dict) and "Newest" in value:
         return Newest(value["Newest"])
+    if value == "Suspended":
+        return "off"
     versioning: Versioning = value["Keep"] if isinstance(value, dict) else value.lower()
     return versioning
 

@@ -86,10 +86,15 @@ def versioning_argument(versioning: Versioning | None) -> object:
             return {"Newest": count}
         case int() if versioning >= 2:
             return {"Keep": versioning}
-        case "disabled" | "suspended" | "unlimited" | "paused":
+        case "off":
+            # The Rust library's name for this mode.
+            return "Suspended"
+        case "paused" | "suspended":
+            return "Paused"
+        case "disabled" | "unlimited":
             return versioning.capitalize()
     raise Invalid(
-        f"versioning must be 'disabled', 'suspended', 'unlimited', 'paused', 2 or more, or Newest(n), "
+        f"versioning must be 'off', 'disabled', 'unlimited', 'paused', 2 or more, or Newest(n), "
         f"not {versioning!r}"
     )
 

@@ -15,7 +15,8 @@ class Newest:
 
 
 # A number (2 or more) keeps all versions until `purge` reduces them to that number.
-Versioning = Literal["disabled", "suspended", "unlimited", "paused"] | int | Newest
+# "suspended" is S3's word for "paused", and is never returned.
+Versioning = Literal["off", "disabled", "unlimited", "paused", "suspended"] | int | Newest
 
 
 @dataclass(frozen=True)

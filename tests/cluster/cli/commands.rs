@@ -425,9 +425,9 @@ fn content_and_container_ids_select_their_target() {
         .assert_error(2, &["account"]);
     cli("container list --cid").assert_error(2, &["--cid"]);
 
-    // `suspended` means that versioning is off. A delete then removes the current version permanently, and hides older
+    // With versioning off, a delete removes the current version permanently, and hides older
     // ones behind a delete marker.
-    ok("container set c --versioning suspended");
+    ok("container set c --versioning off");
     let stdout = ok("object delete c o").stdout;
     let stdout = String::from_utf8(stdout).unwrap();
     assert!(stdout.starts_with("deleted o: delete marker "), "{stdout}");

@@ -80,7 +80,7 @@ fn expiring_objects_stay_readable_after_versioning_is_turned_off() {
     let expiry = "x-delete-after: 1000\r\n";
     assert_eq!(gateway.send("PUT", "v", "x-versions-enabled: true\r\n", b"").status, 201);
     gateway.put("v/before", b"0");
-    let set = ["container", "set", "v", "--account", "front", "--versioning", "suspended"];
+    let set = ["container", "set", "v", "--account", "front", "--versioning", "off"];
     gateway.store.cli(&set).ok();
 
     assert_eq!(gateway.send("PUT", "v/put", expiry, b"1").status, 201);

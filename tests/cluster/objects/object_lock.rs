@@ -55,7 +55,7 @@ fn a_locked_version_survives_every_path_of_removal() {
     assert!(outcomes[..3].iter().all(|o| matches!(o, Err(Error::Denied(_)))), "{outcomes:?}");
     assert_eq!(shell.versions("c"), versions);
 
-    for versioning in ["suspended", "disabled", "paused"] {
+    for versioning in ["off", "disabled", "paused"] {
         shell.run(&format!("container set c --versioning {versioning}")).assert_error(6, &["lock"]);
     }
     shell.run("container unset c --versioning").assert_error(6, &["lock"]);

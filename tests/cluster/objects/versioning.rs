@@ -34,7 +34,9 @@ fn versioning_setting_decides_which_versions_are_kept() {
     shell.text("container purge c");
     assert_eq!(shell.versions("c"), [versions[4], versions[3], versions[2]]);
 
-    shell.text("container set c --versioning paused");
+    shell.text("container create plain");
+    assert_eq!(setting("plain"), json!(["off", null, false]));
+    shell.text("container set c --versioning suspended");
     assert_eq!(setting("c"), json!(["unlimited", null, true]));
     shell.assert_prints("container show c", "versioning  paused");
     assert_eq!(shell.json("object show c o")["null_version"], false);

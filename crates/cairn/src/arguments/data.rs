@@ -332,10 +332,10 @@ pub struct ContainerSettings {
     /// Storage policy for new objects
     #[arg(long, value_name = "POLICY")]
     pub policy: Option<String>,
-    /// Versioning mode: off (a write replaces the object; alias suspended, as in JSON),
+    /// Versioning mode: off (a write replaces the object),
     /// disabled (objects cannot be overwritten), unlimited, a number (keep all versions until a
-    /// purge trims them to that number; 1 means off, as in OpenIO), or paused (keep existing
-    /// versions but add none, like Suspended in S3)
+    /// purge trims them to that number; 1 means off, as in OpenIO), or paused (alias suspended, as
+    /// in S3: a write replaces the version that was written without versioning; others stay)
     #[arg(long, value_name = "VERSIONS")]
     pub versioning: Option<String>,
     /// Keep this many versions per object, 1 to 100; each write deletes older versions

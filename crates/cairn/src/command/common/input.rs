@@ -74,13 +74,13 @@ pub fn mime_type(argument: &str) -> anyhow::Result<String> {
     }
 }
 
-/// Parses a versioning mode. `Versioning::Suspended` means off; S3's *Suspended* is `paused`.
+/// Parses a versioning mode. `suspended` is S3's word for `paused`.
 pub fn versioning(argument: &str) -> anyhow::Result<Versioning> {
     match argument {
         "disabled" => Ok(Versioning::Disabled),
-        "off" | "suspended" => Ok(Versioning::Suspended),
+        "off" => Ok(Versioning::OFF),
         "unlimited" => Ok(Versioning::Unlimited),
-        "paused" => Ok(Versioning::Paused),
+        "paused" | "suspended" => Ok(Versioning::Paused),
         number => match number.parse::<i64>() {
             Ok(number) => Ok(Versioning::from_number(number)?),
             Err(_) => Err(usage!(
@@ -91,11 +91,11 @@ pub fn versioning(argument: &str) -> anyhow::Result<Versioning> {
     }
 }
 
-/// Formats a versioning mode for JSON, with the words of release 0.1, which scripts rely on.
+/// Formats a versioning mode for JSON. Other fields show whether it is paused, or keeps only the newest versions.
 pub fn versioning_text(versioning: Versioning) -> String {
     match versioning {
         Versioning::Disabled => "disabled".to_owned(),
-        Versioning::Suspended => "suspended".to_owned(),
+        Versioning::OFF => "off".to_owned(),
         Versioning::Unlimited | Versioning::Paused => "unlimited".to_owned(),
         Versioning::Keep(n) | Versioning::Newest(n) => n.to_string(),
     }
@@ -133,11 +133,11 @@ mod tests {
 
     #[test]
     fn versioning_modes_round_trip() {
-        for text in ["disabled", "suspended", "unlimited", "7"] {
+        for text in ["disabled", "off", "unlimited", "7"] {
             assert_eq!(versioning_text(versioning(text).unwrap()), text);
         }
         assert_eq!(versioning("0").unwrap(), Versioning::Disabled);
-        assert_eq!(versioning("off").unwrap(), Versioning::Suspended);
+        assert_eq!(versioning("suspended").unwrap(), Versioning::Paused);
         assert!(versioning("many").is_err());
         assert!(versioning("99999999999").is_err());
     }

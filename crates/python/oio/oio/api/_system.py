@@ -17,7 +17,7 @@ DELAY = "sys.m2.keep_deleted_delay"
 WRITABLE = (POLICY, QUOTA, STATUS, VERSIONS, EXCEEDING, DELAY)
 
 ENABLED, FROZEN = 0, 2**32 - 1
-NUMBERS = {"disabled": 0, "suspended": 1, "unlimited": -1, "paused": -1}
+NUMBERS = {"disabled": 0, "off": 1, "unlimited": -1, "paused": -1}
 
 
 def all_properties(info: cairn.ContainerInfo, namespace: str) -> dict[str, dict[str, str]]:
@@ -45,14 +45,14 @@ def settings(system: Mapping[str, Any], versioning: cairn.Versioning | None) -> 
         quota = number(QUOTA, system[QUOTA] or 0)
         keywords["quota"] = quota if quota > 0 else None
     if VERSIONS in system or EXCEEDING in system:
-        count = number(VERSIONS, system[VERSIONS]) if VERSIONS in system else _number_of(versioning or "suspended")
+        count = number(VERSIONS, system[VERSIONS]) if VERSIONS in system else _number_of(versioning or "off")
         exceeding = true_value(str(system.get(EXCEEDING, count >= 2 and isinstance(versioning, cairn.Newest))))
         if exceeding and count < 2:
             raise exc.ClientException(message=f"{EXCEEDING} needs a {VERSIONS} of 2 or more: set both")
         if count >= 2:
             keywords["versioning"] = cairn.Newest(count) if exceeding else count
         elif VERSIONS in system:
-            keywords["versioning"] = {0: "disabled", 1: "suspended"}.get(count, "unlimited")
+            keywords["versioning"] = {0: "disabled", 1: "off"}.get(count, "unlimited")
     return keywords
 
 

@@ -43,7 +43,7 @@ struct ContainerView<'a> {
     container: &'a str,
     /// Null: the cluster's default.
     policy: Option<&'a PolicyName>,
-    /// `disabled`, `suspended` (which means off), `unlimited` or a number of versions, as text.
+    /// `disabled`, `off`, `unlimited` or a number of versions, as text.
     versioning: String,
     /// Whether versioning is paused: existing versions stay, and no new ones are added. `versioning` is then
     /// `unlimited`.
@@ -268,8 +268,6 @@ impl<'a> ContainerView<'a> {
         let versioning = match self.keep_newest {
             Some(versions) => format!("the newest {versions}"),
             None if self.paused => "paused".to_owned(),
-            // JSON keeps the word of release 0.1, which is easily mistaken for S3's *Suspended*.
-            None if self.versioning == "suspended" => "off".to_owned(),
             None => self.versioning.clone(),
         };
         let uploading = match self.uploading {
