@@ -149,7 +149,8 @@ FORMS = {
     "rewind_refused.html": ["is itself the answer to a refused rewind, and has no input"],
     "scope.html": [[Refusal(page, "Show", {"account": "x" * 2000}, "account") for page in ("activity", "space")]],
     "settings.html": [
-        Refusal(SETTINGS, "Set versions", {"versions": "old versions stay, new ones are not kept"}, status=409),
+        Refusal(SETTINGS, "Set versions",
+                {"versions": "paused: a write replaces the version written without versioning"}, status=409),
         Refusal(SETTINGS, "Set quota", {"quota": ODD}, "quota"),
         Refusal(SETTINGS, "Set policy", at="storage", forged={"storage": "EC124"}),
         Refusal(SETTINGS, "Plan a rewind", {"to": "yesterday", "prefix": ODD}, "to"),

@@ -259,7 +259,8 @@ def test_a_user_who_may_not_delete_versions_cannot_defeat_a_rewind(store, main, 
 
     rewind = ("bucket", "rewind", bucket, "-a", "main", "--to", then, "--apply")
     report = store.json(*rewind)
-    assert report["failed"] == 0 and any("metadata" in warning for warning in report["warnings"])
+    assert report["failed"] == 0
+    assert [s3.head_object(Bucket=bucket, Key=key)["Metadata"] for key in ("set", "post")] == [{}, {}]
     assert {key: main.read(bucket, key) for key in ways} == dict.fromkeys(ways, b"good")
 
 

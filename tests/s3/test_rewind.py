@@ -70,6 +70,61 @@ def test_a_rewind_restores_every_kind_of_object_and_can_be_undone(store, main, s
     assert state(main, bucket) == bad and version_ids(s3, bucket) > versions
 
 
+def test_a_rewind_restores_tags_acls_and_metadata(store, main, s3, bucket, now, rewind):
+    def tag(key, value):
+        s3.put_object_tagging(Bucket=bucket, Key=key, Tagging={"TagSet": [{"Key": "a", "Value": value}]})
+
+    s3.delete_public_access_block(Bucket=bucket)
+    s3.delete_bucket_ownership_controls(Bucket=bucket)
+    keys = "tags", "acl", "metadata", "overwritten", "untouched", "same"
+    versions = {key: s3.put_object(Bucket=bucket, Key=key, Body=b"good", Tagging="a=b")["VersionId"] for key in keys}
+    put_in_parts(s3, bucket, "parts", [b"only"])
+    good, then = state(main, bucket), now()
+    for key in "tags", "overwritten", "parts":
+        tag(key, "bad")
+    tag("same", "b")
+    for key in "acl", "overwritten":
+        s3.put_object_acl(Bucket=bucket, Key=key, ACL="public-read")
+    main.swift.post_object(bucket, "metadata", {"X-Object-Meta-By": "eve"})
+    s3.put_object(Bucket=bucket, Key="overwritten", Body=b"bad")
+    bad = state(main, bucket)
+
+    report = rewind(then, "--apply")
+    assert counts(report) == {"restored": 5, "unchanged": 2} and state(main, bucket) == good
+    assert s3.get_object_acl(Bucket=bucket, Key="acl", VersionId=versions["acl"])["Grants"] == good["acl"][-1]
+    assert counts(rewind(then)) == {"unchanged": 7}
+    rewind(report["began"], "--apply")
+    assert state(main, bucket) == bad
+
+
+def test_metadata_that_was_not_recorded_fails_the_rewind(store, main, s3, bucket, now, rewind):
+    for key in "kept", "overwritten":
+        store.cairn("object", "put", bucket, key, "-", "-a", "main", "-p", "large=" + "x" * 20_000, input=b"good")
+    then = now()
+    for key in "kept", "overwritten":
+        store.cairn("object", "set", bucket, key, "-a", "main", "-p", "large=bad")
+    s3.put_object(Bucket=bucket, Key="overwritten", Body=b"bad")
+    assert counts(rewind(then)) == {"failed": 2}
+    store.cairn("bucket", "rewind", bucket, "-a", "main", "--to", then, "--apply", code=1)
+    assert main.read(bucket, "overwritten") == b"good"
+
+
+def test_a_rewind_finds_the_version_that_was_made_current(store, main, s3, bucket, now, rewind):
+    def put(body):
+        return s3.put_object(Bucket=bucket, Key="a", Body=body)["VersionId"]
+
+    first = put(b"first")
+    times = {now(): b"first"}
+    put(b"second")
+    times[now()] = b"second"
+    store.cairn("object", "make-current", bucket, "a", "-a", "main", "--version", first)
+    times[now()] = b"first"
+    put(b"third")
+    for time, body in times.items():
+        rewind(time, "--apply")
+        assert main.read(bucket, "a") == body
+
+
 def test_a_continued_rewind_keeps_later_writes(main, s3, bucket, now, rewind):
     def write(keys, body):
         for key in keys:

@@ -16,5 +16,6 @@ pub(crate) mod replica;
 pub(crate) mod replication;
 pub(crate) mod revision;
 pub(crate) mod small;
+pub(crate) mod timeline;
 pub(crate) mod upload;
 pub(crate) mod writer;

@@ -186,6 +186,9 @@ pub const KEY_PROOFS: u32 = 15;
 /// The feature level from which credentials files have fields in place of comments.
 pub const CREDENTIAL_FIELDS: u32 = 15;
 
+/// The feature level from which a revision records when it was current, and a version its earlier tags, ACL and metadata.
+pub const TIMELINES: u32 = 15;
+
 /// The feature level from which the directory records whether an operator has chosen the default policy.
 pub const CHOSEN_DEFAULT: u32 = 15;
 

@@ -93,6 +93,7 @@ pub use data::revision::{
     Condition, Lookup, MAX_CONDITIONS, Precondition, Removal, Revision, Rules, VersionId, Which,
 };
 pub use data::small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
+pub use data::timeline::{MAX_TURNS, Recency, Timeline, Turn, TurnKind};
 pub use data::upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use data::writer::{AuthoredEntry, Authorship, VersionEdit, Writer, WriterKind};
 pub use error::{Error, ErrorKind, Subject};

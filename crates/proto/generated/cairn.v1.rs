@@ -287,6 +287,30 @@ pub struct ObjectEntry {
     #[prost(message, optional, tag = "24")]
     pub parts: ::core::option::Option<Assembly>,
 }
+/// When a version or a delete marker was current, if the creation of the next newer one does not
+/// show that. Times are in microseconds since 1970.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Timeline {
+    /// At most 16, the oldest first.
+    #[prost(message, repeated, tag = "1")]
+    pub turns: ::prost::alloc::vec::Vec<Turn>,
+    /// The date up to which the dropped turns may have had an effect, or 0.
+    #[prost(uint64, tag = "2")]
+    pub forgotten_until: u64,
+    /// No change of the tags, ACL, metadata or expiry is later than this date.
+    #[prost(uint64, optional, tag = "3")]
+    pub edited: ::core::option::Option<u64>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Turn {
+    #[prost(enumeration = "TurnKind", tag = "1")]
+    pub kind: i32,
+    #[prost(uint64, tag = "2")]
+    pub date: u64,
+    /// The turn's place among the object's version numbers.
+    #[prost(uint64, tag = "3")]
+    pub log_time: u64,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Properties {
     #[prost(message, repeated, tag = "1")]
@@ -317,6 +341,9 @@ pub struct Object {
     /// Whether RecordMirrorHash has recorded a hash of the present data. Only ShowObject and ShowRevision set it.
     #[prost(bool, tag = "9")]
     pub has_mirror_hash: bool,
+    /// Whether the tags, ACL, metadata and expiry are those of `LocateRequest.as_of`.
+    #[prost(bool, tag = "10")]
+    pub is_as_of: bool,
 }
 /// An object's metadata.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1067,6 +1094,40 @@ impl DocumentKind {
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
+pub enum TurnKind {
+    Unspecified = 0,
+    /// The version or delete marker became current again.
+    Current = 1,
+    Noncurrent = 2,
+    /// The object was left without a current version or delete marker.
+    Absent = 3,
+}
+impl TurnKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "TURN_KIND_UNSPECIFIED",
+            Self::Current => "TURN_KIND_CURRENT",
+            Self::Noncurrent => "TURN_KIND_NONCURRENT",
+            Self::Absent => "TURN_KIND_ABSENT",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "TURN_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "TURN_KIND_CURRENT" => Some(Self::Current),
+            "TURN_KIND_NONCURRENT" => Some(Self::Noncurrent),
+            "TURN_KIND_ABSENT" => Some(Self::Absent),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
 pub enum LockMode {
     Unspecified = 0,
     Governance = 1,
@@ -1671,6 +1732,9 @@ pub struct ListedObject {
     /// Absent if the writers are unknown, or were not requested.
     #[prost(message, optional, tag = "3")]
     pub authorship: ::core::option::Option<Authorship>,
+    /// Comes with the writers. Absent if it is empty.
+    #[prost(message, optional, tag = "4")]
+    pub timeline: ::core::option::Option<Timeline>,
     #[prost(oneof = "listed_object::Item", tags = "1, 2")]
     pub item: ::core::option::Option<listed_object::Item>,
 }
@@ -2444,6 +2508,10 @@ pub struct LocateRequest {
     /// Only for the counts of activity. Without a hint, the whole object counts as read.
     #[prost(message, optional, tag = "13")]
     pub read_hint: ::core::option::Option<ReadHint>,
+    /// For ShowObject with a `version`: asks for the tags, ACL, metadata and expiry that the version had
+    /// at this date, if a later change has recorded them. In microseconds since 1970.
+    #[prost(uint64, optional, tag = "14")]
+    pub as_of: ::core::option::Option<u64>,
 }
 /// The part of an object that the caller is about to read: at most `max` bytes after the first `skip`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11578,6 +11646,11 @@ pub struct SyncObjectRequest {
     pub attributes: ::core::option::Option<VersionAttributes>,
     #[prost(message, optional, tag = "7")]
     pub data: ::core::option::Option<SyncedData>,
+    /// Replaces the timeline of the version `timeline_of`, if it exists. Ignored below feature level 15.
+    #[prost(message, optional, tag = "11")]
+    pub timeline: ::core::option::Option<Timeline>,
+    #[prost(uint64, tag = "12")]
+    pub timeline_of: u64,
     /// The current version afterwards. Absent: unchanged.
     #[prost(oneof = "sync_object_request::Current", tags = "8, 9, 10")]
     pub current: ::core::option::Option<sync_object_request::Current>,
@@ -11658,6 +11731,8 @@ pub struct VersionDetails {
     pub foreign_etag: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(message, optional, tag = "8")]
     pub data: ::core::option::Option<SmallBytes>,
+    #[prost(message, optional, tag = "9")]
+    pub timeline: ::core::option::Option<Timeline>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DetailsPage {

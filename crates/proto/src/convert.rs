@@ -34,6 +34,7 @@ mod small;
 mod space;
 #[cfg(test)]
 mod tests;
+mod timeline;
 mod upload;
 mod user;
 mod volume_status;
@@ -50,6 +51,7 @@ pub use revision::{
     conditions_from, conditions_to, id_from, id_to, lookup_from, rules_from, rules_to, which_from,
     which_to,
 };
+pub use timeline::{timeline_from, timeline_to};
 pub use upload::{part_number, part_refs_from, upload_description_from};
 pub use user::{role_from, role_to};
 

@@ -10,7 +10,9 @@ use boxed::boxed;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use http::Method;
-use model::{Checkpoints, Hash, JobId, LostCursor, ObjectName, Peer, Version, VersionPosition};
+use model::{
+    Checkpoints, Hash, JobId, LostCursor, ObjectName, Peer, Timeline, Version, VersionPosition,
+};
 use provider::api::{ApiClient, ApiRequest, ByteStream};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,6 +22,9 @@ use std::{
         atomic::{AtomicU64, Ordering},
     },
 };
+
+/// The replica may need a write of its log for each timeline, and answers only at the end.
+const TIMELINES_PER_CALL: usize = 256;
 
 /// The right to write a replica, until another session is opened.
 ///
@@ -111,6 +116,18 @@ impl Session {
             Err(error) if error.kind == ErrorKind::Rejected => Ok(()),
             reply => done(reply?),
         }
+    }
+
+    /// Replaces the timelines of those of the versions that the replica has. Release 0.5 ignores them.
+    #[boxed]
+    pub async fn timelines(&self, timelines: Vec<(VersionPosition, Timeline)>) -> Result<()> {
+        for batch in timelines.chunks(TIMELINES_PER_CALL) {
+            match self.call("timelines", Call::Timelines(batch.to_vec())).await {
+                Err(error) if error.kind == ErrorKind::Rejected => break,
+                reply => done(reply?)?,
+            }
+        }
+        Ok(())
     }
 
     /// The replica's identity.

@@ -7,8 +7,8 @@ use crate::{
     error::{Error, ErrorKind, Result},
 };
 use model::{
-    Checkpoints, ContainerLock, Hash, JobId, LostCursor, ObjectName, Peer, UploadId, Version,
-    VersionPosition, Versioning, sites::SourceSettings,
+    Checkpoints, ContainerLock, Hash, JobId, LostCursor, ObjectName, Peer, Timeline, UploadId,
+    Version, VersionPosition, Versioning, sites::SourceSettings,
 };
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::fmt;
@@ -149,6 +149,8 @@ pub enum Call {
     },
     /// The periods for which the source has lost its history. Release 0.4 rejects this call and all later ones.
     LostHistory(Vec<std::ops::Range<u64>>),
+    /// The timelines of up to [`MAX_BATCH`] versions. Release 0.5 rejects this call and all later ones.
+    Timelines(Vec<(VersionPosition, Timeline)>),
 }
 
 /// The start of the warning of a replica that keeps its own storage policy.

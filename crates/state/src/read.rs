@@ -55,8 +55,8 @@ pub use cluster::{
 };
 pub use container::{
     bucket_usage, bucket_usages, find_container, find_containers, irreversible_changes,
-    list_objects, list_snapshot_target, lost_history, may_have_blobs, policies_in_use,
-    show_container, show_snapshot_target,
+    list_objects, list_objects_with_writers, list_snapshot_target, lost_history, may_have_blobs,
+    policies_in_use, show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, delayed_expiry, expired, expiry_entries};
 pub use iam::{
@@ -68,7 +68,7 @@ pub use job::{EventQueue, due_jobs, event_queue, events, jobs, jobs_of};
 pub use members::{invalid_token, members, set_layout, token};
 pub(crate) use object::extents_of;
 pub use object::{
-    ExtentOutline, VersionOutline, authorship, blob_owner, data_modified, find_chunk,
+    ExtentOutline, VersionOutline, apply_earlier_attributes, blob_owner, data_modified, find_chunk,
     has_mirror_hash, has_tombstone, list_extents, locate, locate_any, locate_without_parts,
     metachunks, overhead, referenced_bytes, resolve_content, show_object,
 };

@@ -44,6 +44,7 @@ mod small;
 mod snapshots;
 mod staged;
 mod tenants;
+mod timelines;
 mod truncates;
 mod uploads;
 mod users;

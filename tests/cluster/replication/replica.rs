@@ -79,6 +79,7 @@ fn stored(site: &Site, bucket: &str, name: &str) -> (VersionDetails, Bytes) {
             description,
             protection,
             foreign,
+            timeline: Default::default(),
             data: None,
         },
         bytes,

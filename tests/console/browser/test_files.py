@@ -231,7 +231,8 @@ def test_settings_are_obeyed_or_refused(server, tab):
     server.put(container, "o", b"for all")
     tab.open(f"settings?container={container}")
     tab.check("settings")
-    for words in ("the newest 3 are kept", "every version is kept", "old versions stay, new ones are not kept"):
+    for words in ("the newest 3 are kept", "every version is kept",
+                  "paused: a write replaces the version written without versioning"):
         tab.page.get_by_label("Versions").select_option(words)
         tab.press("Set versions")
         expect(tab.page.locator("dl")).to_contain_text(words)

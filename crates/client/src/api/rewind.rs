@@ -1,6 +1,7 @@
-//! Rewinds a container to an earlier time. A rewind only adds versions and delete markers, so another rewind undoes it.
+//! Rewinds a container to an earlier time. A rewind removes no version, so another rewind undoes it.
 
 mod by_key;
+mod current_then;
 mod dates;
 mod history;
 mod logins;

@@ -86,6 +86,7 @@ pub(crate) fn base_request(
         place_only: true,
         verify: false,
         read_hint: None,
+        as_of: None,
     }
 }
 
@@ -116,6 +117,23 @@ pub(crate) async fn fetch_shown(
     let request = base_request(handle, object, which);
     let metadata = &handle.metadata;
     call!(metadata, handle.route(), Read, MetadataClient::show_object, request).await
+}
+
+/// A version with the tags, ACL, metadata and expiry that it had at a date; `None` unless a later change recorded them.
+pub(crate) async fn fetch_as_of(
+    handle: &ContainerHandle,
+    object: &ObjectName,
+    which: Which,
+    date: u64,
+) -> Result<Option<Object>, Error> {
+    let request = v1::LocateRequest { as_of: Some(date), ..base_request(handle, object, which) };
+    let metadata = &handle.metadata;
+    let shown: v1::Object =
+        call!(metadata, handle.route(), Read, MetadataClient::show_object, request).await?;
+    if !shown.is_as_of {
+        return Ok(None);
+    }
+    Ok(Some(shown.try_into()?))
 }
 
 /// Locates a revision. The metadata node counts no download.

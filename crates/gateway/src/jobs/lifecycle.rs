@@ -20,7 +20,7 @@ use crate::{
 };
 use audit::{Event, Outcome};
 use client::{
-    Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, ObjectName, PolicyName, Upload,
+    AuthoredEntry, Cause, Error, ErrorKind, Job, ListedName, ObjectName, PolicyName, Upload,
     UploadId, UploadsQuery, Via, Which,
 };
 use model::{Action, ClusterMap, Liveness, Policy, clock::ClockSteps};
@@ -162,10 +162,11 @@ pub async fn run_turn(gateway: &Gateway, lease: JobLease) -> Result<(), TurnErro
 
 /// Converts an entry for the lifecycle scan. The size of a dynamic large object or a symlink is left unknown, because
 /// listings lack the size of the data behind it.
-pub fn listed_version(entry: ObjectEntry) -> ListedVersion {
+pub fn listed_version(revision: AuthoredEntry) -> ListedVersion {
+    let entry = &revision.entry;
     match (entry.properties.as_ref().and_then(IndirectKind::of_version), entry.notes.bytes) {
-        (Some(_), None) => ListedVersion::from(entry).without_size(),
-        _ => entry.into(),
+        (Some(_), None) => ListedVersion::from(revision).without_size(),
+        _ => revision.into(),
     }
 }
 
@@ -213,7 +214,7 @@ impl LifecyclePass<'_> {
             let list = self.lease.client.list_objects(account, container).versions(true);
             let list = list.tags(self.rules.needs_tags()).properties(self.rules.needs_sizes());
             let asked = Instant::now();
-            let page = list.prefix(prefix).resume(marker).await?;
+            let page = list.prefix(prefix).resume(marker).page_with_writers().await?;
             let versions = u32::try_from(page.items.len()).unwrap_or(u32::MAX);
             self.cursor.listing_time += asked.elapsed().min(MAX_TIME_PER_VERSION * versions);
             let (mut due, now) = (DueActions::default(), self.lease.safe_now());

@@ -2,7 +2,7 @@
 
 use crate::{
     CurrentVersion, Description, Foreign, JobId, ObjectEntry, ObjectName, Protection, SmallBytes,
-    Version, VersionAttributes,
+    Timeline, Version, VersionAttributes,
 };
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
@@ -53,6 +53,8 @@ pub struct VersionDetails {
     pub protection: Protection,
     /// Its attributes in a foreign store.
     pub foreign: Foreign,
+    /// When it was current, and when it was last changed in place.
+    pub timeline: Timeline,
     /// The stored bytes, if the query requested them and they are inline.
     pub data: Option<SmallBytes>,
 }

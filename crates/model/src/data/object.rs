@@ -107,11 +107,11 @@ pub enum Versioning {
     Unlimited,
     /// Every version is kept until a purge, which keeps the newest N (2 or more).
     Keep(u32),
-    /// S3's *Suspended*: existing versions stay, and an overwrite replaces only the null version, which was
-    /// written while versions were not kept.
+    /// S3's *Suspended*: an overwrite or a delete removes the null version, which was written while versions were not
+    /// kept. The other versions stay.
     Paused,
     /// The newest N versions are kept (1 to 100). An overwrite removes all older versions and delete markers
-    /// that are not locked.
+    /// that are not locked. A version that became current again counts as new from then on.
     Newest(u32),
 }
 

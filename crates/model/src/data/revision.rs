@@ -115,7 +115,7 @@ pub enum Condition {
     Size(u64),
     /// The version becomes noncurrent, or else expires, in this second since 1970.
     EndsAt(u64),
-    /// The revision is neither current nor the newest: a newer revision covers it.
+    /// The revision exists, and is not current. Below feature level 15, it must not be the newest either.
     Covered,
     /// A condition on the current version, whichever revision is selected. Its error is always *precondition*.
     Latest(Precondition),

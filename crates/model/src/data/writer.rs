@@ -1,6 +1,6 @@
 //! Who wrote a version or a delete marker, and who last changed a version in place.
 
-use crate::{AccessKeyId, ObjectEntry, UserName};
+use crate::{AccessKeyId, ObjectEntry, Timeline, UserName};
 use serde::{Deserialize, Serialize};
 use std::{fmt, sync::Arc};
 
@@ -180,12 +180,14 @@ pub struct AuthoredEntry {
     pub entry: ObjectEntry,
     /// Its writers.
     pub authorship: Authorship,
+    #[doc(hidden)]
+    pub timeline: Timeline,
 }
 
 impl AuthoredEntry {
     #[doc(hidden)]
     pub fn new(entry: ObjectEntry, authorship: Authorship) -> Self {
-        Self { entry, authorship }
+        Self { entry, authorship, timeline: Timeline::default() }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Listings: their queries and their pages.
 
-use super::{missing, rules_from, rules_to};
-use crate::v1;
+use super::{missing, rules_from, rules_to, timeline_from, timeline_to};
+use crate::v1::{self, listed_object::Item};
 use model::{
     AuthoredEntry, Authorship, ContainerEntry, Error, ListQuery, ListedName, Listing, ObjectEntry,
     Version, VersionEdit, Writer,
@@ -16,55 +16,74 @@ convert!(ListQuery <=> v1::ListQuery {
 impl TryFrom<v1::ListObjectsResponse> for Listing<ObjectEntry> {
     type Error = Error;
     fn try_from(m: v1::ListObjectsResponse) -> Result<Self, Error> {
-        use v1::listed_object::Item;
-        let v1::ListObjectsResponse { items, next_marker, next_version, irreversible_changes: _ } =
-            m;
-        let item = |v1::ListedObject { item, .. }| match item {
-            Some(Item::Entry(entry)) => Ok(ListedName::Entry(entry.try_into()?)),
-            Some(Item::Prefix(prefix)) => Ok(ListedName::Prefix(prefix)),
-            None => Err(missing("item")),
-        };
-        Ok(Self {
-            items: items.into_iter().map(item).collect::<Result<_, Error>>()?,
-            next: next_marker.map(|marker| (marker, next_version.map(Version))),
-        })
+        objects_from(m, |entry, _, _| Ok(entry))
     }
+}
+
+fn objects_from<E>(
+    m: v1::ListObjectsResponse,
+    entry_from: impl Fn(ObjectEntry, Option<v1::Authorship>, Option<v1::Timeline>) -> Result<E, Error>,
+) -> Result<Listing<E>, Error> {
+    let v1::ListObjectsResponse { items, next_marker, next_version, irreversible_changes: _ } = m;
+    let item_from = |v1::ListedObject { item, authorship, timeline }| match item {
+        Some(Item::Entry(entry)) => {
+            Ok(ListedName::Entry(entry_from(entry.try_into()?, authorship, timeline)?))
+        }
+        Some(Item::Prefix(prefix)) => Ok(ListedName::Prefix(prefix)),
+        None => Err(missing("item")),
+    };
+    Ok(Listing {
+        items: items.into_iter().map(item_from).collect::<Result<_, Error>>()?,
+        next: next_marker.map(|marker| (marker, next_version.map(Version))),
+    })
 }
 
 impl From<Listing<ObjectEntry>> for v1::ListObjectsResponse {
     fn from(listing: Listing<ObjectEntry>) -> Self {
-        use v1::listed_object::Item;
-        let item = |listed| match listed {
-            ListedName::Entry(entry) => Item::Entry(ObjectEntry::into(entry)),
-            ListedName::Prefix(prefix) => Item::Prefix(prefix),
-        };
-        let (next_marker, next_version) = listing.next.unzip();
-        Self {
-            items: listing
-                .items
-                .into_iter()
-                .map(|listed| v1::ListedObject { item: Some(item(listed)), authorship: None })
-                .collect(),
-            next_marker,
-            next_version: next_version.flatten().map(|v| v.0),
-            irreversible_changes: Vec::new(),
-        }
+        objects_to(listing, |entry| listed(Item::Entry(entry.into())))
     }
+}
+
+impl From<Listing<AuthoredEntry>> for v1::ListObjectsResponse {
+    fn from(listing: Listing<AuthoredEntry>) -> Self {
+        objects_to(listing, |AuthoredEntry { entry, authorship, timeline, .. }| v1::ListedObject {
+            item: Some(Item::Entry(entry.into())),
+            authorship: Some(authorship.into()),
+            timeline: timeline_to(timeline),
+        })
+    }
+}
+
+fn objects_to<E>(
+    listing: Listing<E>,
+    entry_to: impl Fn(E) -> v1::ListedObject,
+) -> v1::ListObjectsResponse {
+    let item_to = |item| match item {
+        ListedName::Entry(entry) => entry_to(entry),
+        ListedName::Prefix(prefix) => listed(Item::Prefix(prefix)),
+    };
+    let (next_marker, next_version) = listing.next.unzip();
+    v1::ListObjectsResponse {
+        items: listing.items.into_iter().map(item_to).collect(),
+        next_marker,
+        next_version: next_version.flatten().map(|v| v.0),
+        irreversible_changes: Vec::new(),
+    }
+}
+
+fn listed(item: Item) -> v1::ListedObject {
+    v1::ListedObject { item: Some(item), authorship: None, timeline: None }
 }
 
 impl TryFrom<v1::ListObjectsResponse> for Listing<AuthoredEntry> {
     type Error = Error;
-    fn try_from(mut m: v1::ListObjectsResponse) -> Result<Self, Error> {
-        let authorships: Vec<_> = m.items.iter_mut().map(|item| item.authorship.take()).collect();
-        let Listing { items, next } = Listing::<ObjectEntry>::try_from(m)?;
-        let items = items.into_iter().zip(authorships).map(|(item, authorship)| match item {
-            ListedName::Entry(entry) => {
-                let authorship = authorship.map_or_else(Authorship::unknown, Authorship::from);
-                ListedName::Entry(AuthoredEntry::new(entry, authorship))
-            }
-            ListedName::Prefix(prefix) => ListedName::Prefix(prefix),
-        });
-        Ok(Self { items: items.collect(), next })
+    fn try_from(m: v1::ListObjectsResponse) -> Result<Self, Error> {
+        objects_from(m, |entry, authorship, timeline| {
+            let authorship = authorship.map_or_else(Authorship::unknown, Authorship::from);
+            let mut authored = AuthoredEntry::new(entry, authorship);
+            authored.timeline = timeline_from(timeline)?;
+            Ok(authored)
+        })
     }
 }
 

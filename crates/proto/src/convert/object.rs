@@ -141,6 +141,7 @@ impl TryFrom<v1::Object> for Object {
             encryption,
             data_modified: _,
             has_mirror_hash: _,
+            is_as_of: _,
         } = m;
         let entry: ObjectEntry = entry.ok_or_else(|| missing("entry"))?.try_into()?;
         let body = if entry.marker {
@@ -187,6 +188,7 @@ impl From<Object> for v1::Object {
             chunk_method: o.method.map(|method| method.to_string()),
             data_modified: None,
             has_mirror_hash: false,
+            is_as_of: false,
         }
     }
 }

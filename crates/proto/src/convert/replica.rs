@@ -1,7 +1,7 @@
 //! Replicas, the writes of their sessions, and listings of version details.
 
 use super::{
-    lock_from, lock_to, missing, protection_from, protection_to,
+    lock_from, lock_to, missing, protection_from, protection_to, timeline_from, timeline_to,
     wire::{OrDefault, Required, decode, encode},
 };
 use crate::v1::{
@@ -159,6 +159,7 @@ impl TryFrom<v1::VersionDetails> for VersionDetails {
             foreign_id,
             foreign_etag,
             data,
+            timeline,
         } = m;
         Ok(Self {
             entry: entry.ok_or_else(|| missing("entry"))?.try_into()?,
@@ -167,6 +168,7 @@ impl TryFrom<v1::VersionDetails> for VersionDetails {
             description: description.unwrap_or_default().try_into()?,
             protection: protection_from(protection)?,
             foreign: Foreign { id: foreign_id, etag: foreign_etag },
+            timeline: timeline_from(timeline)?,
             data: data.map(|data| SmallBytes(data.into())),
         })
     }
@@ -182,6 +184,7 @@ impl From<VersionDetails> for v1::VersionDetails {
             protection: protection_to(d.protection),
             foreign_id: d.foreign.id,
             foreign_etag: d.foreign.etag,
+            timeline: timeline_to(d.timeline),
             data: d.data.map(|data| data.0.into()),
         }
     }

@@ -80,6 +80,7 @@ pub fn lookup_from(m: &v1::LocateRequest) -> Result<Lookup, Error> {
         place_only: _,
         verify: _,
         read_hint: _,
+        as_of: _,
     } = *m;
     let which = which_from(Some(v1::Which { version, null }))?;
     Ok(Lookup { which, rules: rules_from(rules)?, markers })

@@ -100,6 +100,13 @@ impl LifecycleConfig {
         )
     }
 
+    /// The highest `NewerNoncurrentVersions` of the enabled rules, or 0.
+    pub(super) fn most_newer_versions(&self) -> u32 {
+        let expirations = self.enabled().filter_map(|rule| rule.noncurrent?.newer);
+        let transitions = self.enabled().flat_map(|rule| &rule.transitions);
+        expirations.chain(transitions.filter_map(|it| it.newer)).max().unwrap_or(0)
+    }
+
     /// Whether an enabled rule deletes versions or delete markers.
     pub fn expires_versions(&self) -> bool {
         self.enabled().any(LifecycleRule::expires_versions)

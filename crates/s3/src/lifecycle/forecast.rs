@@ -4,8 +4,8 @@
 //! counts among the newer noncurrent versions.
 
 use super::{DueActions, LifecycleConfig, LifecycleDay, LifecycleScan, ListedVersion};
-use model::{Lock, Version, VersionId, Versioning, Which};
-use std::mem;
+use model::{Lock, Recency, Turn, TurnKind, Version, VersionId, Versioning};
+use std::{collections::BTreeSet, mem};
 
 const MONTH_DAYS: u32 = 30;
 
@@ -98,7 +98,7 @@ impl<'a> LifecycleForecast<'a> {
             self.run_pass(&rules, self.day.midnight_after(self.now, days));
         }
         // Later passes are merged in the order that deletes the most: first the expiry, then the noncurrent versions.
-        if self.due_deletes(&rules, FAR_FUTURE).contains(&Some(Which::Current)) {
+        if self.due_deletes(&rules, FAR_FUTURE).contains(&None) {
             self.expire_current(FAR_FUTURE);
         }
         self.run_pass(&rules, 2 * FAR_FUTURE);
@@ -107,27 +107,27 @@ impl<'a> LifecycleForecast<'a> {
 
     fn run_pass(&mut self, rules: &LifecycleConfig, time: u64) {
         let deletes = self.due_deletes(rules, time);
-        for (version, delete) in mem::take(&mut self.versions).into_iter().zip(&deletes) {
-            match delete {
-                Some(Which::Number(_)) => self.count_removal(&version, time),
-                _ => self.versions.push(version),
+        for version in mem::take(&mut self.versions) {
+            if deletes.contains(&Some(version.listed.version)) {
+                self.count_removal(&version, time);
+            } else {
+                self.versions.push(version);
             }
         }
-        if deletes.contains(&Some(Which::Current)) {
+        if deletes.contains(&None) {
             self.expire_current(time);
         }
     }
 
-    /// For each of `versions`, the delete that a pass at `time` sends.
-    fn due_deletes(&self, rules: &LifecycleConfig, time: u64) -> Vec<Option<Which>> {
+    /// The numbers in the deletes that a pass at `time` sends. The delete of the current version has none.
+    fn due_deletes(&self, rules: &LifecycleConfig, time: u64) -> BTreeSet<Option<Version>> {
         let mut scan = LifecycleScan::new(rules, self.day);
         let mut due = DueActions::default();
-        let mut deletes = Vec::with_capacity(self.versions.len());
         for version in &self.versions {
             scan.step(version.listed.clone(), time, &mut due);
-            deletes.push(due.expired.pop().map(|expired| expired.which));
         }
-        deletes
+        scan.finish(&mut due);
+        due.expired.iter().map(|expired| expired.which.number()).collect()
     }
 
     /// Applies a DELETE without a version ID, by S3's rules.
@@ -137,6 +137,8 @@ impl<'a> LifecycleForecast<'a> {
         };
         let current = &mut self.versions[index];
         current.listed.current = false;
+        current.listed.last_turn =
+            Some(Turn { kind: TurnKind::Noncurrent, date: time, log_time: time });
         let marker = ListedVersion {
             key: current.listed.key.clone(),
             version: Version(time),
@@ -144,6 +146,8 @@ impl<'a> LifecycleForecast<'a> {
             size_and_tags: None,
             created: time,
             modified: time,
+            last_turn: None,
+            recency: Recency::of_creation(Version(time)),
             lock: Lock::default(),
             data: None,
         };

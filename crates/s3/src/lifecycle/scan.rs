@@ -7,7 +7,8 @@ use super::{
 };
 use crate::time;
 use model::{
-    Condition, Lock, ObjectEntry, ObjectName, PolicyName, Tags, Version, Which,
+    AuthoredEntry, Condition, Lock, ObjectName, PolicyName, Recency, Tags, Turn, TurnKind, Version,
+    Which,
     clock::{ClockSteps, is_future, period_start},
 };
 
@@ -21,13 +22,17 @@ pub struct ListedVersion {
     pub(super) size_and_tags: Option<(Option<u64>, Tags)>,
     pub(super) created: u64,
     pub(super) modified: u64,
+    /// The last time that it became current again or stopped being current, if its successor does not show that.
+    pub(super) last_turn: Option<Turn>,
+    /// Its rank for `NewerNoncurrentVersions`.
+    pub(super) recency: Recency,
     pub(super) lock: Lock,
     /// The policy and the size of a [`DueTransition`], unless the entry has no data.
     pub(super) data: Option<(PolicyName, Option<u64>)>,
 }
 
-impl From<ObjectEntry> for ListedVersion {
-    fn from(entry: ObjectEntry) -> Self {
+impl From<AuthoredEntry> for ListedVersion {
+    fn from(AuthoredEntry { entry, timeline, .. }: AuthoredEntry) -> Self {
         let size = entry.notes.bytes.unwrap_or(entry.size);
         let stored_size = entry.parts.is_none().then_some(entry.size);
         Self {
@@ -37,6 +42,8 @@ impl From<ObjectEntry> for ListedVersion {
             size_and_tags: (!entry.marker).then(|| (Some(size), entry.tags.unwrap_or_default())),
             created: entry.created,
             modified: entry.modified,
+            last_turn: timeline.last_turn(),
+            recency: timeline.recency(entry.version),
             lock: entry.lock,
             data: (!entry.marker && !entry.drained).then_some((entry.policy, stored_size)),
         }
@@ -104,6 +111,16 @@ pub struct DueActions {
     pub transitions: Vec<DueTransition>,
 }
 
+/// A noncurrent version or delete marker.
+#[derive(Debug)]
+struct OldVersion {
+    listed: ListedVersion,
+    /// When it last stopped being current, if that is known.
+    since: Option<u64>,
+    /// When it was listed.
+    now: u64,
+}
+
 /// A scan of a version listing, which must begin with the newest entry of an object.
 #[derive(Debug)]
 pub struct LifecycleScan<'a> {
@@ -112,8 +129,11 @@ pub struct LifecycleScan<'a> {
     clock_steps: ClockSteps,
     /// The previous entry.
     previous: Option<ListedVersion>,
-    /// The number of noncurrent versions of the previous entry's object so far.
-    noncurrent_count: u32,
+    /// The noncurrent versions of that entry's object that were current last, in that order. Their actions wait, because
+    /// a version that is listed later may have been current after them.
+    most_recent: Vec<OldVersion>,
+    /// The length of `most_recent` beyond which a version's rank matters to no rule.
+    max_rank: usize,
     /// An expired delete marker. It is removed only if the next entry is of another object.
     expired_marker: Option<ExpiredVersion>,
     finished: Option<ObjectName>,
@@ -127,7 +147,8 @@ impl<'a> LifecycleScan<'a> {
             day,
             clock_steps: ClockSteps::default(),
             previous: None,
-            noncurrent_count: 0,
+            most_recent: Vec::new(),
+            max_rank: rules.most_newer_versions() as usize,
             expired_marker: None,
             finished: None,
         }
@@ -159,20 +180,27 @@ impl<'a> LifecycleScan<'a> {
                         version.conditional_delete(Which::Current, Some(version.unchanged())),
                     );
                 }
-                due.transitions.extend(self.transition(&version, now));
+                due.transitions.extend(self.transition(&version, version.age_start(now), 0, now));
             }
             (true, false) if self.previous.is_none() && self.current_expired(&version, now) => {
                 self.expired_marker = Some(version.conditional_delete(by_number, None));
             }
             (true, false) => {}
             (false, is_version) => {
-                if self.noncurrent_expired(&version, now) {
-                    due.expired
-                        .push(version.conditional_delete(by_number, Some(Condition::Covered)));
+                let since = self.noncurrent_since(&version, now);
+                let old = OldVersion { listed: version.clone(), since, now };
+                let rank =
+                    self.most_recent.partition_point(|it| it.listed.recency > version.recency);
+                if is_version {
+                    self.most_recent.insert(rank, old);
                 } else {
-                    due.transitions.extend(self.transition(&version, now));
+                    self.decide(&old, rank, due);
                 }
-                self.noncurrent_count = self.noncurrent_count.saturating_add(is_version.into());
+                if self.most_recent.len() > self.max_rank
+                    && let Some(least_recent) = self.most_recent.pop()
+                {
+                    self.decide(&least_recent, self.max_rank, due);
+                }
             }
         }
         self.previous = Some(version);
@@ -180,14 +208,30 @@ impl<'a> LifecycleScan<'a> {
 
     /// Finishes the last object, at the end of the listing.
     pub fn finish(&mut self, due: &mut DueActions) {
+        for (rank, old) in self.most_recent.iter().enumerate() {
+            self.decide(old, rank, due);
+        }
+        self.most_recent.clear();
         due.expired.extend(self.expired_marker.take());
         self.finished = self.previous.take().map(|previous| previous.key);
-        self.noncurrent_count = 0;
     }
 
     /// The last object whose entries were all seen. Another scan can resume after it.
     pub fn finished(&self) -> Option<&ObjectName> {
         self.finished.as_ref()
+    }
+
+    /// Adds the actions for a noncurrent version that has `rank` newer noncurrent versions.
+    fn decide(&self, old: &OldVersion, rank: usize, due: &mut DueActions) {
+        let OldVersion { listed, since, now } = old;
+        let Some(since) = *since else { return };
+        let rank = rank as u32;
+        if self.noncurrent_expired(listed, since, rank, *now) {
+            let which = Which::Number(listed.version);
+            due.expired.push(listed.conditional_delete(which, Some(Condition::Covered)));
+        } else {
+            due.transitions.extend(self.transition(listed, since, rank, *now));
+        }
     }
 
     fn current_expired(&self, version: &ListedVersion, now: u64) -> bool {
@@ -201,15 +245,18 @@ impl<'a> LifecycleScan<'a> {
         expiry.is_some_and(|(expiry, _)| self.clock_steps.is_over(start, expiry, now))
     }
 
-    fn transition(&self, version: &ListedVersion, now: u64) -> Option<DueTransition> {
+    /// `start` is the time from which the rules count, and `rank` the number of newer noncurrent versions.
+    fn transition(
+        &self,
+        version: &ListedVersion,
+        start: u64,
+        rank: u32,
+        now: u64,
+    ) -> Option<DueTransition> {
         let ((policy, stored_size), (size, tags)) =
             (version.data.as_ref()?, version.size_and_tags()?);
         let matching = self.rules.transitions(version.key.as_str(), size, tags);
         let due = matching.filter_map(|transition| {
-            let start = match version.current {
-                true => version.age_start(now),
-                false => self.noncurrent_since(version, now)?,
-            };
             let time = match (transition.when, version.current) {
                 (TransitionTime::Days(days), true)
                 | (TransitionTime::NoncurrentDays(days), false) => {
@@ -218,8 +265,8 @@ impl<'a> LifecycleScan<'a> {
                 (TransitionTime::Date(date), true) => date,
                 _ => return None,
             };
-            let is_due = self.clock_steps.is_over(start, time, now)
-                && self.noncurrent_count >= transition.newer.unwrap_or(0);
+            let is_due =
+                self.clock_steps.is_over(start, time, now) && rank >= transition.newer.unwrap_or(0);
             is_due.then_some((time, &transition.class))
         });
         let class = final_class(policy.as_str(), due.collect())?.clone();
@@ -233,19 +280,22 @@ impl<'a> LifecycleScan<'a> {
         })
     }
 
-    /// When a version became noncurrent: when its successor was created. The metadata does not record periods in which
-    /// an older version was current again, nor when Swift left the newest version noncurrent.
+    /// When a version last stopped being current: at its last turn, or else when its successor was created.
     fn noncurrent_since(&self, version: &ListedVersion, now: u64) -> Option<u64> {
-        let replaced = self.previous.as_ref()?.created;
+        let replaced = match version.last_turn {
+            Some(Turn { kind: TurnKind::Noncurrent, date, log_time }) => {
+                period_start(date, log_time, now)
+            }
+            Some(turn) => self.previous.as_ref()?.created.max(turn.date),
+            None => self.previous.as_ref()?.created,
+        };
         let has_wrong_date = is_future(version.modified, now);
         Some(if has_wrong_date { replaced } else { replaced.max(version.modified) })
     }
 
-    fn noncurrent_expired(&self, version: &ListedVersion, now: u64) -> bool {
-        let Some(since) = self.noncurrent_since(version, now) else { return false };
+    fn noncurrent_expired(&self, version: &ListedVersion, since: u64, rank: u32, now: u64) -> bool {
         let expiry = self.rules.earliest(version.key.as_str(), version.size_and_tags(), |rule| {
-            let rule =
-                rule.noncurrent.filter(|rule| self.noncurrent_count >= rule.newer.unwrap_or(0))?;
+            let rule = rule.noncurrent.filter(|rule| rank >= rule.newer.unwrap_or(0))?;
             Some(rule.days.map_or(since, |days| self.day.midnight_after(since, days)))
         });
         // The metadata nodes enforce locks. Skipping locked versions only avoids a rejected delete in each pass.

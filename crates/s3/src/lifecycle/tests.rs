@@ -1,8 +1,8 @@
 use super::*;
 use crate::{Code, Result, xml::XmlElement};
 use model::{
-    Condition, Lock, LockMode, MAX_DOCUMENT_BYTES, Retention, Tags, Version, VersionId, Versioning,
-    Which,
+    Condition, Lock, LockMode, MAX_DOCUMENT_BYTES, Recency, Retention, Tags, Turn, TurnKind,
+    Version, VersionId, Versioning, Which,
 };
 
 const DAY: u64 = 24 * 3600 * 1_000_000;
@@ -40,9 +40,15 @@ fn after_noncurrent(days: u32, more: &str) -> String {
 
 /// Parses a test notation like `a7`: the object `a`, in a version that was created at noon of day 7 and has the number
 /// 7. `a7*` is current, `a7-` is a delete marker, `a7h` has a legal hold, and `a7r` is retained until day 50.
-/// `a7:COLD` has the policy `COLD`.
+/// `a7:COLD` has the policy `COLD`. `a7@8..9` was current again from day 8 to day 9.
 fn listed_version(text: &str) -> ListedVersion {
     let (text, policy) = text.split_once(':').unwrap_or((text, "EC42"));
+    let (text, period) = text.split_once('@').unwrap_or((text, ""));
+    let turn = |kind, day: &str| {
+        let day: u64 = day.parse().unwrap();
+        Turn { kind, date: day * DAY + DAY / 2, log_time: day }
+    };
+    let period = period.split_once("..");
     let day: u64 = text.trim_matches(|c: char| !c.is_ascii_digit()).parse().unwrap();
     let retention = Retention { mode: LockMode::Governance, until: 50 * DAY / 1_000_000 };
     ListedVersion {
@@ -52,6 +58,11 @@ fn listed_version(text: &str) -> ListedVersion {
         size_and_tags: (!text.contains('-')).then(|| (Some(1), Tags::new())),
         created: day * DAY + DAY / 2,
         modified: day * DAY + DAY / 2,
+        last_turn: period.map(|(_, end)| turn(TurnKind::Noncurrent, end)),
+        recency: match period {
+            Some((start, _)) => turn(TurnKind::Current, start).recency(),
+            None => Recency::of_creation(Version(day)),
+        },
         lock: Lock { retention: text.contains('r').then_some(retention), hold: text.contains('h') },
         data: (!text.contains('-')).then(|| (policy.parse().unwrap(), Some(1))),
     }
@@ -88,6 +99,10 @@ fn scan_finds_expired_versions() {
         ("locks hold", &old, "a4* a3h a2r a1", 49, "a1"),
         ("a retention ends", &old, "a4* a3h a2r", 50, "a2"),
         ("Swift made an older one current", &old, "a3 a2* a1", 99, "a1"),
+        ("age counts from the last turn", &old, "a9* a2@2..3 a1@3..9", 11, "a2"),
+        ("and ends as any other", &old, "a9* a1@3..9", 12, "a1"),
+        ("a displaced newest version ages", &old, "a2@2..3 a1*", 6, "a2"),
+        ("a restored version counts as newer", &newer, "a9* a3 a2 a1@4..9", 10, "a2 a3"),
     ] {
         let name = |expired: &ExpiredVersion| match expired.which.number() {
             Some(Version(day)) => format!("{}{day}", expired.key),

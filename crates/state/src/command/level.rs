@@ -235,7 +235,7 @@ impl Command {
                     .max(command.body().map_or(0, body))
                     .max(attributes.map_or(0, |new| description(&new.description)))
                     .max(attributes.map_or(0, |new| protection(&new.protection)))
-                    .max(reserved(command.reserved))
+                    .max(if command.timeline.is_some() { level::TIMELINES } else { 0 })
             }
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;

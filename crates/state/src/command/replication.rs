@@ -2,10 +2,10 @@
 //!
 //! A command that responds with [`Progress`](crate::CommandResponse::Progress) does a bounded amount of work.
 
-use super::{ImportBody, Reserved};
+use super::ImportBody;
 use model::{
     ContainerId, CurrentVersion, JobId, ObjectName, PolicyName, ReplicaAction, ReplicationAction,
-    ReplicationStep, Version, VersionAttributes,
+    ReplicationStep, Timeline, Version, VersionAttributes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -55,8 +55,9 @@ pub struct SyncObject {
     pub current: CurrentVersion,
     /// How long the chunks of removed versions are kept, in microseconds.
     pub delete_grace: u64,
-    /// Always absent.
-    pub reserved: Option<Reserved>,
+    /// Replaces the timeline of a revision, if that exists (feature level 15).
+    #[serde(with = "crate::added")]
+    pub timeline: Option<(Version, Timeline)>,
 }
 
 /// Replaces the data of a version, or of one of its parts, and changes nothing else. Works in any container and under any

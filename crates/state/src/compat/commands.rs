@@ -16,7 +16,7 @@ use crate::{
             event::{self, Deletion},
             object::{self, MarkerOptions},
             recent_deletion,
-            revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
+            revisions::{self, NextCurrent, ObjectAddress},
         },
         validate,
     },
@@ -100,8 +100,9 @@ pub(crate) fn import_version(
         &command.body,
         false,
     )?;
-    let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-    revisions.import_flat(cx, command.version, record, description)?;
+    revisions::with(cx, &mut container, object, |cx, revisions| {
+        Ok(revisions.import_flat(cx, command.version, record, description)?)
+    })?;
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
     Ok(CommandResponse::Done)
 }

@@ -19,8 +19,8 @@ use crate::{
 };
 use kvstore::{Pairs, Read};
 use model::{
-    AccountName, BucketUsage, Container, ContainerId, ContainerName, Frozen, JobId, ListQuery,
-    Listing, ObjectEntry, PolicyName, Properties, level,
+    AccountName, AuthoredEntry, Authorship, BucketUsage, Container, ContainerId, ContainerName,
+    Frozen, JobId, ListQuery, Listing, ObjectEntry, PolicyName, Properties, level,
 };
 use std::ops::{Bound, Range};
 
@@ -187,6 +187,22 @@ pub fn list_objects(
 ) -> Result<Listing<ObjectEntry>, Failure> {
     let record = container::existing(view, container)?;
     objects::page(RevisionReader::new(view, container, record, query.rules)?, query)
+}
+
+/// As [`list_objects`], with the writers and the timeline of each entry.
+pub fn list_objects_with_writers(
+    view: &dyn Read,
+    container: &ContainerId,
+    query: &ListQuery,
+) -> Result<Listing<AuthoredEntry>, Failure> {
+    let record = container::existing(view, container)?;
+    let reader = RevisionReader::new(view, container, record, query.rules)?;
+    objects::page_of(reader, query, |entry, record| {
+        let authorship = record.authorship.unwrap_or_else(Authorship::unknown);
+        let mut authored = AuthoredEntry::new(entry, authorship);
+        authored.timeline = record.timeline;
+        authored
+    })
 }
 
 /// The hidden target of a snapshot. *Not found* for any job but the one that makes it, and once it is published.

@@ -4,7 +4,7 @@
 
 use super::{SmallSource, revisions::RevisionReader, small_source};
 use crate::{
-    Date, Failure, Fatal, MAX_EXTENTS, MAX_METACHUNKS,
+    Date, Failure, Fatal, MAX_EXTENTS, MAX_METACHUNKS, UnixSeconds,
     kv::{
         self,
         chunks::{chunk_map, owner, tombstone},
@@ -18,9 +18,8 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    Authorship, BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Lookup,
-    Metachunk, Method, Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version,
-    VolumeId, Which,
+    BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Lookup, Metachunk, Method,
+    Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version, VolumeId, Which,
 };
 use std::borrow::Cow;
 
@@ -137,7 +136,7 @@ fn with_metadata(
     body: Body,
 ) -> Result<Object, Failure> {
     let key = properties::object_key(container, &entry.name, entry.version);
-    let (description, metadata::VersionAccess { grants, encryption }) =
+    let (description, metadata::VersionAccess { grants, encryption, .. }) =
         metadata::read_all(view, &key, record)?;
     let properties = description.flat_properties();
     let method = record.method();
@@ -392,14 +391,31 @@ pub fn data_modified(
         .map(Date::as_micros))
 }
 
-/// The writers of a revision, if it exists and any were recorded.
-pub fn authorship(
+/// Gives a version the tags, ACL, metadata and expiry that it had at a date, if a later change has recorded them. Returns
+/// whether it has.
+pub fn apply_earlier_attributes(
     view: &dyn Read,
     container: &ContainerId,
-    name: &ObjectName,
-    version: Version,
-) -> Result<Option<Authorship>, Failure> {
-    Ok(version::exact(view, container, name, version)?.and_then(|record| record.authorship))
+    object: &mut Object,
+    date: Date,
+) -> Result<bool, Failure> {
+    let entry = &mut object.entry;
+    let Some(record) = version::exact(view, container, &entry.name, entry.version)? else {
+        return Ok(false);
+    };
+    let key = properties::object_key(container, &entry.name, entry.version);
+    let (_, access) = metadata::read_all(view, &key, &record)?;
+    let found = access.earlier.into_iter().rfind(|it| (it.since..it.until).contains(&date));
+    let Some(found) = found else { return Ok(false) };
+    let metadata::Attributes { description, grants, delete_at } = found.attributes;
+    entry.mime_type = description.flat_media_type();
+    entry.notes = description.notes.clone();
+    entry.checksum.clone_from(&description.checksum);
+    entry.delete_at = delete_at.map(UnixSeconds::as_secs);
+    object.properties = description.flat_properties();
+    object.description = description;
+    object.grants = grants;
+    Ok(true)
 }
 
 /// Whether replication has recorded a hash for a version that has none of its own.

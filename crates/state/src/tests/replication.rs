@@ -82,7 +82,7 @@ pub(super) fn sync(session: JobId, remove: &[u64], write: Option<SyncedVersion>)
         write,
         current: CurrentVersion::Unchanged,
         delete_grace: 1000,
-        reserved: None,
+        timeline: None,
     }
 }
 

@@ -4,7 +4,7 @@ use super::{
     harness::{START, TestPartition},
     objects::*,
 };
-use crate::{Command, CommandResponse, Entry, read};
+use crate::{Command, CommandResponse, Entry, kv::objects::version, read};
 use model::{Authorship, Rules, Version, VersionEdit, Versioning, Which, Writer, level};
 
 const ANN: &str = "kKEY a:ann";
@@ -29,7 +29,7 @@ fn store_as(partition: &mut TestPartition, writer: &str) -> Version {
 }
 
 fn authorship(partition: &TestPartition, version: Version) -> Option<Authorship> {
-    read::authorship(&partition.memory, &container(), &object(), version).unwrap()
+    version::exact(&partition.memory, &container(), &object(), version).unwrap()?.authorship
 }
 
 fn written_by(writer: &str) -> Option<Authorship> {

@@ -23,6 +23,8 @@ struct Revision {
     /// When the revision stops being current.
     current_until: Option<u64>,
     lock: Lock,
+    /// Rises in the order in which the revisions last became current.
+    recency: u64,
 }
 
 impl Revision {
@@ -106,6 +108,7 @@ impl VersionedObject {
                     let marker = Revision { hidden_from_swift: true, ..Revision::default() };
                     after.add(Revision { null: revision.null, ..marker }, Protocol::Native);
                 }
+                after.note_current();
                 states.push(after);
             }
         }
@@ -122,6 +125,7 @@ impl VersionedObject {
     ) -> Option<Self> {
         let mut after = self.clone();
         let expected = after.apply(protocol, request, now).unwrap_or_else(Reply::from);
+        after.note_current();
         if reply.status == Status::Unknown {
             return (after != *self).then_some(after);
         }
@@ -302,8 +306,8 @@ impl VersionedObject {
         }
     }
 
-    /// Removes the unlocked revisions below the newest `keep` for which `counts` holds, except those for which `stays`
-    /// holds.
+    /// Removes the unlocked revisions that were current before the last `keep` for which `counts` holds, except those for
+    /// which `stays` holds.
     fn trim(
         &mut self,
         keep: u32,
@@ -311,11 +315,21 @@ impl VersionedObject {
         counts: impl Fn(&Revision) -> bool,
         stays: impl Fn(&Revision) -> bool,
     ) {
-        let mut newer = self.revisions.iter().filter(|entry| counts(entry)).count() as u32;
+        let counted = self.revisions.iter().filter(|entry| counts(entry));
+        let counted: Vec<_> = counted.map(|entry| entry.recency).collect();
         self.revisions.retain(|entry| {
-            newer -= u32::from(counts(entry));
+            let newer = counted.iter().filter(|recency| **recency > entry.recency).count() as u32;
             newer < keep || entry.is_locked(now, false) || stays(entry)
         });
+    }
+
+    /// Makes the current revision the most recent one, at the end of a step.
+    fn note_current(&mut self) {
+        let others = self.revisions.iter().filter(|entry| !entry.current);
+        let next = others.map(|entry| entry.recency + 1).max().unwrap_or(0);
+        for current in self.revisions.iter_mut().filter(|entry| entry.current) {
+            current.recency = current.recency.max(next);
+        }
     }
 
     fn make_current(&mut self, current: Option<usize>, until: Option<u64>) {

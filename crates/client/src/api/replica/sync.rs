@@ -20,11 +20,11 @@ use crate::{
 };
 use cipher::WrappingKey;
 use model::{
-    ContentId, CurrentVersion, EncryptionMark, Hash, ObjectName, Part, UploadId, Version,
+    ContentId, CurrentVersion, EncryptionMark, Hash, ObjectName, Part, Timeline, UploadId, Version,
     VersionAttributes, VersionPosition,
 };
 use proto::{
-    convert::current_to,
+    convert::{current_to, timeline_to},
     v1::{
         self,
         replicas_client::ReplicasClient,
@@ -126,6 +126,13 @@ impl SyncObject {
     /// Also writes a version, in place of any version with its number.
     pub fn write(mut self, attributes: VersionAttributes, data: SyncData) -> Self {
         self.write = Some((attributes, data));
+        self
+    }
+
+    /// Also replaces the timeline of a version, if that exists.
+    pub fn timeline(mut self, version: Version, timeline: Timeline) -> Self {
+        self.request.timeline_of = version.0;
+        self.request.timeline = timeline_to(timeline);
         self
     }
 

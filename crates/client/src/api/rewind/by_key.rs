@@ -1,10 +1,10 @@
 //! Decides how to revert what one access key did to an object.
 //!
 //! A revision is *the key's* if the key added it after the time of the rewind. The *run* is the newest unbroken
-//! sequence of such revisions, and the *base* is the revision just below the run, whatever its date.
+//! sequence of such revisions, and the *base* is the revision that was current before the run, whatever its date.
 
 use super::logins::LoginChanges;
-use model::{AccessKeyId, AuthoredEntry, ObjectEntry, Version, Writer, WriterKind};
+use model::{AccessKeyId, AuthoredEntry, ObjectEntry, TurnKind, Version, Writer, WriterKind};
 
 const CURRENT_EDITED: &str =
     "the key changed its tags, ACL, lock or metadata in place, or took part in its upload";
@@ -60,8 +60,9 @@ pub(super) struct KeyHistory {
 #[derive(Default)]
 struct Run {
     base: Option<AuthoredEntry>,
-    /// Whether another version than the base may have been current before the key's change.
-    is_base_unclear: bool,
+    /// The date of the run's newest revision before which the next older one was not simply current, until the revision
+    /// that stopped being current at that date is found.
+    unclear_base_at: Option<u64>,
     is_edited_by_others: bool,
     /// Whether the base may be a rewind's copy of one of the key's older revisions.
     may_base_repeat_key: bool,
@@ -107,6 +108,15 @@ impl KeyHistory {
         }
 
         let is_added_by_key = self.is_added_by_key(revision);
+        if let Some(run) = &mut self.run
+            && !is_added_by_key
+            && run.unclear_base_at.is_some_and(|date| has_stopped_at(revision, date))
+        {
+            run.base = Some(revision.clone());
+            run.unclear_base_at = None;
+            run.may_base_repeat_key = false;
+            return;
+        }
         if let Some(Run { base: Some(base), may_base_repeat_key, .. }) = &mut self.run {
             *may_base_repeat_key |=
                 is_added_by_key && may_be_from_rewind(base) && repeats(base, entry);
@@ -118,7 +128,9 @@ impl KeyHistory {
                 edit.is_some_and(|edit| !self.is_key(&edit.writer) || edit.other_writer_date > 0);
             let run = self.run.get_or_insert_default();
             run.is_edited_by_others |= is_edited_by_others;
-            run.is_base_unclear |= authorship.replaced_current_link;
+            if authorship.replaced_current_link {
+                run.unclear_base_at.get_or_insert(entry.created);
+            }
         } else if let Some(run) = &mut self.run {
             run.base = Some(revision.clone());
         } else {
@@ -161,7 +173,7 @@ impl KeyHistory {
         let newest = &self.newest.entry;
         if !newest.latest || newest.current_since.is_some() {
             KeyDecision::Fail(MADE_CURRENT)
-        } else if run.is_base_unclear {
+        } else if run.unclear_base_at.is_some() {
             KeyDecision::Fail(BASE_UNCLEAR)
         } else if run.is_edited_by_others {
             KeyDecision::Fail(RUN_EDITED)
@@ -210,6 +222,11 @@ impl KeyHistory {
             && !self.is_added_by_key(revision);
         may_hide_edit_by_key || (edit.date > self.time && is_unknown(&edit.writer))
     }
+}
+
+fn has_stopped_at(revision: &AuthoredEntry, date: u64) -> bool {
+    let mut turns = revision.timeline.own_turns();
+    turns.any(|turn| turn.kind == TurnKind::Noncurrent && turn.date == date)
 }
 
 /// A rewind uses the native API, which accepts no access keys.

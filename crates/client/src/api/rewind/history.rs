@@ -1,12 +1,12 @@
 //! Reduces a listing of all versions to what a rewind needs to know of each object.
 
-use super::{by_key::KeyHistory, dates::DateCheck};
+use super::{by_key::KeyHistory, current_then::CurrentThen, dates::DateCheck};
 use crate::{Client, Error, ListObjects};
 use futures::{
     StreamExt, TryStreamExt,
     stream::{BoxStream, Fuse},
 };
-use model::{AccessKeyId, AuthoredEntry, Authorship, ObjectEntry, ObjectName};
+use model::{AccessKeyId, AuthoredEntry, ObjectEntry, ObjectName};
 use transport::ClusterTime;
 
 /// An object now, and at the time of the rewind.
@@ -20,17 +20,12 @@ pub(super) struct History {
     pub(super) obstacle: Option<&'static str>,
     /// Whether the data or the metadata of the earlier version was changed since then.
     pub(super) is_modified: bool,
-    /// When the object last got a revision or another current version.
+    /// Whether the tags, ACL, metadata or expiry of the earlier version may have changed since then.
+    pub(super) is_edited: bool,
+    /// When the object last got a revision or another current version, or its current version was changed in place.
     pub(super) written: u64,
     /// Present if only one key's changes are reverted.
     pub(super) by_key: Option<Box<KeyHistory>>,
-}
-
-impl History {
-    /// Whether the rewind replaces a version that was explicitly made current.
-    pub(super) fn is_current_by_choice(&self) -> bool {
-        self.current != self.earlier && self.current.iter().any(|it| it.current_since.is_some())
-    }
 }
 
 pub(super) struct Histories {
@@ -50,14 +45,7 @@ impl Histories {
         time: u64,
         key: Option<&AccessKeyId>,
     ) -> Self {
-        let listing = listing.versions(true);
-        let entries = match key {
-            Some(_) => listing.entries_with_writers(),
-            None => listing
-                .entries()
-                .map_ok(|entry| AuthoredEntry::new(entry, Authorship::unknown()))
-                .boxed(),
-        };
+        let entries = listing.versions(true).entries_with_writers();
         let clock = client.inner.metadata.time.clone();
         Self { entries: entries.fuse(), peeked: None, time, key: key.cloned(), clock }
     }
@@ -73,9 +61,12 @@ impl Histories {
         let name = newest.entry.name.clone();
         let mut by_key =
             self.key.clone().map(|key| Box::new(KeyHistory::new(key, self.time, newest)));
-        let (mut current, mut earlier, mut written) = (None, None, 0);
+        let mut current = None;
+        let mut written = 0;
+        let mut then = CurrentThen::new(self.time);
         // Whether the first revision after the time is the marker that an expired version left.
         let mut has_expired = false;
+        let mut has_reached_time = false;
         let mut dates = DateCheck::new(self.time, self.clock.now().unwrap_or(u64::MAX));
         while let Some(revision) = self.peeked.take_if(|revision| revision.entry.name == name) {
             if is_set_aside(&revision.entry) {
@@ -85,28 +76,33 @@ impl Histories {
             if let Some(by_key) = &mut by_key {
                 by_key.add(&revision);
             }
+            then.add(&revision);
+            dates.add(&revision.entry);
+            let changes = change_dates(&revision).filter(|date| !dates.is_future(*date));
+            written = changes.fold(written, u64::max);
             let entry = revision.entry;
-            dates.add(&entry);
-            let since = entry.current_since.unwrap_or(entry.created);
-            written = written.max(if dates.is_future(since) { 0 } else { since });
-            if entry.latest && !entry.marker {
-                current = Some(entry.clone());
-            }
-            let is_newest_then = earlier.is_none() && entry.created <= self.time;
-            if is_newest_then || (entry.current_since.is_some() && since <= self.time) {
-                earlier = Some(entry);
-            } else if earlier.is_none() {
+            has_reached_time |= entry.created <= self.time;
+            if !has_reached_time {
                 has_expired = entry.marker && entry.delete_at.is_some();
+            }
+            if entry.latest && !entry.marker {
+                current = Some(entry);
             }
             self.peeked = self.entries.try_next().await?;
         }
         if let Some(by_key) = &mut by_key {
             by_key.has_unclear_dates = dates.is_unclear();
         }
-        let earlier = earlier.filter(|entry: &ObjectEntry| !entry.marker);
+        let is_unknown = then.is_unknown();
+        let earlier = then.into_version();
+        let is_edited = earlier.as_ref().is_some_and(|revision| last_edit(revision) > self.time);
+        let earlier = earlier.map(|revision| revision.entry);
         let obstacle = match &earlier {
             _ if dates.is_unclear() => Some(
                 "a wrong clock has dated one of its versions, so the version of that time is unknown",
+            ),
+            _ if is_unknown => Some(
+                "its current version has changed too often since then, so the version of that time is unknown",
             ),
             _ if has_expired => Some("a version has expired since then"),
             Some(entry) if entry.drained && (entry.modified > self.time || !entry.latest) => {
@@ -115,8 +111,29 @@ impl Histories {
             _ => None,
         };
         let is_modified = earlier.as_ref().is_some_and(|entry| entry.modified > self.time);
-        Ok(Some(History { name, current, earlier, obstacle, is_modified, written, by_key }))
+        Ok(Some(History {
+            name,
+            current,
+            earlier,
+            obstacle,
+            is_modified,
+            is_edited,
+            written,
+            by_key,
+        }))
     }
+}
+
+fn last_edit(revision: &AuthoredEntry) -> u64 {
+    revision.timeline.last_edit(revision.entry.modified, Some(&revision.authorship))
+}
+
+/// The dates at which a revision has changed what reads of its object return.
+fn change_dates(revision: &AuthoredEntry) -> impl Iterator<Item = u64> + '_ {
+    let AuthoredEntry { entry, timeline, .. } = revision;
+    let edited = timeline.edited.filter(|_| entry.latest);
+    let turns = timeline.turns.iter().map(|turn| turn.date);
+    turns.chain(edited).chain([entry.current_since.unwrap_or(entry.created)])
 }
 
 /// Whether a mirror has given the version up, so that it is no part of its object's history.

@@ -4,11 +4,15 @@ use super::{
     by_key::KeyDecision,
     history::{Histories, History},
 };
-use crate::{Client, Error, Source, read::locate::fetch_shown, write::encrypt::needs_encryption};
+use crate::{
+    Client, Error, Source,
+    read::locate::{fetch_as_of, fetch_shown},
+    write::encrypt::needs_encryption,
+};
 use boxed::boxed;
 use model::{
-    AccessKeyId, Condition, Container, Notes, Object, ObjectEntry, ObjectName, Precondition,
-    Protection, Subject, Which, redirects_of,
+    AccessKeyId, Condition, Container, Description, DescriptionChanges, Notes, Object, ObjectEntry,
+    ObjectName, Precondition, Protection, Subject, Which, redirects_of,
 };
 
 /// How often a rewind of one key's changes tries an object that is being written.
@@ -16,6 +20,13 @@ const MAX_ATTEMPTS: usize = 3;
 
 /// The page size for the revisions of one object. The page continues with longer names, which are not needed.
 const REVISIONS_PER_PAGE: u32 = 100;
+
+const NOT_RECORDED: &str = "its tags, ACL or metadata were changed since then, and the earlier ones were not recorded: \
+    check them by hand";
+const RESTORED_WITHOUT_ACL: &str = "its tags, ACL or metadata were changed since then, and the earlier ones were not \
+    recorded: the rewind restores its data without an ACL, so check them by hand";
+const OLD_ACL_STAYS: &str = "the rewind restored it, but the old version keeps its changed ACL: an operator must run the \
+    rewind again";
 
 pub(super) enum Outcome {
     Unchanged,
@@ -59,7 +70,8 @@ impl ObjectRewind<'_> {
     }
 
     async fn rewind(&self, history: &History) -> Result<Outcome, Error> {
-        let History { name, current, earlier, obstacle, is_modified, written, .. } = history;
+        let History { name, current, earlier, obstacle, is_modified, is_edited, written, .. } =
+            history;
         if let Some(reason) = obstacle {
             return Ok(Outcome::Failed { object: name.clone(), reason: (*reason).to_owned() });
         }
@@ -70,14 +82,81 @@ impl ObjectRewind<'_> {
             let reason = "the data of its version was changed in place since then".to_owned();
             return Ok(Outcome::Failed { object: name.clone(), reason });
         }
+        if *is_edited && let Some(entry) = earlier {
+            return self.rewind_edited(history, entry).await;
+        }
         if self.is_unchanged(current.as_ref(), earlier.as_ref()).await? {
             return Ok(Outcome::Unchanged);
         }
         if *written > self.began {
             return Ok(Outcome::Skipped);
         }
-        let expected = current.as_ref().map(|current| Precondition::Version(current.version));
-        self.replace(name, earlier.as_ref(), expected.unwrap_or(Precondition::Absent)).await
+        self.replace(name, earlier.as_ref(), still_current(history)).await
+    }
+
+    /// Rewinds an object whose earlier version may have had other tags, another ACL, other metadata or another expiry.
+    #[boxed]
+    async fn rewind_edited(
+        &self,
+        history: &History,
+        entry: &ObjectEntry,
+    ) -> Result<Outcome, Error> {
+        let failed = |reason: &str| Outcome::Failed {
+            object: entry.name.clone(),
+            reason: reason.to_owned(),
+        };
+        let present = self.show(entry).await?;
+        let handle = self.client.handle(&self.container.account, &self.container.name);
+        let recorded =
+            fetch_as_of(&handle, &entry.name, Which::Number(entry.version), self.to).await?;
+        let is_recorded = recorded.is_some();
+        if !is_recorded && history.current == history.earlier {
+            return Ok(failed(NOT_RECORDED));
+        }
+        // A change of the attributes must not keep the data from being restored, nor publish it.
+        let mut wanted = recorded.unwrap_or_else(|| Object { grants: None, ..present.clone() });
+        let now = self.client.inner.metadata.time.now().unwrap_or(self.began);
+        if wanted.entry.delete_at.is_some_and(|seconds| seconds <= now / 1_000_000) {
+            // The restored version would expire at once.
+            wanted.entry.delete_at = present.entry.delete_at;
+        }
+        let needs_version = match &history.current {
+            Some(current) => !is_same_object(&self.show(current).await?, &wanted),
+            None => true,
+        };
+        // Readers who name the version would otherwise keep the access that its changed ACL grants.
+        let needs_acl = is_recorded && present.grants != wanted.grants;
+        if !needs_version && !needs_acl {
+            return Ok(if is_recorded { Outcome::Unchanged } else { failed(RESTORED_WITHOUT_ACL) });
+        }
+        if history.written > self.began {
+            return Ok(Outcome::Skipped);
+        }
+        let grants = wanted.grants.clone();
+        if self.applied && needs_version {
+            let description = wanted.description.clone();
+            self.restore(wanted, Some(description), Condition::Latest(still_current(history)))
+                .await?;
+        }
+        if self.applied && needs_acl {
+            let Container { account, name: container, .. } = self.container;
+            let change = self.client.set_object_metadata(
+                account,
+                container,
+                &entry.name,
+                DescriptionChanges::default(),
+            );
+            match change.version(entry.version).grants(grants).await {
+                Ok(_) => {}
+                Err(Error::Denied(_)) => return Ok(failed(OLD_ACL_STAYS)),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(if is_recorded {
+            Outcome::Restored { bytes: entry.size }
+        } else {
+            failed(RESTORED_WITHOUT_ACL)
+        })
     }
 
     /// Reverts the key's changes. An object that changes meanwhile is read again, because the key may be its writer.
@@ -168,7 +247,7 @@ impl ObjectRewind<'_> {
         let Container { account, name: container, .. } = self.container;
         match earlier {
             _ if !self.applied => {}
-            Some(earlier) => self.restore(self.show(earlier).await?, condition).await?,
+            Some(earlier) => self.restore(self.show(earlier).await?, None, condition).await?,
             None => {
                 self.client.remove_object(account, container, name).condition(condition).await?;
             }
@@ -197,14 +276,10 @@ impl ObjectRewind<'_> {
         if a.version == b.version {
             return Ok(true);
         }
-        let summary = |it: &ObjectEntry| (it.size, it.hash, it.md5, it.drained, it.delete_at);
-        // A multipart object has an ETag in place of a hash.
-        let has_hash = a.hash.is_some() || (a.parts.is_some() && b.parts.is_some());
-        if !has_hash || summary(a) != summary(b) || a.notes != b.notes {
+        if !have_same_summary(a, b) {
             return Ok(false);
         }
-        let (a, b) = (self.show(a).await?, self.show(b).await?);
-        Ok(a.description == b.description && protection(&a) == protection(&b))
+        Ok(is_same_object(&self.show(a).await?, &self.show(b).await?))
     }
 
     async fn show(&self, entry: &ObjectEntry) -> Result<Object, Error> {
@@ -212,11 +287,20 @@ impl ObjectRewind<'_> {
         self.client.show_object(account, container, &entry.name).version(entry.version).await
     }
 
-    async fn restore(&self, earlier: Object, condition: Condition) -> Result<(), Error> {
+    /// Links a version as a new one, with a `description` in place of its present metadata.
+    async fn restore(
+        &self,
+        earlier: Object,
+        description: Option<Description>,
+        condition: Condition,
+    ) -> Result<(), Error> {
         let (Container { account, name: container, .. }, entry) = (self.container, &earlier.entry);
         let link = self.client.link_object(account, container, &entry.name).version(entry.version);
         let link = link.to(account, container, &entry.name).protection(protection(&earlier));
-        let link = link.delete_at(entry.delete_at).keep_versions();
+        let mut link = link.delete_at(entry.delete_at).keep_versions();
+        if let Some(description) = description {
+            link = link.description(description);
+        }
         match link.condition(condition.clone()).await {
             Err(error) if needs_encryption(&error) => self.encrypt(earlier, condition).await,
             Err(Error::Denied(mut error)) if earlier.grants.is_some() || entry.owner.is_some() => {
@@ -244,6 +328,25 @@ impl ObjectRewind<'_> {
         }
         put.as_version().condition(condition).await.map(drop)
     }
+}
+
+/// The precondition that the object still has the current version that was listed.
+fn still_current(history: &History) -> Precondition {
+    history.current.as_ref().map_or(Precondition::Absent, |it| Precondition::Version(it.version))
+}
+
+/// Whether two entries are known to have the same data and expiry.
+fn have_same_summary(a: &ObjectEntry, b: &ObjectEntry) -> bool {
+    let summary = |it: &ObjectEntry| (it.size, it.hash, it.md5, it.drained, it.delete_at);
+    // A multipart object has an ETag in place of a hash.
+    let has_hash = a.hash.is_some() || (a.parts.is_some() && b.parts.is_some());
+    (has_hash || a.version == b.version) && summary(a) == summary(b) && a.notes == b.notes
+}
+
+fn is_same_object(a: &Object, b: &Object) -> bool {
+    have_same_summary(&a.entry, &b.entry)
+        && a.description == b.description
+        && protection(a) == protection(b)
 }
 
 fn protection(object: &Object) -> Protection {

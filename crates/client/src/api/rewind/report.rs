@@ -142,15 +142,7 @@ impl RewindReport {
 
     /// Records what an object's history shows, whatever the outcome of its rewind.
     pub(super) fn examine(&mut self, history: &History) {
-        let Some(by_key) = &history.by_key else {
-            if history.is_current_by_choice() {
-                self.warn(CURRENT_BY_CHOICE);
-            }
-            if history.is_modified && history.obstacle.is_none() {
-                self.warn(MODIFIED);
-            }
-            return;
-        };
+        let Some(by_key) = &history.by_key else { return };
         if by_key.is_matched() {
             self.matched += 1;
         }
@@ -233,12 +225,6 @@ const UNATTRIBUTED: &str = "some changes since that time have no known writer, a
     gateways, replication and imports record none, and a version names only the last writer who changed it in place";
 
 const MARKED: &str = "objects get a delete marker if they have no version of that time";
-
-const MODIFIED: &str = "some versions were changed in place since that time: if their data is intact, it is \
-    restored, but with the metadata that they have now";
-
-const CURRENT_BY_CHOICE: &str = "some objects had an older version made current, which their history does \
-    not record: undoing this rewind gives them their newest version instead";
 
 pub(super) fn warnings(container: &Container, to: u64) -> Vec<String> {
     let all = [

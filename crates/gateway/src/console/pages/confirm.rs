@@ -16,7 +16,7 @@ use crate::{
     objects::cluster_access::ClusterAccess,
 };
 use askama::Template;
-use client::{ContainerLock, ListedName, LockMode, ObjectEntry, Period, Versioning};
+use client::{AuthoredEntry, ContainerLock, ListedName, LockMode, Period, VersionId, Versioning};
 use model::{Quota, Sizes, Usage};
 use s3::{access::Policy, settings::BucketSettings};
 
@@ -152,6 +152,9 @@ pub async fn for_versioning(
     bucket: &UserBucket<'_>,
     mode: Versioning,
 ) -> Result<Option<Question>> {
+    if mode == Versioning::Paused && bucket.versioning != mode {
+        return for_pause(request, bucket).await;
+    }
     let Versioning::Newest(kept) = mode else { return Ok(None) };
     if matches!(bucket.versioning, Versioning::Newest(before) if before <= kept) {
         return Ok(None);
@@ -159,19 +162,37 @@ pub async fn for_versioning(
     let mut object = None;
     let mut position = 0;
     let mut surplus = 0;
-    let is_complete = visit_versions(request, bucket, "", &mut |entry| {
-        position = if object.as_ref() == Some(&entry.name) { position + 1 } else { 1 };
-        // The new version takes one of the places.
-        surplus += u64::from(position >= kept && !entry.marker);
-        object = Some(entry.name);
-    })
-    .await?;
+    let is_complete =
+        visit_versions(request, bucket, "", &mut |AuthoredEntry { entry, .. }| {
+            position = if object.as_ref() == Some(&entry.name) { position + 1 } else { 1 };
+            // The new version takes one of the places.
+            surplus += u64::from(position >= kept && !entry.marker);
+            object = Some(entry.name);
+        })
+        .await?;
     let count = bounded_count(surplus, "version", is_complete);
     Ok((surplus > 0 || !is_complete).then(|| Question {
         heading: "Keep fewer versions?",
         effects: vec![format!("Deleted when their objects are next written: {count}.")],
         note: "This cannot be undone. Locked versions stay.",
         button: "Keep fewer versions",
+    }))
+}
+
+/// The question before versioning is paused; `None` if no object has a null version, which S3 then replaces.
+async fn for_pause(request: &UserRequest, bucket: &UserBucket<'_>) -> Result<Option<Question>> {
+    let mut null_versions = 0;
+    let is_complete =
+        visit_versions(request, bucket, "", &mut |AuthoredEntry { entry, .. }| {
+            null_versions += u64::from(entry.id == Some(VersionId::Null) && !entry.marker);
+        })
+        .await?;
+    let count = bounded_count(null_versions, "version", is_complete);
+    Ok((null_versions > 0 || !is_complete).then(|| Question {
+        heading: "Pause versioning?",
+        effects: vec![format!("Deleted when their objects are next written or deleted: {count}.")],
+        note: "These versions were written while versioning was off or paused. This cannot be undone.",
+        button: "Pause versioning",
     }))
 }
 
@@ -187,14 +208,14 @@ pub async fn visit_versions(
     request: &UserRequest,
     bucket: &UserBucket<'_>,
     prefix: &str,
-    visit: &mut (dyn FnMut(ObjectEntry) + Send),
+    visit: &mut (dyn FnMut(AuthoredEntry) + Send),
 ) -> Result<bool> {
     let access = ClusterAccess::of_gateway(&request.gateway);
     let mut marker = (String::new(), None);
     for _ in 0..MAX_PAGES {
         let list = access.client().list_objects(&bucket.account, &bucket.name).versions(true);
-        let page =
-            list.tags(true).properties(true).prefix(prefix).limit(PAGE_SIZE).resume(marker).await?;
+        let list = list.tags(true).properties(true).prefix(prefix).limit(PAGE_SIZE);
+        let page = list.resume(marker).page_with_writers().await?;
         page.items.into_iter().filter_map(ListedName::entry).for_each(&mut *visit);
         match page.next {
             Some(next) => marker = next,

@@ -88,7 +88,9 @@ fn versioning_label(versioning: Versioning) -> String {
         Versioning::Suspended => "a write replaces the object".to_owned(),
         Versioning::Disabled => "an object cannot be overwritten".to_owned(),
         Versioning::Unlimited => "every version is kept".to_owned(),
-        Versioning::Paused => "old versions stay, new ones are not kept".to_owned(),
+        Versioning::Paused => {
+            "paused: a write replaces the version written without versioning".to_owned()
+        }
         Versioning::Keep(limit) => format!("all are kept until a purge, which leaves {limit}"),
         Versioning::Newest(limit) => format!("the newest {limit} are kept"),
     }

@@ -78,9 +78,11 @@ async fn run(
         Call::Lost(_) | Call::Check(_) => event(Action::ListBucketVersions, None),
         Call::Read(range) => event(Action::GetObjectVersion, Some(&range.at.name)),
         Call::Heal { at, .. } => event(Action::ReplicateObject, Some(&at.name)),
-        Call::Sync(_) | Call::Put(..) | Call::Configure { .. } | Call::LostHistory(_) => {
-            event(Action::ReplicateObject, None)
-        }
+        Call::Sync(_)
+        | Call::Put(..)
+        | Call::Configure { .. }
+        | Call::LostHistory(_)
+        | Call::Timelines(_) => event(Action::ReplicateObject, None),
         Call::Upload { entry, .. } => event(Action::ReplicateObject, Some(&entry.name)),
         Call::PutPart { name, .. } => event(Action::ReplicateObject, Some(name)),
         // These are frequent, and change no object.
@@ -105,6 +107,7 @@ async fn run(
         Call::AbortUploads => session.abort_uploads().boxed(),
         Call::Configure { settings, is_behind } => session.configure(settings, is_behind).boxed(),
         Call::LostHistory(periods) => session.add_lost_history(periods).boxed(),
+        Call::Timelines(timelines) => session.set_timelines(timelines).boxed(),
         Call::Lost(cursor) => session.lost(cursor).boxed(),
         Call::Check(ranges) => session.check(ranges).boxed(),
         Call::Read(range) => session.read_data(range).boxed(),

@@ -9,8 +9,11 @@ use crate::{objects::audit_trail::event_on, s3::error::S3Error};
 use audit::{Event, Kind, Outcome};
 use client::{Ending, SyncData, SyncObject};
 use futures::{FutureExt, future::join_all};
-use model::{Action, UploadId, VersionId};
-use replication::{Action as ChangeAction, Change, Data, Encoding, Entry, EntryKind, wire::Reply};
+use model::{Action, CurrentVersion, Timeline, UploadId, VersionId, VersionPosition};
+use replication::{
+    Action as ChangeAction, Change, Data, Encoding, Entry, EntryKind,
+    wire::{MAX_BATCH, Reply},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::OnceLock,
@@ -101,6 +104,29 @@ impl SessionCall<'_> {
                 if error.0.kind.ends_session() { &batch.ended } else { &batch.errors[index] };
             slot.get_or_init(|| error);
         }
+    }
+
+    /// Replaces the timelines of versions. A name that the sender may not write is left out, like its versions.
+    pub async fn set_timelines(
+        &self,
+        mut timelines: Vec<(VersionPosition, Timeline)>,
+    ) -> Result<Reply> {
+        if timelines.len() > MAX_BATCH {
+            return Err(ReplicaError::rejected("the request has too many timelines"));
+        }
+        timelines.retain(|(at, _)| self.authorize(&at.name).is_ok());
+        let session = self.replica.session(self.id);
+        for batch in timelines.chunks(CONCURRENT_CHANGES) {
+            let mut writes = Vec::new();
+            for (at, timeline) in batch {
+                let sync = session.sync(&at.name, Vec::new(), CurrentVersion::Unchanged);
+                writes.push(sync.timeline(at.version, timeline.clone()).into_future());
+            }
+            for result in join_all(writes).await {
+                result?;
+            }
+        }
+        Ok(Reply::Done)
     }
 
     /// Applies a change whose data follows in the body.

@@ -31,8 +31,8 @@ use super::{
 };
 use crate::consensus::partition::{Partition, RequestError};
 use model::{
-    AccountName, Container, ContainerId, ContainerName, ListQuery, ListedName, PolicyName,
-    RequestId, Right, UserName, Versioning,
+    AccountName, Container, ContainerId, ContainerName, ListQuery, PolicyName, RequestId, Right,
+    UserName, Versioning,
 };
 use proto::{
     convert::{properties_from, rules_from, versioning_from},
@@ -41,7 +41,7 @@ use proto::{
 use s3::{archive, settings::mirror::NEW_REPLICA};
 use state::{Command, CommandResponse, CreateContainer, Date, LockContainer, UpdateContainer};
 
-/// Maximum entries of a listing that says who wrote them. That costs a look-up and up to 4 KiB for each entry.
+/// Maximum entries of a listing that says who wrote them. That costs up to 4 KiB for each entry.
 const MAX_ENTRIES_WITH_WRITERS: u32 = 1000;
 
 /// Maximum commands that [`Services::propose_steps`] proposes per call. A `SyncObject` always completes within that
@@ -370,23 +370,11 @@ impl Services {
             query.limit = query.limit.min(MAX_ENTRIES_WITH_WRITERS);
         }
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let page = state::read::list_objects(&*view, &id, &query)?;
         if !message.writers {
-            return Ok(page.into());
+            return Ok(state::read::list_objects(&*view, &id, &query)?.into());
         }
-        let mut authorships = Vec::new();
-        for item in &page.items {
-            authorships.push(match item {
-                ListedName::Entry(entry) => {
-                    state::read::authorship(&*view, &id, &entry.name, entry.version)?
-                }
-                ListedName::Prefix(_) => None,
-            });
-        }
+        let page = state::read::list_objects_with_writers(&*view, &id, &query)?;
         let mut response = v1::ListObjectsResponse::from(page);
-        for (item, authorship) in response.items.iter_mut().zip(authorships) {
-            item.authorship = authorship.map(v1::Authorship::from);
-        }
         // A bucket policy may confine the caller to current versions, to one folder or to a prefix. So only a listing
         // of all versions in all folders shows the irreversible changes, and it names no object outside its prefix.
         if query.versions && query.delimiter.is_empty() {

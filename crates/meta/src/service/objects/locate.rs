@@ -14,7 +14,7 @@ use crate::{
 use model::{ContainerId, Error, Notes, Object, ObjectName};
 use proto::{convert::lookup_from, v1};
 use state::{
-    Failure,
+    Date, Failure,
     read::{self, SmallSource},
 };
 
@@ -34,7 +34,17 @@ impl Services {
         let lookup = lookup_from(&message)?;
         // Gateways name the protocol whose rules they follow, S3 or Swift.
         let is_gateway = lookup.rules.is_some();
-        let object = read::show_object(&*view, &container, &name, lookup)?;
+        let mut object = read::show_object(&*view, &container, &name, lookup)?;
+        // Earlier attributes are history, which only a caller who may read versions gets.
+        let is_as_of = match message.as_of.filter(|_| message.version.is_some()) {
+            Some(date) => read::apply_earlier_attributes(
+                &*view,
+                &container,
+                &mut object,
+                Date::from_micros(date),
+            )?,
+            None => false,
+        };
         let entry = &object.entry;
         let data_modified = if entry.modified == entry.created {
             None
@@ -46,7 +56,7 @@ impl Services {
             && entry.parts.is_none()
             && read::has_mirror_hash(&*view, &container, &name, entry.version)?;
         let object = if is_gateway { object.into() } else { self.object_to_proto(object)? };
-        Ok(v1::Object { data_modified, has_mirror_hash, ..object })
+        Ok(v1::Object { data_modified, has_mirror_hash, is_as_of, ..object })
     }
 
     /// Returns a version with the location of its data. What the caller gets for a small object depends on the request:

@@ -17,11 +17,11 @@ use crate::{
 };
 use model::{
     AccountName, BlobId, Container, ContentId, Error, PolicyName, UploadId, Version,
-    VersionAttributes,
+    VersionAttributes, level,
 };
 use proto::{
     Message,
-    convert::{current_from, hash_from, md5_from, part_refs_from},
+    convert::{current_from, hash_from, md5_from, part_refs_from, timeline_from},
     v1::{self, small_response::Outcome, synced_data::Kind},
 };
 use state::{Command, ImportBody, SelectedParts, SyncObject, SyncedVersion};
@@ -56,6 +56,9 @@ impl Services {
             }
             _ => None,
         };
+        let has_timeline =
+            message.timeline.is_some() && partition.feature_level() >= level::TIMELINES;
+        let timeline = (Version(message.timeline_of), timeline_from(message.timeline)?);
         let command = Command::SyncObject(Box::new(SyncObject {
             container: id,
             session,
@@ -64,7 +67,7 @@ impl Services {
             write: attributes.map(|attributes| SyncedVersion { attributes, body }),
             current: current_from(message.current),
             delete_grace: self.delete_grace_micros(),
-            reserved: None,
+            timeline: has_timeline.then_some(timeline),
         }));
         let progress =
             self.propose_steps(partition, message.request_id, command, quota_account).await?;

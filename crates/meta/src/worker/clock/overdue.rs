@@ -7,8 +7,8 @@
 use crate::{consensus::partition::Partition, node::Node, worker::internal_error};
 use kvstore::Read;
 use model::{
-    Container, ContainerId, DocumentKind, Error, JobKind, ListQuery, ListedName, ObjectEntry,
-    Upload, UploadsQuery, clock::ClockSteps,
+    AuthoredEntry, Container, ContainerId, DocumentKind, Error, JobKind, ListQuery, ListedName,
+    ObjectEntry, Upload, UploadsQuery, clock::ClockSteps,
 };
 use s3::{
     lifecycle::{DueActions, LifecycleConfig, LifecycleDay, LifecycleScan, ListedVersion},
@@ -163,9 +163,9 @@ impl PartitionSearch<'_> {
         let mut query = ListQuery { versions: true, tags, limit: PAGE, ..ListQuery::default() };
         let mut scans = rules.map(|rules| RuleScans::new(self, rules));
         loop {
-            let page = self.read(|view| read::list_objects(view, id, &query))?;
+            let page = self.read(|view| read::list_objects_with_writers(view, id, &query))?;
             for entry in page.items.into_iter().filter_map(ListedName::entry) {
-                if self.is_lock_overdue(&entry)
+                if self.is_lock_overdue(&entry.entry)
                     || scans.as_mut().is_some_and(|scans| scans.step(entry))
                 {
                     return Ok(true);
@@ -240,11 +240,11 @@ impl<'a> RuleScans<'a> {
     }
 
     /// Processes the next entry of the listing, and returns whether an action is overdue.
-    fn step(&mut self, entry: ObjectEntry) -> bool {
+    fn step(&mut self, revision: AuthoredEntry) -> bool {
         // A rule with a fixed date may have been due long before the version was written. A version that is less than a
         // day old cannot have waited for a day.
-        let is_old = entry.created <= self.search.deadline();
-        let version = ListedVersion::from(entry);
+        let is_old = revision.entry.created <= self.search.deadline();
+        let version = ListedVersion::from(revision);
         let mut due = DueActions::default();
         let mut done = DueActions::default();
         self.by_clock.step(version.clone(), self.search.deadline(), &mut due);

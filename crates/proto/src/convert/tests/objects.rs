@@ -122,6 +122,7 @@ fn object() -> v1::Object {
         encryption: protection().encryption,
         data_modified: None,
         has_mirror_hash: false,
+        is_as_of: false,
     }
 }
 
@@ -164,7 +165,7 @@ fn objects_and_delete_markers_round_trip() {
 fn listings_of_objects_round_trip() {
     let items = [listed_object::Item::Entry(entry()), listed_object::Item::Prefix("prefix".into())];
     round_trip::<Listing<ObjectEntry>, _>(v1::ListObjectsResponse {
-        items: items.map(|item| v1::ListedObject { item: Some(item), authorship: None }).into(),
+        items: items.map(|item| v1::ListedObject { item: Some(item), ..Default::default() }).into(),
         next_marker: Some("next".into()),
         next_version: Some(1),
         irreversible_changes: Vec::new(),

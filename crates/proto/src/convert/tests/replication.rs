@@ -207,6 +207,11 @@ fn listings_of_details_round_trip() {
         protection: Some(protection()),
         foreign_id: Some("foreign id".into()),
         foreign_etag: Some("foreign etag".into()),
+        timeline: Some(v1::Timeline {
+            turns: (1..=3).map(|kind| v1::Turn { kind, date: 4, log_time: 5 }).collect(),
+            forgotten_until: 6,
+            edited: Some(7),
+        }),
         data: Some(v1::SmallBytes { bytes: "data".into() }),
     };
     round_trip::<DetailsPage, _>(v1::DetailsPage {

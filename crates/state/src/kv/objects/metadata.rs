@@ -3,7 +3,7 @@
 
 use super::version::VersionRecord;
 use crate::{
-    Fatal,
+    Date, Fatal, UnixSeconds,
     added::AddedField,
     kv::{Record, RecordKey, decode, get, put},
     txn::Txn,
@@ -25,13 +25,35 @@ struct MetadataRecord {
 pub(crate) struct VersionAccess {
     pub(crate) grants: Option<Vec<Grant>>,
     pub(crate) encryption: Option<Encryption>,
+    /// What changes in place have replaced, the oldest first. Empty below format 3.
+    #[serde(skip)]
+    pub(crate) earlier: Vec<DatedAttributes>,
+}
+
+/// The attributes of a version that a rewind restores.
+#[derive(PartialEq, Serialize, Deserialize)]
+pub(crate) struct Attributes {
+    pub(crate) description: Description,
+    pub(crate) grants: Option<Vec<Grant>>,
+    pub(crate) delete_at: Option<UnixSeconds>,
+}
+
+/// Attributes with the period in which a version had them.
+#[derive(PartialEq, Serialize, Deserialize)]
+pub(crate) struct DatedAttributes {
+    pub(crate) since: Date,
+    pub(crate) until: Date,
+    pub(crate) attributes: Attributes,
 }
 
 impl Record for MetadataRecord {
-    const FORMAT: u8 = 2;
+    const FORMAT: u8 = 3;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
         match &self.more {
+            Some(more @ (.., AddedField(access))) if !access.earlier.is_empty() => {
+                postcard::to_extend(&(self, more, &access.earlier), vec![3])
+            }
             Some(more) => postcard::to_extend(&(self, more), vec![2]),
             None => postcard::to_extend(self, vec![1]),
         }
@@ -41,8 +63,12 @@ impl Record for MetadataRecord {
         if format == 1 {
             return Ok(bytes);
         }
-        let (more, rest) = postcard::take_from_bytes(bytes)?;
-        self.more = Some(more);
+        let ((headers, tags, AddedField(mut access)), mut rest) =
+            postcard::take_from_bytes::<(Headers, Tags, AddedField<VersionAccess>)>(bytes)?;
+        if format == 3 {
+            (access.earlier, rest) = postcard::take_from_bytes(rest)?;
+        }
+        self.more = Some((headers, tags, AddedField(access)));
         Ok(rest)
     }
 }

@@ -11,11 +11,11 @@ use crate::{
 use kvstore::Read;
 use model::{
     AccountName, Assembly, Authorship, BlobId, Checksum, ContainerId, ContentId, Foreign, Hash,
-    Lock, Metachunk, Method, Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId,
-    Version,
+    Lock, Metachunk, Method, Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, Timeline,
+    UploadId, Version,
 };
 use serde::{Deserialize, Serialize};
-use std::ops::Bound;
+use std::{cmp::Reverse, ops::Bound};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VersionRecord {
@@ -67,9 +67,12 @@ pub(crate) struct VersionRecord {
     /// Set if the default retention began while log time was ahead of the clock.
     #[serde(skip)]
     pub(crate) later_retention: Option<LaterRetention>,
-    /// Present in format 3 only.
+    /// From format 3 on.
     #[serde(skip)]
     pub(crate) authorship: Option<Authorship>,
+    /// Empty below format 4.
+    #[serde(skip)]
+    pub(crate) timeline: Timeline,
 }
 
 /// A default retention as log time counts it. If the clock reaches that start, it may have been behind, so this
@@ -140,7 +143,7 @@ pub(crate) struct ExtentRecord {
 }
 
 impl Record for VersionRecord {
-    const FORMAT: u8 = 3;
+    const FORMAT: u8 = 4;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
         let Some(links) = self.links else {
@@ -159,6 +162,10 @@ impl Record for VersionRecord {
         let has_more = self.overhead > 0 || has_foreign;
         let more = has_more.then_some((self.overhead, foreign));
         let added = (self.owner.is_some() || has_more).then_some((&self.owner, more));
+        if self.timeline != Timeline::default() {
+            let history = (&self.authorship, &self.timeline, None::<Reserved>);
+            return postcard::to_extend(&(self, rest, added, history), vec![4]);
+        }
         match &self.authorship {
             Some(authorship) => {
                 postcard::to_extend(&(self, rest, added, authorship, None::<Reserved>), vec![3])
@@ -187,6 +194,15 @@ impl Record for VersionRecord {
         self.mirror_hash = mirror_hash.map(|(hash, _)| hash);
         (self.copied_pointer, self.owner) = (copied_pointer, owner);
         if format == 2 {
+            return Ok(rest);
+        }
+        if format == 4 {
+            let ((authorship, timeline, _), rest) =
+                postcard::take_from_bytes::<(Option<Authorship>, Timeline, Option<Reserved>)>(
+                    rest,
+                )?;
+            self.authorship = authorship;
+            self.timeline = timeline;
             return Ok(rest);
         }
         let ((authorship, _), rest) =
@@ -328,6 +344,11 @@ impl VersionRecord {
         self.due().is_some_and(|second| second.date() <= now)
     }
 
+    /// The date since which the version has had its tags, ACL, metadata and expiry, in microseconds since 1970.
+    pub(crate) fn last_edit(&self) -> u64 {
+        self.timeline.last_edit(self.modified.as_micros(), self.authorship.as_ref())
+    }
+
     /// A delete marker.
     pub(crate) fn marker(policy: PolicyName, created: Date, modified: Date) -> Self {
         Self {
@@ -354,6 +375,7 @@ impl VersionRecord {
             mirror_hash: None,
             later_retention: None,
             authorship: None,
+            timeline: Timeline::default(),
         }
     }
 
@@ -517,10 +539,21 @@ pub(crate) fn marked_current(
     }
 }
 
-/// Maximum number of revisions that [`surplus`] visits.
-const SURPLUS_STEPS: usize = 1000;
+/// Maximum number of revisions that [`by_recency`] visits.
+const RECENCY_STEPS: usize = 1000;
 
-/// The revisions of an object that are older than its newest `kept` versions and not locked.
+/// The newest revisions of an object, beginning with the one that was current last.
+pub(crate) fn by_recency(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+) -> Result<Vec<StoredRevision>, Fatal> {
+    let mut revisions = newest(view, container, name, RECENCY_STEPS)?;
+    revisions.sort_by_key(|(version, record)| Reverse(record.timeline.recency(*version)));
+    Ok(revisions)
+}
+
+/// The revisions of an object that follow its first `kept` versions in [`by_recency`], and are not locked.
 /// Versions that have expired at `now` do not count among those that are kept.
 pub(crate) fn surplus(
     view: &dyn Read,
@@ -530,7 +563,7 @@ pub(crate) fn surplus(
     now: Date,
     is_locked: impl Fn(&VersionRecord) -> bool,
 ) -> Result<Vec<StoredRevision>, Fatal> {
-    let mut revisions = newest(view, container, name, SURPLUS_STEPS)?;
+    let mut revisions = by_recency(view, container, name)?;
     revisions.retain(|(_, record)| {
         let is_surplus = kept == 0 && !is_locked(record);
         let counts = !record.is_marker() && record.pointer().is_none() && !record.is_expired(now);

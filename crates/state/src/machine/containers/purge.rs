@@ -21,13 +21,13 @@ use crate::{
         chunks::remove,
         objects::{
             event,
-            revisions::{NextCurrent, ObjectAddress, ObjectRevisions},
+            revisions::{self, NextCurrent, ObjectAddress},
         },
     },
     reason::Reason,
 };
 use kvstore::{Read, gaps::KeyRange};
-use model::{ContainerId, ObjectName, Version, Which};
+use model::{ContainerId, ObjectName, Recency, Version, Which, level};
 use std::ops::Bound;
 
 /// Maximum number of revisions that one purge or flush command visits.
@@ -123,13 +123,13 @@ impl RemovalBatch {
         grace: u64,
     ) -> Result<RemovalCounts, ApplyError> {
         for (name, version) in &self.revisions {
-            let mut revisions =
-                ObjectRevisions::open(cx, container, ObjectAddress { container: id, name })?;
-            // A release 0.1 pointer may be gone already: it is removed as soon as it becomes the newest revision.
-            if let Some(revision) = revisions.find(cx, *version)? {
-                event::record_removal(cx, &revisions, &revision, None)?;
-                revisions.remove(cx, revision, NextCurrent::None, grace)?;
-            }
+            let object = ObjectAddress { container: id, name };
+            revisions::with(cx, container, object, |cx, revisions| {
+                // A release 0.1 pointer may be gone already: it is removed as soon as it becomes the newest revision.
+                let Some(revision) = revisions.find(cx, *version)? else { return Ok(()) };
+                event::record_removal(cx, revisions, &revision, None)?;
+                revisions.remove(cx, revision, NextCurrent::None, grace)
+            })?;
         }
         let versions = self.revisions.len() as u32 - self.markers;
         Ok(RemovalCounts { versions, markers: self.markers })
@@ -168,6 +168,7 @@ fn scan(
 ) -> Result<Option<Position>, Fatal> {
     let mut position = command.after.clone().map(Position::from_cursor);
     let keys = unvisited_keys(command);
+    let mut newest_versions = NewestVersions { command, last_kept: None };
     let records = cx.txn.range(Bound::Included(&keys.start), Bound::Excluded(&keys.end), false);
     for (visited, pair) in records.enumerate() {
         if visited >= MAX_VISITED || batch.is_full() {
@@ -180,15 +181,18 @@ fn scan(
             Some(Position::After(previous)) if *previous == object => continue,
             Some(Position::Within { object: previous, kept, .. }) if *previous == object => {
                 let record: VersionRecord = kv::decode(&key, &value)?;
-                visit_revision(cx, command, batch, object, version, &record, *kept)?
+                visit_revision(cx, &mut newest_versions, batch, object, version, &record, *kept)?
             }
             // The next object begins, with its newest revision.
             _ => {
                 let newest: VersionRecord = kv::decode(&key, &value)?;
                 if is_deleted_long_enough(command, &newest) {
                     select_whole_object(cx, &command.container, batch, object)?
+                } else if newest.current().or(newest.pointer()).is_none() {
+                    // The newest revision is current, so it stays without a look at the others.
+                    Position::Within { object, version, kept: u32::from(!newest.is_marker()) }
                 } else {
-                    visit_revision(cx, command, batch, object, version, &newest, 0)?
+                    visit_revision(cx, &mut newest_versions, batch, object, version, &newest, 0)?
                 }
             }
         };
@@ -224,11 +228,48 @@ fn is_deleted_long_enough(command: &Purge, newest: &VersionRecord) -> bool {
     }
 }
 
+/// Decides which versions count as the newest of their object: those that were current last.
+struct NewestVersions<'a> {
+    command: &'a Purge,
+    /// The last object that was examined, and the least recent of its newest versions if it has enough.
+    last_kept: Option<(ObjectName, Option<Recency>)>,
+}
+
+impl NewestVersions<'_> {
+    /// `kept` is the number of kept versions with a higher number.
+    fn contains(
+        &mut self,
+        cx: &ApplyContext,
+        object: &ObjectName,
+        version: Version,
+        record: &VersionRecord,
+        kept: u32,
+    ) -> Result<bool, Fatal> {
+        let keep = self.command.keep.max(1);
+        if cx.partition.feature_level < level::TIMELINES {
+            return Ok(kept < keep);
+        }
+        if self.last_kept.as_ref().is_none_or(|(examined, _)| examined != object) {
+            let mut versions = version::by_recency(&cx.txn, &self.command.container, object)?;
+            versions.retain(|(_, record)| !record.is_marker() && record.pointer().is_none());
+            let last = versions.get(keep as usize - 1);
+            let recency = last.map(|(version, record)| record.timeline.recency(*version));
+            self.last_kept = Some((object.clone(), recency));
+        }
+        let recency = record.timeline.recency(version);
+        Ok(match self.last_kept {
+            Some((_, Some(last_kept))) => recency >= last_kept,
+            // Not all revisions may have been examined, so a version that was current again stays too.
+            _ => kept < keep || recency > Recency::of_creation(version),
+        })
+    }
+}
+
 /// Keeps a revision or adds it to the batch, and returns the position after it. `kept` is the number of newer versions
 /// that were kept. Delete markers stay, and are not counted.
 fn visit_revision(
     cx: &ApplyContext,
-    command: &Purge,
+    newest_versions: &mut NewestVersions,
     batch: &mut RemovalBatch,
     object: ObjectName,
     version: Version,
@@ -239,10 +280,9 @@ fn visit_revision(
         // A release 0.1 pointer is not a version, and the version that it references stays current without it.
         batch.push(&object, version, record);
     } else if !record.is_marker() {
-        let is_among_newest = kept < command.keep.max(1);
-        let must_stay = is_among_newest
+        let must_stay = newest_versions.contains(cx, &object, version, record, kept)?
             || cx.is_locked(record)
-            || is_current(cx, &command.container, &object, version)?;
+            || is_current(cx, &newest_versions.command.container, &object, version)?;
         if must_stay {
             kept = kept.saturating_add(1);
         } else {

@@ -23,7 +23,7 @@ use crate::{
         multipart::{assembly::PartAssembly, orphan_parts},
         objects::{
             commit::check_content_id,
-            revisions::{NextCurrent, ObjectAddress, ObjectRevisions},
+            revisions::{self, NextCurrent, ObjectAddress},
         },
         packs::inline,
         validate,
@@ -111,11 +111,13 @@ pub(crate) fn import_object(
     } else {
         None
     };
-    let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-    revisions.import(cx, (version, record), command.description.clone(), is_null, current)?;
-    if !command.protection.is_empty() {
-        revisions.protect(cx, version, command.protection.clone())?;
-    }
+    revisions::with(cx, &mut container, object, |cx, revisions| {
+        revisions.import(cx, (version, record), command.description.clone(), is_null, current)?;
+        if !command.protection.is_empty() {
+            revisions.protect(cx, version, command.protection.clone())?;
+        }
+        Ok(())
+    })?;
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
     Ok(CommandResponse::Done)
 }
@@ -225,10 +227,10 @@ pub(crate) fn drop_imported(
     }
     for (name, version) in &command.versions {
         let object = ObjectAddress { container: id, name };
-        let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-        if let Some(revision) = revisions.find(cx, *version)? {
-            revisions.remove(cx, revision, NextCurrent::None, command.delete_grace)?;
-        }
+        revisions::with(cx, &mut container, object, |cx, revisions| {
+            let Some(revision) = revisions.find(cx, *version)? else { return Ok(()) };
+            revisions.remove(cx, revision, NextCurrent::None, command.delete_grace)
+        })?;
     }
     kv::put(&mut cx.txn, containers::key(id), &container)?;
     Ok(CommandResponse::Done)

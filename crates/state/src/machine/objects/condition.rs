@@ -25,7 +25,7 @@ struct AddressedRevision {
     /// `None` if the revision is missing or has expired.
     revision: Option<StoredRevision>,
     is_present: bool,
-    /// Whether the revision exists, and is neither the current nor the newest one.
+    /// Whether the revision meets [`Condition::Covered`].
     is_covered: bool,
     /// When the version stops being current or else expires, in seconds since 1970.
     ends_at: Option<UnixSeconds>,
@@ -51,7 +51,8 @@ impl AddressedRevision {
         }
         let is_current = current.is_some_and(|(current, _)| current == number);
         let is_newest = revisions.newest().is_some_and(|(newest, _)| *newest == number);
-        let is_covered = !is_current && !is_newest;
+        let may_be_newest = cx.partition.feature_level >= level::TIMELINES;
+        let is_covered = !is_current && (!is_newest || may_be_newest);
         let is_present = !record.is_marker() || markers == Markers::Present;
         let ends_at = if record.is_marker() {
             None

@@ -5,7 +5,7 @@
 
 use super::{
     event::{self, Deletion},
-    revisions::{NextCurrent, ObjectAddress, ObjectRevisions},
+    revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
     CommandResponse, Expire, MAX_EXPIRED,
@@ -37,20 +37,20 @@ pub(crate) fn expire(
         }
         looked_at += 1;
         let object = ObjectAddress { container: id, name };
-        let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-        let has_lapsed = clear_current_if_lapsed(cx, &mut revisions)?;
-        postpone_if_retained(cx, &mut revisions, *version)?;
-        let expired = find_expired(cx, &revisions, *version)?;
-        // A pointer is an empty version with which release 0.1 made an older one current. `open` removes it.
-        let has_removed_pointer = revisions.pointer.is_some();
-        if has_lapsed || has_removed_pointer || expired.is_some() {
-            versions += 1;
-        }
-        if let Some(expired) = expired {
+        revisions::with(cx, &mut container, object, |cx, revisions| {
+            let has_lapsed = clear_current_if_lapsed(cx, revisions)?;
+            postpone_if_retained(cx, revisions, *version)?;
+            let expired = find_expired(cx, revisions, *version)?;
+            // A pointer is an empty version with which release 0.1 made an older one current. Opening removes it.
+            let has_removed_pointer = revisions.pointer.is_some();
+            if has_lapsed || has_removed_pointer || expired.is_some() {
+                versions += 1;
+            }
+            let Some(expired) = expired else { return Ok(()) };
             let (_, record) = &expired;
             cost += remove::removal_cost(record);
-            remove_one(cx, &mut revisions, expired, command.delete_grace)?;
-        }
+            remove_one(cx, revisions, expired, command.delete_grace)
+        })?;
     }
     if versions > 0 {
         container.modified = cx.latest_date(&container);

@@ -54,6 +54,7 @@ pub(crate) fn set_metadata(
     revisions::edit(cx, object, command.rules, |cx, revisions| {
         condition::check(cx, revisions, command.which, &command.conditions)?;
         let revision = revisions.unexpired(cx, command.which)?;
+        let former = revisions.attributes(cx, revision.0)?;
         let before = revisions.description(cx, &revision)?;
         let after = command.changes.clone().apply_to(before.clone());
         let expiry = ExpiryChange::of(command.delete_at, revisions, command.which, &revision);
@@ -68,6 +69,7 @@ pub(crate) fn set_metadata(
             let protection = Protection { grants, ..old };
             revisions.protect(cx, *version, protection)?;
         }
+        revisions.record_attributes(cx, *version, former)?;
         revisions.record_edit(cx, *version)?;
         Ok(CommandResponse::Stored(revisions.stored(*version, record)))
     })
@@ -101,6 +103,7 @@ pub(crate) fn update(
         let which = Which::from(command.version);
         let revision = revisions.version(cx, which)?;
         let (version, _) = revision;
+        let former = revisions.attributes(cx, version)?;
         if command.is_empty() {
             touch(cx, revisions, revision)?;
         } else {
@@ -109,6 +112,7 @@ pub(crate) fn update(
             let expiry = ExpiryChange::of(command.delete_at, revisions, which, &revision);
             apply(cx, revisions, revision, before, after, expiry)?;
         }
+        revisions.record_attributes(cx, version, former)?;
         revisions.record_edit(cx, version)?;
         Ok(CommandResponse::Done)
     })

@@ -9,11 +9,13 @@
 //! The null revision has the version id `null`, as in S3. Every other revision is *numbered*: its number is its id.
 
 mod access;
+mod attributes;
 mod counters;
 mod find;
 mod history;
 mod indexes;
 mod links;
+mod timeline;
 mod upgrade;
 mod writers;
 
@@ -146,12 +148,31 @@ pub(crate) fn edit<T>(
         [record.objects, record.bytes, record.live_objects, record.live_bytes]
     };
     let before = counters(&container);
-    let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-    revisions.rules = rules;
-    let result = command(cx, &mut revisions)?;
-    if revisions.modifies || counters(&container) != before {
+    let (result, modifies) = with(cx, &mut container, object, |cx, revisions| {
+        revisions.rules = rules;
+        let result = command(cx, revisions)?;
+        Ok((result, revisions.modifies))
+    })?;
+    if modifies || counters(&container) != before {
         container.modified = cx.latest_date(&container);
         container::save(cx, object.container, &container)?;
+    }
+    Ok(result)
+}
+
+/// Runs a command on the revisions of one object, and records if it has changed which revision is current. There is no
+/// other way to the revisions. The caller writes `container`.
+pub(crate) fn with<T>(
+    cx: &mut ApplyContext,
+    container: &mut ContainerRecord,
+    object: ObjectAddress,
+    command: impl FnOnce(&mut ApplyContext, &mut ObjectRevisions) -> Result<T, ApplyError>,
+) -> Result<T, ApplyError> {
+    let mut revisions = ObjectRevisions::open(cx, container, object)?;
+    let before = revisions.current_before_command(cx)?;
+    let result = command(cx, &mut revisions)?;
+    if let Some(before) = before {
+        revisions.record_turns(cx, before)?;
     }
     Ok(result)
 }
@@ -185,7 +206,7 @@ pub(crate) struct ObjectRevisions<'a> {
 
 impl<'a> ObjectRevisions<'a> {
     /// Reads the newest revision of an object, and upgrades it if release 0.1 wrote it.
-    pub(crate) fn open(
+    fn open(
         cx: &mut ApplyContext,
         container: &'a mut ContainerRecord,
         object: ObjectAddress<'a>,
@@ -356,6 +377,7 @@ impl<'a> ObjectRevisions<'a> {
         self.erase(cx, version, &record, grace)?;
         self.upgrade_after_removal(cx)?;
         self.set_links(cx, links)?;
+        self.hand_down_turns(cx, version, &record)?;
         Ok(self.update_live_counters(cx)?)
     }
 

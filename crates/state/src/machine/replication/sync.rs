@@ -18,14 +18,15 @@ use crate::{
         containers::{container, snapshot},
         objects::{
             commit, lock,
-            revisions::{NextCurrent, ObjectAddress, ObjectRevisions},
+            revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
         },
         validate,
     },
     reason::Reason,
 };
 use model::{
-    CurrentVersion, Description, Foreign, PolicyName, Protection, Version, VersionAttributes,
+    CurrentVersion, Description, Foreign, PolicyName, Protection, Timeline, Version,
+    VersionAttributes,
 };
 
 /// The longest version id or ETag that an imported version keeps from its former store.
@@ -44,16 +45,21 @@ pub(crate) fn sync(
     }
     cx.record_irreversible(object.container, ChangeKind::ReplicaWrite, Some(object.name))?;
     let used_before = commit::quota_bytes(&container);
-    let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-    // Governance retentions yield to the source.
-    revisions.bypass = true;
-    let complete = remove_listed(cx, &mut revisions, command)?;
-    if complete {
+    let complete = revisions::with(cx, &mut container, object, |cx, revisions| {
+        // Governance retentions yield to the source.
+        revisions.bypass = true;
+        if !remove_listed(cx, revisions, command)? {
+            return Ok(false);
+        }
         if let Some(synced) = &command.write {
-            write(cx, &mut revisions, synced, used_before, command.delete_grace)?;
+            write(cx, revisions, synced, used_before, command.delete_grace)?;
         }
         revisions.set_current(cx, command.current)?;
-    }
+        if let Some((version, timeline)) = &command.timeline {
+            set_timeline(cx, revisions, *version, timeline)?;
+        }
+        Ok(true)
+    })?;
     // The source's clock may be ahead, and a rewind skips what is later than the container's last change.
     container.modified = last_change(cx, &container).max(latest_time(cx.date(), command));
     container::save(cx, object.container, &container)?;
@@ -71,7 +77,9 @@ fn write(
     let attributes = &synced.attributes;
     check(cx, revisions, attributes)?;
     let Some((policy, body)) = &synced.body else {
-        return update(cx, revisions, attributes);
+        let former = revisions.attributes(cx, attributes.version)?;
+        update(cx, revisions, attributes)?;
+        return Ok(revisions.record_attributes(cx, attributes.version, former)?);
     };
     // The version is written again at once, so its removal must neither change the current version nor count as lost
     // history.
@@ -82,6 +90,19 @@ fn write(
     insert(cx, revisions, attributes, policy, body, used_before)?;
     revisions.set_current(cx, current)?;
     Ok(())
+}
+
+/// Replaces the times at which the replica has seen the changes of a revision with the times of the source.
+fn set_timeline(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    version: Version,
+    timeline: &Timeline,
+) -> Result<(), ApplyError> {
+    let Some((_, mut record)) = revisions.find(cx, version)? else { return Ok(()) };
+    let edited = timeline.edited.or(record.timeline.edited);
+    record.timeline = Timeline { edited, ..timeline.clone() };
+    Ok(revisions.change(cx, (version, record), None)?)
 }
 
 /// The new `modified` of a replica that changes now. A later date stays, because the source's clock may be ahead. A

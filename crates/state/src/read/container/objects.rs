@@ -28,10 +28,19 @@ pub(super) fn page(
     reader: RevisionReader,
     query: &ListQuery,
 ) -> Result<Listing<ObjectEntry>, Failure> {
+    page_of(reader, query, |entry, _| entry)
+}
+
+/// As [`page`], with the items that `to_item` makes of each entry and its version record.
+pub(super) fn page_of<E>(
+    reader: RevisionReader,
+    query: &ListQuery,
+    to_item: fn(ObjectEntry, VersionRecord) -> E,
+) -> Result<Listing<E>, Failure> {
     let view = reader.view;
     let container = reader.id;
     let mut source =
-        ObjectListSource { reader, query, base: version::all(container), object: None };
+        ObjectListSource { reader, query, base: version::all(container), object: None, to_item };
     // A page that starts among the versions of an object does not begin with its newest revision.
     let starts_within_object = query.versions && query.marker_version.is_some();
     if starts_within_object
@@ -44,12 +53,13 @@ pub(super) fn page(
     list::page(view, query, source)
 }
 
-struct ObjectListSource<'a> {
+struct ObjectListSource<'a, E> {
     reader: RevisionReader<'a>,
     query: &'a ListQuery,
     base: RecordKey,
     /// The object whose revisions are being visited.
     object: Option<ObjectState>,
+    to_item: fn(ObjectEntry, VersionRecord) -> E,
 }
 
 /// What the newest revision of an object decides for all its revisions.
@@ -61,7 +71,7 @@ struct ObjectState {
     is_selected: bool,
 }
 
-impl ObjectListSource<'_> {
+impl<E> ObjectListSource<'_, E> {
     /// The state of an object, given its newest revision.
     fn object_state(
         &self,
@@ -119,8 +129,8 @@ impl ObjectListSource<'_> {
     }
 }
 
-impl ListSource for ObjectListSource<'_> {
-    type Entry = ObjectEntry;
+impl<E> ListSource for ObjectListSource<'_, E> {
+    type Entry = E;
 
     fn base(&self) -> &RecordKey {
         &self.base
@@ -155,7 +165,7 @@ impl ListSource for ObjectListSource<'_> {
         key: &[u8],
         value: &[u8],
         prefix_only: bool,
-    ) -> Result<ListDecision<ObjectEntry>, Fatal> {
+    ) -> Result<ListDecision<E>, Fatal> {
         let (key_prefix, version) = version::split(key)?;
         let record: VersionRecord = kv::decode(key, value)?;
         let name: ObjectName = version::name(key)?.parse().map_err(|_| kv::malformed_key(key))?;
@@ -182,7 +192,7 @@ impl ListSource for ObjectListSource<'_> {
                 self.add_metadata(&mut entry, &record)?;
             }
             decision.bytes += variable_bytes(&entry);
-            decision.entry = Some(entry);
+            decision.entry = Some((self.to_item)(entry, record));
         }
         self.object = Some(object);
         Ok(decision)

@@ -63,7 +63,14 @@ fn add_accounts_of_record(
             add_grantees(upload.protection.grants, accounts);
         }
         // The ACL of a version is stored with its properties.
-        _ => add_grantees(metadata::decode_access(key, value)?.grants, accounts),
+        _ => {
+            let access = metadata::decode_access(key, value)?;
+            add_grantees(access.grants, accounts);
+            // A rewind can restore an earlier ACL.
+            for earlier in access.earlier {
+                add_grantees(earlier.attributes.grants, accounts);
+            }
+        }
     }
     Ok(())
 }

@@ -215,7 +215,7 @@ impl PageBuilder<'_> {
             entry.current_since = None;
         }
         let key = properties::object_key(id, name, version);
-        let (description, VersionAccess { grants, encryption }) =
+        let (description, VersionAccess { grants, encryption, .. }) =
             metadata::read_all(view, &key, &record)?;
         let data = match record.body {
             VersionBody::Waiting { number } if self.query.data && entry.latest => {
@@ -223,7 +223,8 @@ impl PageBuilder<'_> {
             }
             _ => None,
         };
-        let fields_of_variable_size = (name, &description, &grants, &record.foreign);
+        let fields_of_variable_size =
+            (name, &description, &grants, &record.foreign, &record.timeline);
         self.bytes +=
             postcard::experimental::serialized_size(&fields_of_variable_size).unwrap_or(0);
         self.bytes += data.as_ref().map_or(0, |data| data.len());
@@ -234,6 +235,7 @@ impl PageBuilder<'_> {
             description,
             protection: Protection { owner: record.owner, grants, encryption },
             foreign: record.foreign,
+            timeline: record.timeline,
             data,
         });
         Ok(())

@@ -84,7 +84,7 @@ impl Naive {
         };
         let mut object = self.objects.remove(name).unwrap_or_default();
         let pointer = object.open();
-        object.check(target, &conditions, self.clock, pointer)?;
+        object.check(target, &conditions, self.clock, pointer, self.level)?;
         let response = match command {
             Command::Commit(c) => {
                 let StoredVersion { version, content, size, tolerance, dropped, .. } =
@@ -112,6 +112,7 @@ impl Naive {
             }
             _ => unreachable!(),
         };
+        object.note_current();
         self.objects.insert(name.clone(), object);
         Ok(response)
     }

@@ -9,7 +9,9 @@ use crate::{
         replication::sync,
     },
 };
-use model::{CurrentVersion, DetailsQuery, JobId, ObjectEntry, ObjectName, VersionDetails, level};
+use model::{
+    CurrentVersion, DetailsQuery, JobId, ObjectEntry, ObjectName, Timeline, VersionDetails, level,
+};
 use proptest::prelude::*;
 
 /// The revisions of these names, or of all, without the ids that depend on the container's versioning.
@@ -21,7 +23,11 @@ fn revisions(
 ) -> Vec<VersionDetails> {
     let mut all =
         site.details(DetailsQuery { names: names.to_vec(), limit, current, ..Default::default() });
-    all.iter_mut().for_each(|revision| revision.entry.id = None);
+    for revision in &mut all {
+        revision.entry.id = None;
+        // The source's feature level has none.
+        revision.timeline = Timeline::default();
+    }
     all
 }
 

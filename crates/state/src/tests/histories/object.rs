@@ -68,6 +68,8 @@ pub(super) struct Object {
     pub(super) current: Current,
     /// Whether the id of the newest revision still depends on the `swift:versioned` property of release 0.1.
     pub(super) id_by_property: bool,
+    /// The revisions in the order in which they last became current.
+    pub(super) were_current: Vec<Version>,
 }
 
 impl Object {
@@ -133,7 +135,25 @@ impl Object {
         self.id_by_property = false;
         let pointer = self.follow_pointer();
         self.normalize();
+        self.note_current();
         pointer
+    }
+
+    pub(super) fn note_current(&mut self) {
+        let Some(current) = self.marked_current() else { return };
+        self.were_current.retain(|version| *version != current);
+        self.were_current.push(current);
+    }
+
+    /// The revisions in the order that decides which are "the newest", the oldest first.
+    pub(super) fn by_recency(&self, level: u32) -> Vec<Revision> {
+        let mut revisions = self.revisions.clone();
+        if level >= model::level::TIMELINES {
+            revisions.sort_by_key(|it| {
+                self.were_current.iter().position(|version| *version == it.version)
+            });
+        }
+        revisions
     }
 
     fn normalize(&mut self) {
@@ -177,6 +197,7 @@ impl Object {
         conditions: &[Condition],
         clock: u64,
         pointer: Option<Version>,
+        level: u32,
     ) -> Result<(), ErrorKind> {
         let current = self.find(Which::Current, clock);
         let is_current = |version| current.is_some_and(|revision| revision.version == version);
@@ -210,7 +231,9 @@ impl Object {
                 (_, None) => false,
                 (Condition::Version(version), Some(revision)) => revision.version == *version,
                 (Condition::Covered, Some(revision)) => {
-                    !is_current(revision.version) && self.newest() != Some(revision.version)
+                    let may_be_newest = level >= model::level::TIMELINES;
+                    !is_current(revision.version)
+                        && (may_be_newest || self.newest() != Some(revision.version))
                 }
                 (_, Some(revision)) if revision.marker => false,
                 (Condition::Etag(tag), Some(revision)) => etag(revision).as_ref() == Some(tag),

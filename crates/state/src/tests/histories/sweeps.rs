@@ -86,6 +86,7 @@ impl Naive {
             }
             changed = true;
         }
+        object.note_current();
         self.objects.insert(name.clone(), object);
         changed
     }
@@ -95,7 +96,7 @@ impl Naive {
     }
 
     pub(super) fn keep_newest(&self, object: &mut Object, count: usize) {
-        let candidates = object.revisions.clone();
+        let candidates = object.by_recency(self.level);
         let counts = |revision: &&Revision| {
             !revision.marker && revision.points_to.is_none() && !revision.has_expired(self.clock)
         };
@@ -117,11 +118,12 @@ impl Naive {
             let current = opened.version(Which::Current, 0).ok().map(|revision| revision.version);
             let is_deleted = object.find(Which::Current, 0).is_none_or(|revision| revision.marker);
             let candidates = object.revisions.iter();
+            let by_recency = object.by_recency(self.level);
             let removable: Vec<_> = if is_deleted && command.markers_before == Some(u64::MAX) {
                 candidates.take_while(|revision| self.is_unlocked(revision)).collect()
             } else {
-                let versions = candidates
-                    .clone()
+                let versions = by_recency
+                    .iter()
                     .rev()
                     .filter(|revision| !revision.marker && revision.points_to.is_none());
                 let surplus = versions.skip(command.keep as usize);

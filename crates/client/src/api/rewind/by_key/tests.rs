@@ -143,6 +143,12 @@ fn a_version_that_was_made_current_is_not_replaced() {
     let mut covered = revisions("B B K");
     covered[2].authorship.replaced_current_link = true;
     assert_eq!(summarize(&covered).decide(), KeyDecision::Fail(BASE_UNCLEAR));
+
+    let date = covered[2].entry.created;
+    covered[0].timeline.push(model::Turn { kind: TurnKind::Noncurrent, date, log_time: 2 });
+    let history = summarize(&covered);
+    assert_eq!(history.decide(), KeyDecision::Revert { newest: Version(2) });
+    assert_eq!(history.target().unwrap().version, Version(0));
 }
 
 #[test]

@@ -32,11 +32,11 @@ pub async fn question(
         && rules.expires_versions()
     {
         let mut read = 0;
-        let is_complete = visit_versions(request, bucket, prefix, &mut |entry| {
+        let is_complete = visit_versions(request, bucket, prefix, &mut |revision| {
             read += 1;
-            let id = entry.id;
-            let bytes = entry.size;
-            forecast.add_version(listed_version(entry), id, bytes);
+            let id = revision.entry.id;
+            let bytes = revision.entry.size;
+            forecast.add_version(listed_version(revision), id, bytes);
         })
         .await?;
         if !is_complete {

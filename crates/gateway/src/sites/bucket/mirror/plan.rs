@@ -11,7 +11,7 @@ use futures::{
 };
 use model::{
     Change, ContentId, DetailsPage, DetailsQuery, FailureReason, MAX_STEP_NAMES, ObjectName,
-    Version, VersionDetails, VersionPosition,
+    Timeline, Version, VersionDetails, VersionPosition,
 };
 use replication::{Entry, Page, Planner};
 
@@ -68,6 +68,7 @@ async fn send_together(
     let wanted = names[..covered].iter().map(|name| (name.clone(), None)).collect();
     let stored = writer.session.versions(wanted, limit).await?;
     let (mut steps, mut batched, mut rest) = (Vec::new(), Vec::new(), &page.versions[..]);
+    let mut timelines = Vec::new();
     for (Change { name, lowest, .. }, stored) in changes.iter().zip(stored) {
         let versions;
         (versions, rest) =
@@ -78,12 +79,35 @@ async fn send_together(
         let is_small = planner.is_done_down_to(*lowest) && !planned.iter().any(Step::is_large);
         batched.push(is_small.then_some(name));
         if is_small {
+            timelines.extend(changed_timelines(versions, *lowest, &planned));
             steps.extend(planned);
         }
     }
     let mut failures = Failures::default();
     writer.apply(steps, &mut failures).await?;
+    timelines.retain(|(at, _)| !failures.has_stopped(&at.name));
+    writer.session.timelines(timelines).await?;
     Ok(batched.into_iter().map(|name| Some(failures.result_of(name?))).collect())
+}
+
+/// The timelines that the replica may lack after the steps: those of the versions from the `lowest` changed one on, and
+/// of those that the steps write. Entries have no timelines, so the plan does not show which differ.
+fn changed_timelines(
+    versions: &[VersionDetails],
+    lowest: Option<Version>,
+    steps: &[Step],
+) -> Vec<(VersionPosition, Timeline)> {
+    let is_written = |version| {
+        steps.iter().any(|step| step.change.entry().is_some_and(|it| it.version == version))
+    };
+    let mut timelines = Vec::new();
+    for details in versions.iter().filter(|details| details.timeline != Timeline::default()) {
+        let version = details.entry.version;
+        if Some(version) >= lowest || is_written(version) {
+            timelines.push((details.position(), details.timeline.clone()));
+        }
+    }
+    timelines
 }
 
 fn first_page(source: &Source, change: &Change) -> u32 {
@@ -112,7 +136,11 @@ async fn send_alone(writer: ReplicaWriter<'_>, change: &Change) -> Result<(), Se
         let mut stored = session.versions(vec![(name.clone(), below)], limit).await?;
         let truncated = page.next.is_some();
         let steps = plan(source, &mut planner, &page.versions, truncated, stored.remove(0));
+        let timelines = changed_timelines(&page.versions, change.lowest, &steps);
         writer.apply(steps, &mut failures).await?;
+        if !failures.has_stopped(name) {
+            session.timelines(timelines).await.map_err(JobError::from)?;
+        }
         limit = source.tuning().page.min(limit.saturating_mul(SHORT_PAGE));
     }
     failures.result_of(name)

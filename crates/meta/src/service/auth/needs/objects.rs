@@ -21,6 +21,14 @@ use std::any::Any;
 /// For the requests that cannot bypass a governance retention.
 const NO_BYPASS: bool = false;
 
+/// A Deny of one of these would hide a change of the tags or the ACL from a rewind.
+const READ_ATTRIBUTES: [Action; 4] = [
+    Action::GetObjectTagging,
+    Action::GetObjectVersionTagging,
+    Action::GetObjectAcl,
+    Action::GetObjectVersionAcl,
+];
+
 /// The version of an object that a request selects; by default the current one.
 fn selected(name: &str, which: Option<v1::Which>) -> Scope<'_> {
     Scope::Object(name, which_from(which).unwrap_or_default())
@@ -52,6 +60,9 @@ impl<'a> Needs<'a> {
                 let scope = selected(name, Some(v1::Which { version: m.version, null: m.null }));
                 self.add(by_version(scope, Action::GetObject, Action::GetObjectVersion), scope);
                 self.rules = rules_from(m.rules).unwrap_or_default();
+                if m.as_of.is_some() {
+                    self.actions.extend(READ_ATTRIBUTES.map(|action| Need::not_denied(action, scope)));
+                }
             },
             LocatePartsRequest => {
                 self.add(Action::GetObjectVersion, current);

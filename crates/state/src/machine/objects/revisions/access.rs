@@ -25,7 +25,8 @@ impl ObjectRevisions<'_> {
     ) -> Result<Protection, Fatal> {
         let (version, record) = revision;
         let key = properties::object_key(self.object.container, self.object.name, *version);
-        let (_, VersionAccess { grants, encryption }) = metadata::read_all(&cx.txn, &key, record)?;
+        let (_, VersionAccess { grants, encryption, .. }) =
+            metadata::read_all(&cx.txn, &key, record)?;
         Ok(Protection { owner: record.owner.clone(), grants, encryption })
     }
 
@@ -43,8 +44,8 @@ impl ObjectRevisions<'_> {
         }
         let Protection { owner, grants, encryption } = protection;
         let key = properties::object_key(self.object.container, self.object.name, version);
-        let description = metadata::read(&cx.txn, &key, &record)?;
-        let access = VersionAccess { grants, encryption };
+        let (description, old) = metadata::read_all(&cx.txn, &key, &record)?;
+        let access = VersionAccess { grants, encryption, earlier: old.earlier };
         // A record without links is encoded in format 1, which cannot store an owner.
         record.links.get_or_insert_default();
         record.owner = owner;

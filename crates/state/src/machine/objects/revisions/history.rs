@@ -8,10 +8,11 @@ use crate::{
     Date, Fatal,
     kv::objects::version::{self, VersionRecord},
 };
-use model::{Version, level};
+use model::{TurnKind, Version, level};
+use std::ops::Range;
 
 impl ObjectRevisions<'_> {
-    /// Adds the period in which a revision was current to the lost history. Must precede the revision's removal.
+    /// Adds the periods in which a revision was current to the lost history. Must precede the revision's removal.
     pub(super) fn record_loss(
         &mut self,
         cx: &ApplyContext,
@@ -30,35 +31,63 @@ impl ObjectRevisions<'_> {
             return Ok(());
         }
         // A delete marker that hides no version makes no difference to the history.
-        if record.is_marker() && !self.covers_a_version(cx, version)? {
+        if record.is_marker() && !self.hides_a_version(cx, version, record)? {
             return Ok(());
         }
-        let end = self.last_current_at(cx, version)?;
-        // If a wrong clock has dated this revision or the next, the period is unknown.
-        let period = if record.created <= end { record.created..end } else { Date::MIN..now };
-        self.container.lost_history.add(period.start.as_micros()..period.end.as_micros());
+        for period in self.current_periods(cx, version, record)? {
+            // If a wrong clock has dated the start or the end, the period is unknown.
+            let period = if period.start <= period.end { period } else { Date::MIN..now };
+            self.container.lost_history.add(period.start.as_micros()..period.end.as_micros());
+        }
         Ok(())
     }
 
-    /// Whether the next older revision exists, and is a version rather than another delete marker.
-    fn covers_a_version(&self, cx: &ApplyContext, marker: Version) -> Result<bool, Fatal> {
+    /// Whether a rewind might find a version in the place of a delete marker, once that is removed.
+    fn hides_a_version(
+        &self,
+        cx: &ApplyContext,
+        marker: Version,
+        record: &VersionRecord,
+    ) -> Result<bool, Fatal> {
         let ObjectAddress { container, name } = self.object;
-        let older = version::before(&cx.txn, container, name, marker)?;
-        Ok(older.is_some_and(|(_, older)| !older.is_marker()))
+        let Some((_, older)) = version::before(&cx.txn, container, name, marker)? else {
+            return Ok(false);
+        };
+        let has_turns = |record: &VersionRecord| record.timeline.last_turn().is_some();
+        Ok(!older.is_marker() || has_turns(&older) || has_turns(record))
     }
 
-    /// The date until which a revision was current: now, or the creation of the next newer revision.
-    fn last_current_at(&self, cx: &ApplyContext, version: Version) -> Result<Date, Fatal> {
+    /// The periods in which a revision was current, or may have been.
+    fn current_periods(
+        &self,
+        cx: &ApplyContext,
+        version: Version,
+        record: &VersionRecord,
+    ) -> Result<Vec<Range<Date>>, Fatal> {
         let now = cx.date();
+        let ObjectAddress { container, name } = self.object;
+        let is_newest = self.newest_version() == Some(version);
+        let newer =
+            if is_newest { None } else { version::after(&cx.txn, container, name, version)? };
+        let covered = newer.map_or(now, |(_, newer)| newer.created.min(now));
+
+        let mut periods = Vec::new();
+        let forgotten_until = Date::from_micros(record.timeline.forgotten_until);
+        if record.created < forgotten_until {
+            periods.push(record.created..forgotten_until);
+        }
+        let mut start = Some(record.created);
+        for turn in record.timeline.own_turns() {
+            let date = Date::from_micros(turn.date);
+            let has_returned = turn.kind == TurnKind::Current;
+            let end = if has_returned { covered.min(date) } else { date };
+            periods.extend(start.map(|start| start..end));
+            start = has_returned.then_some(date);
+        }
         let was_made_current =
             self.links().current.is_some_and(|link| link.version == Some(version));
-        if was_made_current || self.newest_version() == Some(version) {
-            return Ok(now);
-        }
-        let ObjectAddress { container, name } = self.object;
-        match version::after(&cx.txn, container, name, version)? {
-            Some((_, newer)) => Ok(newer.created.min(now)),
-            None => Ok(now),
-        }
+        let end = if was_made_current { now } else { covered };
+        periods.extend(start.map(|start| start..end));
+        Ok(periods)
     }
 }

@@ -149,7 +149,7 @@ impl ObjectRevisions<'_> {
     }
 
     /// The link to the current version, even where none is stored because the newest revision is current.
-    fn explicit_current(&self, cx: &ApplyContext) -> CurrentLink {
+    pub(super) fn explicit_current(&self, cx: &ApplyContext) -> CurrentLink {
         // An object without revisions counts as deleted from now on, so that no purge removes it early.
         let Some((version, newest)) = &self.newest else { return no_current_version(cx) };
         let to_newest = CurrentLink { version: Some(*version), until: None, since: newest.created };

@@ -32,6 +32,10 @@ impl ObjectRevisions<'_> {
     ) -> Result<(), Fatal> {
         let Some(writer) = cx.writer.clone() else { return Ok(()) };
         let Some((_, mut record)) = self.find(cx, version)? else { return Ok(()) };
+        if self.has_timelines(cx) {
+            // Otherwise a change of the lock would count as a possible change of the tags or the ACL.
+            record.timeline.edited = Some(record.last_edit());
+        }
         record
             .authorship
             .get_or_insert_with(Authorship::unknown)
