@@ -91,6 +91,25 @@ def test_the_newest_noncurrent_versions_stay(ruled):
     ruled.wait_for(versions[:0:-1] + witnesses[::-1])
 
 
+def test_a_restored_version_is_the_newest_noncurrent_one(store, ruled):
+    ruled.versioning()
+    restored = ruled.put("k")
+    ruled.put("k")
+    store.cairn("object", "make-current", ruled.name, "k", "-a", "main", "--version", restored[1])
+    current = ruled.put("k")
+    ruled.rules({"NoncurrentVersionExpiration": {"NoncurrentDays": 1, "NewerNoncurrentVersions": 1}})
+    ruled.wait_for([current, restored])
+
+
+def test_the_version_that_a_restored_one_displaced_expires(store, ruled):
+    ruled.versioning()
+    restored = ruled.put("k")
+    ruled.put("k")
+    store.cairn("object", "make-current", ruled.name, "k", "-a", "main", "--version", restored[1])
+    ruled.rules(NONCURRENT)
+    ruled.wait_for([restored])
+
+
 def test_a_marker_at_the_end_of_a_page_still_covers_its_version(ruled):
     ruled.versioning()
     version = ruled.put("k")

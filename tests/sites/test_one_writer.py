@@ -258,6 +258,23 @@ def test_a_rewind_knows_neither_a_drill_nor_less_than_the_source(mirrored):
     b.cairn("bucket", "rewind", "notes", "--apply", "--to", good, "-a", ACCOUNT, code=6)
 
 
+def test_a_replica_knows_of_a_restore_that_it_has_not_seen(mirrored):
+    a, b, admin = mirrored
+    a.cairn("bucket", "create", "notes", "--versioning", "unlimited", "-a", ACCOUNT)
+    version = admin.s3.put_object(Bucket="notes", Key="page", Body=b"good")["VersionId"]
+    admin.s3.put_object(Bucket="notes", Key="page", Body=b"mistake")
+    catch_up(a)
+    b.stop()
+    a.cairn("object", "make-current", "notes", "page", "--version", version, "-a", ACCOUNT)
+    good = a.json("bucket", "show", "notes", "-a", ACCOUNT)["modified"]
+    admin.s3.put_object(Bucket="notes", Key="page", Body=b"garbage")
+    b.start()
+    catch_up(a)
+    replication(a, *SWITCH)
+    b.cairn("bucket", "rewind", "notes", "--apply", "--to", good, "-a", ACCOUNT)
+    assert at(b, admin).read("notes", "page") == b"good"
+
+
 def test_a_user_that_both_sites_declare_with_one_key_is_mirrored(sites, tmp_path):
     a, b = sites
     secret = tmp_path / "secret"
