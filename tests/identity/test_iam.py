@@ -98,7 +98,8 @@ def test_opentofu_applies_plans_no_change_and_destroys(store, run, tmp_path):
     # With this override, OpenTofu needs no `init` and no registry.
     (tmp_path / ".tofurc").write_text(
         f'provider_installation {{\n dev_overrides {{\n "hashicorp/aws" = "{provider.parent}"\n }}\n}}\n')
-    shutil.copy(Path(__file__).with_name("iam.tf"), tmp_path)
+    for name in "iam.tf", "buckets.tf":
+        shutil.copy(Path(__file__).with_name(name), tmp_path)
 
     for team, other in (("red", "blue"), ("blue", "red")):
         store.has_wildcard = team == "blue"
