@@ -34,7 +34,7 @@ tags = { team = "data" }
 
 [account.acme.user.loki]
 base_role = "writer"
-password = { file = "secret" }
+password = { file = "password" }
 keys.LOKI1 = { secret = { file = "secret" } }
 keys.LOKI2 = { secret = { file = "secret" }, enabled = false }
 "#;
@@ -62,6 +62,7 @@ fn start(scene: &Scene, variables: &[(&str, &str)]) -> (Daemon, Store) {
 /// Writes a file of declarations and the secret beside it, and returns the file's path.
 fn declare(scene: &Scene, text: &str) -> String {
     scene.file("secret", b"first-secret\n");
+    scene.file("password", b"a password\n");
     scene.file("store.toml", text.as_bytes()).display().to_string()
 }
 
@@ -309,8 +310,9 @@ fn bad_input_is_named_and_changes_nothing() {
 #[test]
 fn only_operators_compare_and_replace_secret_keys() {
     let scene = Scene::new();
-    let (mut server, _) = start(&scene, &[(ACCESS_KEY, "app"), (SECRET_KEY, "first-secret")]);
-    let (user, password) = ("default:s3-admin".parse().unwrap(), "first-secret".parse().unwrap());
+    let (mut server, store) = start(&scene, &[(ACCESS_KEY, "app"), (SECRET_KEY, "first-secret")]);
+    store.cli(&["user", "set", "default:s3-admin", "--password", "its-password"]).ok();
+    let (user, password) = ("default:s3-admin".parse().unwrap(), "its-password".parse().unwrap());
     let addresses = [server.ready()["address"].as_str().unwrap().to_owned()];
     let credentials = client::Credentials::new(&addresses, &user, &password);
     let keys = client::Client::builder().credentials(&credentials).build().unwrap().access_keys();

@@ -159,7 +159,9 @@ FORMS = {
         Refusal(SETTINGS, "Save", {"text": ODD}, "text"),
         Refusal(SETTINGS, "Block public ACLs", status=404, forged=NO_BUCKET),
     ],
+    "share/links.html": [Refusal("access", "End the link", status=404, forged={"id": "ENDED"})],
     "share.html": [
+        "appears only below a new link, and has no input",
         Refusal("share?container=films&name=o", "Create the link", {"seconds": "3600", "host": ODD}, "host"),
     ],
     "sign_on.html": ["needs a single sign-on, which a refusal ends: the login page then has the error"],
@@ -210,6 +212,8 @@ def own_store():
                              ("kind=user&name=member&do=attach", {"other": "reading"})):
             assert operator.post(f"identity?{link}", fields).status_code == 303
         ann.s3.put_object(Bucket="films", Key="o", Body=b"data")
+        shared = operator.post("share?container=films&name=o", {"host": store.url, "seconds": 3600})
+        assert shared.status_code == 200
         store.host_name = re.search(r'href="host\?host=([^"]+)"', operator.get("volumes").text)[1]
         store.operator = operator
         wait_until("the first redundancy scan has ended",

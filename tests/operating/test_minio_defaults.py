@@ -132,12 +132,9 @@ def test_only_the_configured_pair_is_the_operator(store: Store, is_on: bool) -> 
 
     assert is_operator(ACCESS_KEY, SECRET_KEY) == is_on
     eventually_true(lambda: is_audited() == is_on)
-    assert not is_operator("default:s3-admin", SECRET_KEY)
-    earlier = ConsoleSession(store, ACCESS_KEY, "", SECRET_KEY)
     store.cairn("user", "set", "default:s3-admin", "--key", "another key")
-    assert earlier.get("volumes").status_code != 200
+    assert not is_operator("default:s3-admin", "another key")
     assert not is_operator(ACCESS_KEY, "another key")
-    store.cairn("user", "set", "default:s3-admin", "--key", SECRET_KEY)
 
     # The last operator cannot be suspended.
     store.cairn("user", "create", "second", "--role", "operator", "--key", "another key")

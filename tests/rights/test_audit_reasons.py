@@ -96,8 +96,11 @@ def test_a_write_without_its_vault_has_failed(store, main, bucket):
 def test_a_share_link_has_a_line(store, main, bucket):
     main.s3.put_object(Bucket=bucket, Key="key")
     browser = ConsoleSession(store, main.name, bucket, main.password)
-    with one_line(store, action="cairn:CreateShareLink", user=main.name, key=main.access_key, object="key"):
-        browser.post(f"share?name=key&host={store.url}&seconds=60")
+    with one_line(store, action="cairn:CreateShareLink", user=main.name, object="key"):
+        page = browser.post(f"share?name=key&host={store.url}&seconds=60").text
+    key = page.split("X-Amz-Credential=")[1].split("%2F")[0]
+    with one_line(store, action="cairn:EndShareLink", user=main.name, key=key, object="key"):
+        browser.post(f"end-link?user={main.name}&id={key}")
 
 
 @pytest.mark.parametrize("token", [{}, {"SessionToken": "stale"}])

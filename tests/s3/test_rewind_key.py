@@ -200,12 +200,14 @@ def test_the_keys_data_is_reported_after_another_rewind_restored_it(store, bucke
     store.cairn(*bucket.command(start), "--apply", code=1)
 
 
-def test_a_login_with_the_secret_of_the_first_key_is_unresolved():
+def test_a_login_of_the_first_keys_user_is_unresolved():
+    """Until release 0.5, that user's password was the secret key."""
     secret = "change-me-now"
     store = Store()
     store.environment |= {"CAIRN_S3_ACCESS_KEY": "app", "CAIRN_S3_SECRET_KEY": secret}
     with store:
-        first = User(store, "default:s3-admin", secret, "app", secret)
+        store.cairn("user", "set", "default:s3-admin", "--password", "its password")
+        first = User(store, "default:s3-admin", "its password", "app", secret)
         other = store.user("default:other")
         name = first.bucket()
         first.s3.put_bucket_versioning(Bucket=name, VersioningConfiguration={"Status": "Enabled"})

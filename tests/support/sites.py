@@ -25,7 +25,7 @@ class Site(Store):
         self.address = address
         self.binary = binary or self.binary
         self.environment |= {"CAIRN_S3_ACCESS_KEY": ACCESS_KEY, "CAIRN_S3_SECRET_KEY": SECRET_KEY}
-        self.admin = User(self, "default:s3-admin", SECRET_KEY, ACCESS_KEY, SECRET_KEY)
+        self.admin = User(self, "default:s3-admin", None, ACCESS_KEY, SECRET_KEY)
         self.set_remote(remote)
         self.set_remote_key(SECRET_KEY)
 
