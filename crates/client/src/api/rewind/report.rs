@@ -218,8 +218,8 @@ pub(super) const CONTINUED: &str = "the rewind took several rounds, and each che
     was still enabled, disable it and rewind again";
 
 pub(super) const LOGINS: &str = "logins of default:s3-admin changed objects since that time, and those changes are \
-    kept: the secret of CAIRN_S3_ACCESS_KEY is that user's password, so if this is that key, change \
-    CAIRN_S3_SECRET_KEY and check the changes";
+    kept: until release 0.5, the secret of CAIRN_S3_ACCESS_KEY was that user's password, so if this is \
+    that key, check the changes";
 
 const UNATTRIBUTED: &str = "some changes since that time have no known writer, and are kept: earlier releases, older \
     gateways, replication and imports record none, and a version names only the last writer who changed it in place";
