@@ -61,6 +61,10 @@ type SendFn<'a> =
 /// A chunk map can have 8 MiB, and so can a listing page of release 0.5.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 16 << 20;
 
+/// Ends the error of a call whose servers all present a key that the client does not trust.
+const CHECK_PUBLIC_KEY: &str = "; check the address and the secret. After a change of the secret, \
+    give credentials the new `public_key` from `cairn secret status FILE`";
+
 /// Selects the partition whose leader receives a call.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum CallRoute<'a> {
@@ -586,6 +590,7 @@ impl MetadataRpc {
                     && self.is_last_untrusted(address)
                 {
                     failure.error.kind = ErrorKind::Unauthenticated;
+                    failure.error.message += CHECK_PUBLIC_KEY;
                     failure.retryable = false;
                 }
                 Err(failure)

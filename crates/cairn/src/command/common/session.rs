@@ -260,6 +260,19 @@ pub fn open_for_users(command: &UserAccess) -> anyhow::Result<AdminSession> {
     open_with_secret(command, &crate::secret::read(secret)?)
 }
 
+/// Like [`open_for_users`], and also trusts daemons that have one of `secrets`. The credentials may still have the public
+/// key of an earlier secret.
+pub fn open_for_new_secret(command: &UserAccess, secrets: &[&Secret]) -> anyhow::Result<Client> {
+    if command.secret_file.is_some() {
+        return Ok(open_for_users(command)?.client);
+    }
+    let access = &command.access;
+    let client = Client::builder().credentials(&credentials(access)?);
+    let keys = secrets.iter().map(|secret| secret.public_key());
+    let client = keys.fold(client, ClientBuilder::public_key).deadline(access.request_timeout());
+    Ok(access.traced(client.build()?))
+}
+
 /// Connects with a daemon's rights.
 pub fn open_with_secret(command: &UserAccess, secret: &Secret) -> anyhow::Result<AdminSession> {
     let access = &command.access;

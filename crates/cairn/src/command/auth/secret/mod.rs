@@ -3,7 +3,7 @@
 mod rolling;
 
 use crate::{
-    arguments::{SecretAction, SecretCommand},
+    arguments::{SecretAction, SecretCommand, UserAccess},
     command::common::session,
     failure::usage,
     output::Output,
@@ -54,13 +54,10 @@ pub async fn run(command: SecretCommand, output: Output) -> anyhow::Result<()> {
         }
         SecretAction::Status(file) => return rolling::status(&file, output).await,
         SecretAction::Next { file, now } => return rolling::next(&file, now, output).await,
-        SecretAction::Change { connection, old, new, done: _ } => {
-            let keys = session::open_for_users(&connection)?.client.access_keys();
-            match old.zip(new) {
-                Some((old, new)) => (2, change(&keys, &old, &new).await?),
-                None => (1, finish(&keys).await?),
-            }
-        }
+        SecretAction::Change { connection, old, new, done: _ } => match old.zip(new) {
+            Some((old, new)) => (2, change(&connection, &old, &new).await?),
+            None => (1, finish(&session::open_for_users(&connection)?.client.access_keys()).await?),
+        },
         SecretAction::Reset { file, .. }
             if !file.try_exists().unwrap_or(true) && secret::read(&file).is_err() =>
         {
@@ -69,8 +66,9 @@ pub async fn run(command: SecretCommand, output: Output) -> anyhow::Result<()> {
         }
         SecretAction::Reset { connection, file, lose_keys: _ } => {
             let reset = async {
-                let keys = session::open_for_users(&connection)?.client.access_keys();
-                anyhow::Ok(keys.reset_master_key(&secret::read(&file)?.sealing_key()).await?)
+                let new = secret::read(&file)?;
+                let keys = session::open_for_new_secret(&connection, &[&new])?.access_keys();
+                anyhow::Ok(keys.reset_master_key(&new.sealing_key()).await?)
             };
             match Box::pin(reset).await {
                 reset if file.exists() => reset?,
@@ -91,15 +89,17 @@ fn export(sources: &[PathBuf]) -> anyhow::Result<Secret> {
     }
 }
 
-async fn change(keys: &AccessKeys, old: &Path, new: &Path) -> anyhow::Result<&'static str> {
+async fn change(connection: &UserAccess, old: &Path, new: &Path) -> anyhow::Result<&'static str> {
     let (old, new) = (secret::read(old)?, secret::read(new)?);
     if old == new {
         return Err(usage!(
             "both files hold the same secret: create another with `cairn secret new FILE`"
         ));
     }
+    let keys = session::open_for_new_secret(connection, &[&old, &new])?.access_keys();
     keys.change_secret(&old.sealing_key(), &new.sealing_key()).await?;
-    Ok("both secrets now decrypt the master key; once every daemon runs with the new one, run \
+    Ok("both secrets now decrypt the master key; once every daemon runs with the new one, put its \
+     `public_key` from `cairn secret status FILE` into the credentials files, and run \
      `cairn secret change --done`")
 }
 
