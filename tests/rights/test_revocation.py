@@ -323,7 +323,7 @@ def test_a_join_token_and_a_login_link_end_with_their_operator(store, way, tmp_p
     assert use() == (way == "nothing",) * 2
 
 
-def test_a_password_and_a_secret_key_of_a_user_cannot_be_equal(store):
+def test_a_password_and_a_secret_key_of_a_user_cannot_be_equal(store, main):
     store.cairn("user", "create", "main:twice", "--role", "reader", "--password", "the password")
     create = "key", "create", "main:twice", "--access-key", "TWICE", "--secret-key"
     assert b"is the password of main:twice" in store.cairn(*create, "the password", code=2)
