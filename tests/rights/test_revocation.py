@@ -137,7 +137,6 @@ class Holder:
         self.name, self.role = f"{self.account}:admin", f"{self.account}:reader"
         user = store.user(self.name)
         self.password, self.key = user.password, (user.access_key, user.secret_key)
-        store.cairn("account", "create", self.account)
         store.cairn("iam", "user", "set", self.name, "--attach", "IAMFullAccess")
         self.bucket = user.bucket()
         user.s3.put_object(Bucket=self.bucket, Key="o", Body=DATA)
@@ -323,12 +322,13 @@ def test_a_join_token_and_a_login_link_end_with_their_operator(store, way, tmp_p
     assert use() == (way == "nothing",) * 2
 
 
-def test_a_password_and_a_secret_key_of_a_user_cannot_be_equal(store, main):
-    store.cairn("user", "create", "main:twice", "--role", "reader", "--password", "the password")
-    create = "key", "create", "main:twice", "--access-key", "TWICE", "--secret-key"
-    assert b"is the password of main:twice" in store.cairn(*create, "the password", code=2)
+def test_a_password_and_a_secret_key_of_a_user_cannot_be_equal(store):
+    store.cairn("user", "create", "default:twice", "--role", "reader", "--password", "the password")
+    create = "key", "create", "default:twice", "--access-key", "TWICE", "--secret-key"
+    assert b"is the password of default:twice" in store.cairn(*create, "the password", code=2)
     store.cairn(*create, "the secret key")
-    assert b"access key TWICE" in store.cairn("user", "set", "main:twice", "--password", "the secret key", code=2)
+    change = "user", "set", "default:twice", "--password", "the secret key"
+    assert b"access key TWICE" in store.cairn(*change, code=2)
 
 
 def with_pair(**variables):
