@@ -47,10 +47,12 @@ def test_nothing_creates_a_misspelt_account_or_lists_it_as_empty(store, names):
 
 def test_the_error_for_a_bucket_of_another_account_names_its_owner(store, main, bucket, tmp_path):
     store.cairn("user", "create", unique("reseller"), "--role", "reseller", "--out", tmp_path / "reseller.toml")
+    (tmp_path / "empty").mkdir()
     owner = f"s3://{bucket} belongs to account {main.account}".encode()
     for line, code in [("object put {url}/o -", NOT_FOUND), ("object list {url}", NOT_FOUND),
                        (f"object list {{url}} --credentials {tmp_path}/reseller.toml", NOT_FOUND),
                        ("key create --bucket {url}", NOT_FOUND), ("bucket create {url}", CONFLICT),
+                       ("bucket snapshot any {url}", CONFLICT), (f"object put -r {{url}} {tmp_path}/empty", NOT_FOUND),
                        ("object put {url}/o - --create-bucket", CONFLICT)]:
         assert owner in store.cairn(*line.format(url=f"s3://{bucket}").split(), code=code), line
 

@@ -93,10 +93,15 @@ pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Ex
         account =
             session::resolve_container_ids(&client, &account, action.containers_mut()).await?;
     }
-    if let ContainerAction::Create { containers, .. } = &action
-        && scope.account.is_none()
-    {
-        for name in input::parse_all(containers, input::container)? {
+    if scope.account.is_none() && !scope.cid {
+        let new_buckets = match &action {
+            ContainerAction::Create { containers, .. } => containers.as_slice(),
+            ContainerAction::Snapshot(args) if args.to_account.is_none() && !args.discard => {
+                std::slice::from_ref(&args.to_container)
+            }
+            _ => &[],
+        };
+        for name in input::parse_all(new_buckets, input::container)? {
             missing::check_name_is_free(&client, &account, &name).await?;
         }
     }

@@ -89,6 +89,13 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         checksum: args.tree.checksum,
         follow_links: args.follow_links,
     });
+    // A directory without files makes no other request.
+    if !upload.autocreate
+        && let Err(error @ Error::NoSuchContainer(_)) =
+            upload.client.show_container(&upload.account, &upload.container).await
+    {
+        return Err(error.into());
+    }
     if let Some(id) = &upload.kms_key
         && let Ok(name) = kms_key_name(id, &upload.account)
         && let Ok(Some(key)) =
